@@ -1,7 +1,7 @@
 /** The methods of `QuorateClient.denials`. They need the role `admin`. */
 
 import type { GroupMember } from './api/agent-codec.ts'
-import type { Denial } from './api/denial-codec.ts'
+import type { Denial, ErasureReport } from './api/denial-codec.ts'
 import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
 import { routes } from './api/routes.ts'
 import type { AbortOptions, Requester } from './requester.ts'
@@ -34,6 +34,27 @@ export class DenialCalls {
     const target = targetOf(content)
     if ('cid' in target) return await this.#send.object(routes.denialRemove, target, {}, options)
     return await this.#send.object(routes.denialRemovePath, {}, target, options)
+  }
+
+  /** The CID that `add` and `erase` take for a path, also if its folders are denied or erased. */
+  async resolve(path: string, options: AbortOptions = {}): Promise<string> {
+    const target = targetOf(path)
+    return 'cid' in target ? target.cid : (await this.#send.object(routes.denialResolve, {}, target, options)).cid
+  }
+
+  /**
+   * Denies one block, removes every pin that contains it, and wipes it from the peers. This cannot be undone. A repetition shows the present state.
+   *
+   * @param content - as in `add`
+   * @param options - `path`: is noted with a CID
+   * @throws {ApiError} `pin-protected`, before anything has changed
+   */
+  async *erase(
+    content: string,
+    { reason, path, ...options }: AbortOptions & { readonly reason?: string; readonly path?: string | undefined } = {}
+  ): AsyncGenerator<ErasureReport> {
+    const body = { path, ...targetOf(content), reason }
+    yield* this.#send.call(routes.erase, {}, {}, options, body) as AsyncGenerator<ErasureReport>
   }
 
   /** The members that run a release before 0.11.0, and so still serve denied content. */

@@ -89,6 +89,11 @@ const table: readonly (Subject | CommandEntry)[] = [
   },
   { group: 'deny', describe: 'Content that no peer serves or accepts.', file: () => import('./commands/deny.ts') },
   {
+    name: 'erase',
+    describe: 'Remove every pin that contains a file, and wipe the file from the disks of all peers',
+    load: async () => (await import('./commands/erase.ts')).erase
+  },
+  {
     group: 'health',
     describe: 'Alerts, metrics and connections of the cluster.',
     file: () => import('./commands/health.ts')

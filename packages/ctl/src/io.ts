@@ -17,6 +17,8 @@ export interface Io {
   readonly columns: number
   /** @default 40 */
   readonly rows?: number
+  /** Shows a question, and returns the line that the user types. Missing if standard input is not a terminal. */
+  readonly ask?: ((question: string) => Promise<string>) | undefined
   /** Aborted when the user cancels. */
   readonly signal: AbortSignal
 }

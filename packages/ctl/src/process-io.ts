@@ -3,6 +3,7 @@
  */
 
 import { constants } from 'node:os'
+import { isatty } from 'node:tty'
 import { expandLeadingFlags } from './global-options.ts'
 import { BrokenPipeError, type Io } from './io.ts'
 
@@ -16,6 +17,17 @@ function writeTo(stream: NodeJS.WriteStream, text: string): Promise<void> {
       } else reject(error)
     })
   })
+}
+
+/** The terminal stays as it is, so it edits the line, and Ctrl-C is a signal. The end of the input is an empty answer. */
+async function askAtTerminal(question: string, signal: AbortSignal): Promise<string> {
+  const { createInterface } = await import('node:readline')
+  await writeTo(process.stderr, question)
+  const lines = createInterface({ input: process.stdin, terminal: false, signal })
+  const { value = '' } = await lines[Symbol.asyncIterator]().next()
+  lines.close()
+  signal.throwIfAborted()
+  return value
 }
 
 function isBackup(words: readonly string[]): boolean {
@@ -52,6 +64,7 @@ export async function runProcess(): Promise<void> {
     get rows() {
       return process.stdout.rows ?? 40
     },
+    ask: isatty(0) ? (question) => askAtTerminal(question, controller.signal) : undefined,
     signal: controller.signal
   }
   try {

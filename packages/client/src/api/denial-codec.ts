@@ -22,13 +22,23 @@ const denial = {
 export interface Denial extends s.Shape<typeof denial> {}
 export const denialCodec: Codec<Denial> = s.object('denial', denial)
 
+const target = {
+  cid: s.optional(s.cid),
+  path: s.optional(s.parsed((text) => formatContentPath(parseContentPath(text))))
+}
+
 /** It has either `cid` or `path`. */
 export const denialRequestCodec: Codec<{ readonly cid?: string; readonly path?: string; readonly reason: string }> =
-  s.object('denial', {
-    cid: s.optional(s.cid),
-    path: s.optional(s.parsed((text) => formatContentPath(parseContentPath(text)))),
-    reason: s.text
-  })
+  s.object('denial', { ...target, reason: s.text })
+
+/** With both `cid` and `path`, the path is only noted. */
+export const erasureRequestCodec: Codec<{
+  readonly cid?: string | undefined
+  readonly path?: string | undefined
+  readonly reason?: string | undefined
+}> = s.object('erasure', { ...target, reason: s.optional(s.text) })
+
+export const resolvedPathCodec: Codec<{ readonly cid: string }> = s.object('path', { cid: s.cid })
 
 /** The entries of the list, and the characters of their texts. Every server has the list in memory. */
 export const denialLimits = { count: 20_000, cid: 512, reason: 1000, path: 4096 } as const

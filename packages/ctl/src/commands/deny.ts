@@ -9,7 +9,7 @@ import { printable } from '../layout.ts'
 
 const operands = { usage: '<CID|path>', min: 1, max: 1 }
 
-function contentOf({ operands: [text = ''] }: Arguments): string {
+export function contentOf({ operands: [text = ''] }: Arguments): string {
   if (!text.includes('/')) return parseOption('CID', text, parseCid)
   const path = text.startsWith('/') ? text : `/ipfs/${text}`
   return formatContentPath(parseOption('path', path, parseContentPath))

@@ -20,12 +20,19 @@ export interface DenyListSource {
 /** It does not tell why the block is denied. */
 export class DeniedBlockError extends IpfsRequestError {
   readonly cid: CID
+  readonly #bytes: Uint8Array | undefined
 
   /** @param file - of an upload */
-  constructor(cid: CID, file = '') {
+  constructor(cid: CID, file = '', bytes?: Uint8Array) {
     const where = file === '' ? '' : ` of ${JSON.stringify(file.slice(-200))}`
     super(`the block ${cid}${where} is denied by the operators of this cluster`, 'denied')
     this.cid = cid
+    this.#bytes = bytes
+  }
+
+  /** Those that an upload had, if they match the CID. No log of the error shows them. */
+  get bytes(): Uint8Array | undefined {
+    return this.#bytes
   }
 }
 

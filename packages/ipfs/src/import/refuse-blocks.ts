@@ -2,7 +2,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
-import { parseCid, unpackCid } from '../dag/cids.ts'
+import { matchesCid, parseCid, unpackCid } from '../dag/cids.ts'
 import { DeniedBlockError, type DenyListSource, isDenied } from '../deny/read-guard.ts'
 import type { CidString, ImportOutput } from '../types.ts'
 
@@ -26,19 +26,23 @@ export async function* refuseBlocks(
     return isDenied(list, cid) ? cid : undefined
   }
   let denied: CID | undefined
+  let bytes: Uint8Array | undefined
   try {
     for (;;) {
       const step = await events.next()
       if (step.done === true) {
-        if (denied !== undefined) throw new DeniedBlockError(denied)
+        if (denied !== undefined) throw new DeniedBlockError(denied, '', bytes)
         return step.value
       }
       const event = step.value
       // A CAR file may name a root without having its block.
       denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
+      // A copy, because the memory of the upload is used again.
+      if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
+        bytes ??= Uint8Array.from(event.block.bytes)
       if (denied === undefined) yield event
-      else if (!hasNames) throw new DeniedBlockError(denied)
-      else if ('output' in event) throw new DeniedBlockError(denied, event.output.name)
+      else if (!hasNames) throw new DeniedBlockError(denied, '', bytes)
+      else if ('output' in event) throw new DeniedBlockError(denied, event.output.name, bytes)
     }
   } finally {
     await events.return('')

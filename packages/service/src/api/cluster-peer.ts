@@ -13,7 +13,10 @@ import { chosenCopies } from '../pins/status/chosen-copies.ts'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { ClusterPeer, Denials, SeriesParts, TrashApi } from '../ports.ts'
+import type { ClusterPeer, Denials, ErasureLog, Refusal, SeriesParts, TrashApi } from '../ports.ts'
+import type { ReadBlocks } from '../takedown/block-list.ts'
+import { erase } from '../takedown/erase.ts'
+import type { Erasing } from '../takedown/erasing.ts'
 import { type BackupOperationsComponents, backupOperations } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { denialOperations } from './denials.ts'
@@ -45,6 +48,8 @@ export interface ClusterPeerComponents
   readonly ownerClaims: ClusterPeer['ownerClaims']
   readonly denials: Denials
   readonly search: ClusterPeer['takedown']['search']
+  readonly erasures: ErasureLog
+  readonly erasing: Pick<Erasing, 'progress' | 'refused'>
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -63,7 +68,8 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const { members, pins, connector, copies, rpc, health, workers } = components
   const { refusing = connector, denyList } = components
   const status = new ClusterStatus(components, init)
-  const sharded = new ShardedUploads(components, init.id)
+  const onRefused = (refusal: Refusal): void => components.erasing.refused(refusal)
+  const sharded = new ShardedUploads({ ...components, onRefused }, init.id)
   const holders = new Holders(components, init)
   const refuseFollower = (): void => {
     if (init.onlyStores?.() === true)
@@ -76,9 +82,12 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     if (message !== undefined) Reflect.set(error as Error, 'message', message)
     return error
   }
-  const content = new ContentOperations({ pins, connector, denyList, copies, sharded, refuseFollower, advised }, init)
+  const content = new ContentOperations(
+    { pins, connector, denyList, copies, sharded, refuseFollower, advised, onRefused },
+    init
+  )
   const repositories = new Repositories({ status, holders })
-  const backup = backupOperations({ ...components, refuseFollower }, init.id)
+  const backup = backupOperations({ ...components, refuseFollower, onRefused }, init.id)
   const nameContents = new NameContents({
     ...components,
     versions: components.series.versions,
@@ -109,7 +118,14 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     },
     names: guardNames(components.names, nameContents, refuseFollower),
     pins: pinOperations({ pins, status, connector: refusing, denyList, refuseFollower, advised }),
-    takedown: { search: components.search },
+    takedown: {
+      search: components.search,
+      async *erase(request, call) {
+        refuseFollower()
+        const readBlocks: ReadBlocks = (cids, signal) => backup.blocks(cids, signal, false)
+        yield* erase({ ...components, id: init.id, readBlocks }, request, call)
+      }
+    },
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
     content: {

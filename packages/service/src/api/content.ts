@@ -23,7 +23,7 @@ import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { AddCall, CatCall, ContentApi, Pins } from '../ports.ts'
+import type { AddCall, CatCall, ContentApi, Pins, Refusal } from '../ports.ts'
 import { PARTS_UNTIL } from '../state/marks.ts'
 import { resolvePath } from './resolve-path.ts'
 
@@ -39,7 +39,7 @@ export interface ContentOperationsComponents {
   readonly connector: IpfsConnector
   readonly denyList?: DenyListSource | undefined
   /** An upload had this denied block. The blocks before it may have been stored. */
-  readonly onRefused?: ((cid: CidString) => void) | undefined
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -103,7 +103,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     try {
       yield* this.#add(entries, asked, call)
     } catch (error) {
-      if (error instanceof DeniedBlockError) this.#parts.onRefused?.(error.cid.toString())
+      if (error instanceof DeniedBlockError) this.#parts.onRefused?.({ cid: error.cid.toString(), bytes: error.bytes })
       throw this.#parts.advised(error)
     }
   }

@@ -32,13 +32,18 @@ import { answerTrash } from './answer-trash.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
 import { type AnswerDenialsComponents, answerDenials } from './remote-denials.ts'
+import { type AnswerErasuresComponents, answerErasures } from './remote-erasures.ts'
 import { answerNames } from './remote-names.ts'
 import { StoringJoins } from './storing-joins.ts'
 
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
 const CATCH_UP_MS = 3_000
 
-export interface AnswerClientsComponents extends FollowComponents, AnswerOwnersComponents, AnswerDenialsComponents {
+export interface AnswerClientsComponents
+  extends FollowComponents,
+    AnswerOwnersComponents,
+    AnswerDenialsComponents,
+    AnswerErasuresComponents {
   readonly rpc: PeerRpc
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
@@ -66,6 +71,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerTrash(components, checks.caughtUp)
   answerOwners(components, checks)
   answerDenials(components, checks)
+  answerErasures(components, checks)
   answerServers(components)
   answerTokens(components)
   answerNames(components.rpc, whenReady(components.ownNames, components.notReady))

@@ -2,6 +2,7 @@
 
 import { ApiError } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
+import type { EraseOperation } from '../state/erase-ops.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { DenialOperation } from '../state/stored-denial.ts'
 import { DENIALS_ARE_OFF, FEATURE_LEVELS } from './feature-levels.ts'
@@ -20,11 +21,12 @@ export function requireDenials(raft: DenialLog['raft']): void {
 /** Resolves once this peer has applied the command. @throws {ApiError} */
 export async function commitDenial(
   { raft, consensus }: DenialLog,
-  operation: DenialOperation,
+  operation: DenialOperation | EraseOperation,
   call: WriteOptions = {}
 ): Promise<void> {
   requireDenials(raft)
   const { result } = await consensus.commit(operation, call)
   if (result.ok || result.code === 'RESULT_GONE') return
+  if (result.code === 'PIN_PROTECTED') throw new ApiError('pin-protected', result.message)
   throw new ApiError(result.code === 'DENIAL_NOT_FOUND' ? 'denial-not-found' : 'bad-request', result.message)
 }

@@ -150,6 +150,7 @@ export class RaftConsensus {
     // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
     if (result.ok || result.code === 'RESULT_GONE') return
     if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
+    if (result.code === 'CONTENT_ERASED') throw new ApiError('content-denied', result.message)
     const [first, ...others] = records()
     if (first === undefined) return
     const more = others.length === 0 ? '' : ` and ${others.length} more`

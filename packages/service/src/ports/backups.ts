@@ -55,8 +55,17 @@ export interface SavedServices {
 export interface BackupApi extends Pick<BackupState, 'series' | 'restoreSeries' | 'owners' | 'restoreOwners'> {
   /** `lines` are those of `state export`, without line feeds. */
   pinset(signal: AbortSignal): Promise<PinsetHead & AsyncDisposable & { lines(): AsyncIterable<readonly string[]> }>
-  /** Answers each CID once, in any order. Asks only members, and stores nothing. @throws {ApiError} `too-many-streams` */
-  blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
+  /**
+   * Answers each CID once, in any order. Asks only members, and stores nothing.
+   *
+   * @param isPatient - whether it waits for members that are down. @default true
+   * @throws {ApiError} `too-many-streams`
+   */
+  blocks(
+    cids: readonly CID[],
+    signal: AbortSignal,
+    isPatient?: boolean
+  ): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: BackupExtra, signal: AbortSignal): Promise<unknown>
   /** For each CID, whether it is pinned and a peer has all of its content. @param owners - who must have pinned each, in place of the operators */
   stored(

@@ -30,7 +30,7 @@ export interface ClusterPeer {
   readonly owners: OwnersApi
   readonly ownerClaims: OwnerClaims
   readonly denials: DenialsApi
-  readonly takedown: Pick<TakedownApi, 'search'>
+  readonly takedown: TakedownApi
   /** The same peer as one owner sees it (`api/owner/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */

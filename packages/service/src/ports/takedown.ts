@@ -64,6 +64,53 @@ export interface ServerSearch {
   answerClients?(here: LocalSearch): void
 }
 
+/** A page of the blocks below an erased one. */
+export interface ErasedBlocks {
+  /** 0 if it is not erased. */
+  readonly erasedIndex: number
+  /** Whether the pages have all blocks. */
+  readonly isComplete: boolean
+  /** The bytes of their CIDs. */
+  readonly blocks: readonly Uint8Array[]
+}
+
+export interface ErasureEnd {
+  readonly isComplete: boolean
+  /** It fails unless the block is erased already. */
+  readonly isRepeat: boolean
+  /** The shards of an upload that was refused for the block. The claims of the upload end too. */
+  readonly shards: readonly CidString[]
+}
+
+/** What an upload or a restore has left that was refused for a block. */
+export interface Refusal {
+  readonly cid: CidString
+  /** They match the CID. */
+  readonly bytes?: Uint8Array | undefined
+  readonly shards?: readonly CidString[] | undefined
+}
+
+/** The steps of an erasure in the log. A client asks a server. `roots` contain the block. A call takes at most 1024 of them, or of blocks. */
+export interface ErasureLog {
+  /** Denies the block. An empty reason keeps the present one. @throws {ApiError} `pin-protected` */
+  begin(request: DenialRequest, roots: readonly CidString[], call: AbortOptions): Promise<void>
+  addBlocks(cid: CidString, blocks: readonly Uint8Array[], call: AbortOptions): Promise<void>
+  /**
+   * Ends all claims on the roots, and on the sharded content that has one of them as a shard. Each peer then wipes.
+   *
+   * @returns the new `erasedIndex`
+   * @throws {ApiError} `pin-protected`, or `denial-not-found`
+   */
+  end(cid: CidString, roots: readonly CidString[], how: ErasureEnd, call: AbortOptions): Promise<number>
+  /** Yields at least one page. */
+  listed(cid: CidString, call: AbortOptions): AsyncIterable<ErasedBlocks>
+}
+
+export interface EraseOptions extends AbortOptions {
+  /** Is called after the search, before anything changes. It throws if the caller has lost its right. */
+  readonly confirm?: () => Promise<void>
+}
+
 export interface TakedownApi {
   /** Asks every member which of its pins and removed pins contain a block. */
   search(cid: CidString, call?: AbortOptions): AsyncIterable<SearchReport>
@@ -72,5 +119,5 @@ export interface TakedownApi {
    *
    * @throws {ApiError} `pin-protected`, before anything has changed
    */
-  erase(request: DenialRequest, call?: AbortOptions): AsyncIterable<ErasureReport>
+  erase(request: DenialRequest, call?: EraseOptions): AsyncIterable<ErasureReport>
 }

@@ -9,7 +9,7 @@ import { rpcMethods } from './methods.ts'
 /** `storing`: a member that only stores. `uninvited`: any other peer that knows the secret. */
 export type PeerLimit = 'storing' | 'uninvited'
 
-const { peer, cluster, pins, tracker, monitor, health, ipfs } = rpcMethods
+const { peer, cluster, pins, tracker, monitor, health, ipfs, erasures } = rpcMethods
 
 const names = (...methods: readonly RpcMethod[]): ReadonlySet<string> => new Set(methods.map(({ name }) => name))
 
@@ -29,12 +29,20 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     pins.refresh,
     tracker.status,
     tracker.check,
-    monitor.push
+    monitor.push,
+    erasures.listed
   )
 }
 
 /** What they are asked: only about themselves. A false answer to other calls would stop a node, or make it give up its data. */
 export const CALLS_TO: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
   uninvited: names(peer.info),
-  storing: names(peer.info, health.links, health.check, ...Object.values(tracker), ...Object.values(ipfs))
+  storing: names(
+    peer.info,
+    health.links,
+    health.check,
+    erasures.progress,
+    ...Object.values(tracker),
+    ...Object.values(ipfs)
+  )
 }

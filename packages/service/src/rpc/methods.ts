@@ -11,6 +11,7 @@ import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
 import { clientMethods } from './client-methods.ts'
 import { denialMethods } from './denial-methods.ts'
+import { erasureMethods } from './erasure-methods.ts'
 import { type RpcMethod, stream, unary } from './method.ts'
 import { ownerMethods } from './owner-methods.ts'
 import {
@@ -160,6 +161,7 @@ export const rpcMethods = {
   owners: ownerMethods,
   search: searchMethods,
   denials: denialMethods,
+  erasures: erasureMethods,
   /** A migration from IPFS Cluster (`move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
   migration: {
     /** Tells a server which peers the caller waits for, and whether its own pins are in the pinset. */

@@ -32,7 +32,7 @@ export const count = z.number().int().nonnegative()
 export const nothing = z.null()
 export const peername = z.string().max(MAX_PEERNAME_BYTES)
 
-function isCid(text: string): boolean {
+export function isCid(text: string): boolean {
   try {
     return parseCid(text) === text
   } catch {

@@ -1,6 +1,7 @@
 /** What the commands of `stored-denial.ts` do to the list of denied content, within one batch. Called by `pin-batch.ts`. */
 
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
+import { chunkKey } from './erase-ops.ts'
 import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
 import type { BatchAccess } from './pin-writes.ts'
 import { DENIAL_PREFIX } from './state-store.ts'
@@ -9,6 +10,7 @@ import {
   encodeDenial,
   hashOfCid,
   type NewDenial,
+  NOT_ERASED,
   type StoredDenial,
   type StoredDenials
 } from './stored-denial.ts'
@@ -52,7 +54,7 @@ export class DenialWrites {
   perform(index: number, operation: DenialOperation): Performed {
     const refused =
       operation.kind === 'deny-add'
-        ? this.#add(index, operation.denial)
+        ? this.add(index, operation.denial)
         : operation.kind === 'deny-remove'
           ? this.#remove(index, operation.cid)
           : this.#restore(index, operation.denials)
@@ -61,10 +63,10 @@ export class DenialWrites {
     return { result: refused === undefined ? { ok: true, kind: 'batch' } : refusal(refused.code, refused.message) }
   }
 
-  #add(index: number, denial: NewDenial): Refused | undefined {
+  add(index: number, denial: NewDenial): Refused | undefined {
     const refused = this.excess([denial.cid])
     if (refused !== undefined) return refused
-    const before = this.get(denial.cid) ?? { ...denial, erasedIndex: 0 }
+    const before = this.get(denial.cid) ?? { ...denial, ...NOT_ERASED }
     this.put(index, { ...before, path: denial.path || before.path, reason: denial.reason, by: denial.by })
     return undefined
   }
@@ -72,6 +74,8 @@ export class DenialWrites {
   #remove(index: number, cid: CidString): Refused | undefined {
     const hash = hashOfCid(cid)
     if (!this.all.has(hash)) return { code: 'DENIAL_NOT_FOUND', message: `${cid} is not in the list of denied content` }
+    for (let left = this.all.get(hash)!.chunkCount; left > 0; left--)
+      this.#batch.set(chunkKey(cid, left - 1), undefined)
     this.#own().delete(hash)
     this.#batch.set(DENIAL_PREFIX + hash, undefined)
     this.#batch.chain(index, OUTCOME.denial, Buffer.from(hash))
@@ -83,7 +87,7 @@ export class DenialWrites {
     if (refused !== undefined) return refused
     for (const { erased, ...denial } of denials) {
       const before = this.get(denial.cid)
-      if (before === undefined) this.put(index, { ...denial, erasedIndex: erased ? index : 0 })
+      if (before === undefined) this.put(index, { ...denial, ...NOT_ERASED, erasedIndex: erased ? index : 0 })
       else if (erased && before.erasedIndex === 0) this.put(index, { ...before, erasedIndex: index })
     }
     return undefined

@@ -1,12 +1,32 @@
 /** The list of denied content in memory. A part of `pinset-state.ts`, which applies the commands (`denial-writes.ts`). */
 
+import type { CidString } from '@quorate/client/api'
+import { chunkKey, decodeChunk } from './erase-ops.ts'
 import { scan } from './level-store.ts'
 import { DENIAL_PREFIX, type StateStore } from './state-store.ts'
-import { decodeDenial, type StoredDenial, type StoredDenials } from './stored-denial.ts'
+import { decodeDenial, hashOfCid, type StoredDenial, type StoredDenials } from './stored-denial.ts'
 
 export class DenialsState {
   #all: StoredDenials = new Map()
   readonly #listeners = new Set<() => void>()
+  readonly #current: () => StateStore
+
+  /** @param current - the database, which a restore replaces */
+  constructor(current: () => StateStore) {
+    this.#current = current
+  }
+
+  isErased(cid: CidString): boolean {
+    return this.#all.size > 0 && (this.#all.get(hashOfCid(cid))?.erasedIndex ?? 0) > 0
+  }
+
+  /** A part of the list of the blocks below an erased one, as the bytes of their CIDs. */
+  async chunk(erased: CidString, number: number): Promise<readonly Uint8Array[] | undefined> {
+    const store = this.#current()
+    const done = store.use()
+    const record = await store.get(chunkKey(erased, number)).finally(done)
+    return record && decodeChunk(record).blocks
+  }
 
   /** Another map after each change, in which unchanged denials are the same objects. */
   get all(): StoredDenials {

@@ -12,6 +12,7 @@ import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
 import type { Holder, Removal, StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
+import { type EraseOperation, writeEraseOperation } from './erase-ops.ts'
 import type { Refused } from './op-results.ts'
 import { type OwnerErrorCode, type OwnerOperation, writeOwnerOperation } from './owner-ops.ts'
 import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
@@ -99,6 +100,7 @@ export type Operation =
   | { readonly kind: 'upload-spend'; readonly id: string }
   | NameOperation
   | DenialOperation
+  | EraseOperation
   | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
@@ -170,6 +172,8 @@ export type OpErrorCode =
   | NameErrorCode
   | OwnerErrorCode
   | DenialErrorCode
+  /** The CID to claim is erased. */
+  | 'CONTENT_ERASED'
   /** The series is no longer as the command expects it. */
   | 'SERIES_CHANGED'
   /** The command cannot be decoded. */
@@ -225,7 +229,10 @@ export const KIND = {
   'owner-settle': 31,
   'deny-add': 43,
   'deny-remove': 44,
-  'deny-restore': 45
+  'deny-restore': 45,
+  'erase-begin': 46,
+  'erase-list': 47,
+  erase: 48
 } as const
 
 /**
@@ -315,6 +322,10 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'deny-remove':
     case 'deny-restore':
       return writeDenialOperation(writer.u8(KIND[operation.kind]), operation)
+    case 'erase-begin':
+    case 'erase-list':
+    case 'erase':
+      return writeEraseOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }
 

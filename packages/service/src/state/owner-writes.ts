@@ -6,6 +6,7 @@
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claim, Holder, OwnedPin, Removal } from '../ports.ts'
 import { merge, ownerHolder } from './claims.ts'
+import { erasedMessage } from './erase-ops.ts'
 import { unmanaged } from './marks.ts'
 import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
 import type { OpErrorCode, PurgedEntry } from './ops.ts'
@@ -174,6 +175,7 @@ export class OwnerWrites {
   ): Planned | Refused {
     const owner = this.get(name)
     if (owner === undefined) return missing(name)
+    if (this.#batch.isErased(pin.cid)) return { code: 'CONTENT_ERASED', message: erasedMessage(pin.cid) }
     const invalid = (why: string): Refused => ({ code: 'INVALID_CLAIM', message: `cannot pin ${pin.cid}: ${why}` })
     if (pin.type !== 'pin' || pin.protected === true || pin.reference !== undefined)
       return invalid('an owner has no sharded or protected pins')
@@ -264,6 +266,12 @@ export class OwnerWrites {
       const after = ending(before, ({ holder }) => holder === ownerHolder(name, 'trash'))
       this.#plan(step, before, { ...after, removed: undefined }).write()
     }
+  }
+
+  /** Ends all that the owner has of a CID, also in its trash. */
+  erase(step: Step, name: string, cid: CidString): void {
+    if (this.#batch.get(ownedKey(name, cid)) !== undefined)
+      this.#plan(step, this.#read(name, cid), noContent(name, cid)).write()
   }
 
   has(name: string, holder: Holder, cid: CidString): boolean {

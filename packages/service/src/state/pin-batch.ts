@@ -12,6 +12,7 @@ import type { SessionTable } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
 import { DenialWrites } from './denial-writes.ts'
+import { performErase } from './erase-writes.ts'
 import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
@@ -57,6 +58,7 @@ export class PinBatch {
   readonly #touchedPeers = new Set<PeerIdString>()
   readonly #tokensBefore: TokenTable
 
+  readonly #access: BatchAccess
   readonly #sessions: SessionTable
   readonly #digestHead = Buffer.alloc(7)
 
@@ -77,8 +79,10 @@ export class PinBatch {
       chain: (index, outcome, effect) => this.#chain(index, outcome, effect),
       names: () => this.names,
       changeName: (index, operation) => this.#changeName(index, operation),
-      endTokensOf: (owner) => this.#endTokensOf(owner)
+      endTokensOf: (owner) => this.#endTokensOf(owner),
+      isErased: (cid) => (this.denials.get(cid)?.erasedIndex ?? 0) > 0
     }
+    this.#access = access
     this.denials = new DenialWrites(access, denials)
     this.pins = new PinWrites(access, pinCount, series, owners)
     this.digest = digest
@@ -169,6 +173,10 @@ export class PinBatch {
       case 'deny-remove':
       case 'deny-restore':
         return this.denials.perform(index, operation)
+      case 'erase-begin':
+      case 'erase-list':
+      case 'erase':
+        return performErase({ batch: this.#access, pins: this.pins, denials: this.denials }, index, operation)
       case 'peer-record':
       case 'client-join':
       case 'peer-admit':

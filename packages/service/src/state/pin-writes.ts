@@ -22,6 +22,7 @@ import {
   withoutClaim,
   withoutOwners
 } from './claims.ts'
+import { type Ending, erasedMessage } from './erase-ops.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
@@ -71,6 +72,7 @@ export interface BatchAccess {
   names(): StoredNames
   changeName(index: number, operation: NameOperation): Performed
   endTokensOf(owner: string): void
+  isErased(cid: CidString): boolean
 }
 
 /** The command that is being applied. */
@@ -107,6 +109,10 @@ export class PinWrites {
 
   /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
   addKeys(operation: DecodedOperation, keys: Set<string>): void {
+    for (const { cid, holder } of 'endings' in operation ? operation.endings : []) {
+      const [cidBytes, owner] = [cidToBytes(cid), holder && ownerOf(holder)]
+      keys.add(pinKey(cidBytes)).add(owner === undefined ? trashKey(cidBytes) : ownedKey(owner, cid))
+    }
     const owner = 'owner' in operation ? operation.owner : operation.scope && ownerOf(operation.scope.holder)
     if (owner !== undefined) {
       for (const cid of this.#cidsIn(operation)) keys.add(ownedKey(owner, cid)).add(pinKey(cidToBytes(cid)))
@@ -163,6 +169,23 @@ export class PinWrites {
         }
         return this.#ended(step)
     }
+  }
+
+  /** The caller has checked that the pin is not protected. */
+  erase(index: number, { cid, holder }: Ending): void {
+    const step = { index, removal: undefined, scope: { holder: OPERATORS } } as const
+    const [cidBytes, owner] = [cidToBytes(cid), holder && ownerOf(holder)]
+    if (owner !== undefined) {
+      this.owners.erase(step, owner, cid)
+      return
+    }
+    const before = this.#read(step, cidBytes)
+    if (before?.claims.some((claim) => (holder === undefined ? !isOfOwner(claim) : claim.holder === holder)))
+      this.#release(step, before, holder)
+    const entry = this.#batch.get(trashKey(cidBytes))
+    if (entry === undefined) return
+    this.#batch.set(trashKey(cidBytes), undefined)
+    this.#batch.chain(index, OUTCOME.purged, entry)
   }
 
   /** A command with the holder of an owner. Its pins have a command of their own, because each has a size and a result. */
@@ -241,6 +264,7 @@ export class PinWrites {
   }
 
   #claim(step: Step, { pin, cidBytes, record }: Command<'pin'>): Performed {
+    if (this.#batch.isErased(pin.cid)) return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
     const { holder = OPERATORS, replaces } = step.scope ?? {}
     const before = this.#read(step, cidBytes)
     const isPlain = step.scope === undefined || (holder === OPERATORS && !isMarked(pin))
@@ -339,6 +363,9 @@ export class PinWrites {
     const before = this.series.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
+    // Before the name changes, so that it does not point to content that is refused.
+    if (pin !== undefined && this.#batch.isErased(pin.cid))
+      return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
     if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
     if (pin !== undefined) {

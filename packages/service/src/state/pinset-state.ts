@@ -81,7 +81,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
-  readonly denials: Pick<DenialsState, 'all' | 'watch'>
+  readonly denials: Omit<DenialsState, 'load' | 'publish'>
   claims(cid: CidString): Promise<ClaimedPin | undefined>
   /** The same as `list`, with the claims. */
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
@@ -166,7 +166,7 @@ class LevelPinsetState implements PinsetState {
   readonly discarded: boolean
   readonly peerRecords: PeerRecords = { list: () => this.#listPeers(), get: (peer) => this.#peers.get(peer) }
   readonly owners = new OwnersState(() => this.#store)
-  readonly denials = new DenialsState()
+  readonly denials = new DenialsState(() => this.#store)
   readonly #folder: string
   readonly #onChange: PinsetListener
   #store: StateStore

@@ -6,6 +6,7 @@ import type { SessionStamp } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import { idIn, isOfOwner, ownerOf } from './claims.ts'
+import { type EraseOperation, readEraseOperation } from './erase-ops.ts'
 import {
   type CidBytes,
   type ClaimScope,
@@ -25,6 +26,7 @@ import { type DenialOperation, readDenialOperation } from './stored-denial.ts'
 import { decodeName, type NameOperation } from './stored-name.ts'
 
 const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle'] as const
+const ERASE_KINDS = ['erase-begin', 'erase-list', 'erase'] as const
 const DENIAL_KINDS = ['deny-add', 'deny-remove', 'deny-restore'] as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
@@ -46,6 +48,7 @@ type DecodedKind =
   | NameOperation
   | OwnerOperation
   | DenialOperation
+  | EraseOperation
   | DecodedPinChange
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
@@ -215,6 +218,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     default: {
       const ofOwner = OWNER_KINDS.find((name) => KIND[name] === kind)
       if (ofOwner !== undefined) return ended(reader, readOwnerOperation(ofOwner, reader))
+      const ofErasure = ERASE_KINDS.find((name) => KIND[name] === kind)
+      if (ofErasure !== undefined) return ended(reader, readEraseOperation(ofErasure, reader))
       const ofDenial = DENIAL_KINDS.find((name) => KIND[name] === kind)
       if (ofDenial !== undefined) return ended(reader, readDenialOperation(ofDenial, reader))
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)

@@ -5,7 +5,8 @@
  *   magic `QSNP`, version byte, varint index, varint digest
  *   records: kind byte, length-prefixed bytes. First the pins by the bytes of their CIDs, then the peer records by peer ID, then the
  *   session records by key: length-prefixed key, value. Then the access tokens by ID, the entries of the trash by CID,
- *   the IDs of revoked tokens, the IPNS names by ID, the series by ID, the owners by name, their claims by owner and CID, and the denials by multihash
+ *   the IDs of revoked tokens, the IPNS names by ID, the series by ID, the owners by name, their claims by owner and CID, the denials by multihash,
+ *   and the lists of erased blocks
  *   kind 0, varint number of pins, of peer records, and of session records; of each further kind, if there are any
  *
  * The snapshot of a state at an index has the same bytes on every peer. A chunk may end in the middle of a record. Raft's manifest has the
@@ -34,7 +35,8 @@ const RECORD = {
   series: 8,
   owner: 9,
   owned: 10,
-  denial: 11
+  denial: 11,
+  erased: 12
 } as const
 const RECORD_NAMES = [
   undefined,
@@ -48,10 +50,11 @@ const RECORD_NAMES = [
   'series',
   'owner',
   'owned',
-  'denial'
+  'denial',
+  'erased'
 ] as const
 /** Their counts are written only if there are any. */
-const FURTHER_KINDS = ['token', 'removed', 'revoked', 'name', 'series', 'owner', 'owned', 'denial'] as const
+const FURTHER_KINDS = ['token', 'removed', 'revoked', 'name', 'series', 'owner', 'owned', 'denial', 'erased'] as const
 
 /** Half of what Raft's store accepts, so that a record of the maximum size still fits into the buffer. */
 const CHUNK_BYTES = 512 * 1024
@@ -81,7 +84,8 @@ const noCounts = (): Record<StoredRecord['kind'], number> => ({
   series: 0,
   owner: 0,
   owned: 0,
-  denial: 0
+  denial: 0,
+  erased: 0
 })
 
 /** Writes the stream. Holds one chunk and one record in memory. */

@@ -1,6 +1,7 @@
 import { MalformedError } from '@quorate/base'
 import { SessionTable } from '@quorate/raft'
 import { decodeTokenRecord } from './access-token.ts'
+import { chunkKey, decodeChunk } from './erase-ops.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import { type LevelSnapshot, scan } from './level-store.ts'
 import { decodeOwned, isPending, ownedKey, pendingKey } from './owned-content.ts'
@@ -12,6 +13,7 @@ import { decodeSeries } from './series.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
 import {
   DENIAL_PREFIX,
+  ERASED_PREFIX,
   NAME_PREFIX,
   OWNED_PREFIX,
   OWNER_PREFIX,
@@ -54,6 +56,7 @@ export async function* recordsOf(
   for await (const [, value] of scan(store.store, OWNER_PREFIX, { snapshot, signal })) yield { kind: 'owner', value }
   for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
   for await (const [, value] of scan(store.store, DENIAL_PREFIX, { snapshot, signal })) yield { kind: 'denial', value }
+  for await (const [, value] of scan(store.store, ERASED_PREFIX, { snapshot, signal })) yield { kind: 'erased', value }
 }
 
 /** Fills an empty database from a snapshot and checks every record. @throws {SnapshotUnreadableError} */
@@ -130,6 +133,11 @@ class Filling {
       case 'denial':
         this.#write(DENIAL_PREFIX + hashOfCid(decodeDenial(record.value).cid), record.value)
         break
+      case 'erased': {
+        const { erased, number } = decodeChunk(record.value)
+        this.#write(chunkKey(erased, number), record.value)
+        break
+      }
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
         break

@@ -4,6 +4,7 @@
  *
  *   /c/<owner>/<hex of the CID>    all that an owner has of a CID (`owned-content.ts`)
  *   /d/<hex of the multihash>      a denial (`stored-denial.ts`)
+ *   /e/<hex of the multihash>/<n>  a chunk of the list of blocks below an erased one (`erase-ops.ts`)
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
  *   /o/<name>                      an owner, with its limits and usage (`stored-owner.ts`)
@@ -42,6 +43,7 @@ import { DamagedTableError, openVerifiedStore } from './level-tables.ts'
 
 export const OWNED_PREFIX = '/c/'
 export const DENIAL_PREFIX = '/d/'
+export const ERASED_PREFIX = '/e/'
 export const SERIES_PREFIX = '/f/'
 export const NAME_PREFIX = '/n/'
 export const OWNER_PREFIX = '/o/'

@@ -9,7 +9,13 @@ import { MAX_BY_LENGTH } from './removed-pin.ts'
 const RECORD_VERSION = 1
 
 export type NewDenial = Omit<Denial, 'erased'>
-export type StoredDenial = NewDenial & DeniedBlock
+export interface StoredDenial extends NewDenial, DeniedBlock {
+  /** Of the list of the blocks below it (`erase-ops.ts`). */
+  readonly chunkCount: number
+  /** Whether that list has all of them. */
+  readonly isComplete: boolean
+}
+export const NOT_ERASED = { erasedIndex: 0, chunkCount: 0, isComplete: false } as const
 /** By `hashOfCid`. */
 export type StoredDenials = ReadonlyMap<string, StoredDenial>
 
@@ -31,7 +37,7 @@ export function hashOfCid(cid: CidString): string {
   return Buffer.from(bytes.subarray(start)).toString('hex')
 }
 
-export const shownDenial = ({ erasedIndex, ...denial }: StoredDenial): Denial => ({
+export const shownDenial = ({ erasedIndex, chunkCount: _count, isComplete: _is, ...denial }: StoredDenial): Denial => ({
   ...denial,
   erased: erasedIndex > 0
 })
@@ -69,14 +75,23 @@ export function readDenial(reader: ByteReader): NewDenial {
 }
 
 export const encodeDenial = (denial: StoredDenial): Uint8Array =>
-  writeDenial(new ByteWriter().u8(RECORD_VERSION), denial).varint(denial.erasedIndex).finish()
+  writeDenial(new ByteWriter().u8(RECORD_VERSION), denial)
+    .varint(denial.erasedIndex)
+    .varint(denial.chunkCount)
+    .u8(Number(denial.isComplete))
+    .finish()
 
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeDenial(bytes: Uint8Array): StoredDenial {
   const reader = new ByteReader(bytes)
   const version = reader.u8()
   if (version !== RECORD_VERSION) throw new MalformedError(`the record of a denial has the unknown version ${version}`)
-  const denial = { ...readDenial(reader), erasedIndex: reader.varint() }
+  const denial = {
+    ...readDenial(reader),
+    erasedIndex: reader.varint(),
+    chunkCount: reader.varint(),
+    isComplete: reader.u8() === 1
+  }
   reader.end()
   return denial
 }

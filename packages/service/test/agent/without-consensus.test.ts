@@ -14,6 +14,7 @@ import { createMetricStore } from '../../src/monitor/metric-store.ts'
 import type {
   BackupState,
   ClusterPeer,
+  ErasureLog,
   OwnNames,
   Pins,
   PinsetListener,
@@ -125,6 +126,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
           watch: () => () => undefined
         } as unknown as ClusterPeer['denials'],
         serverSearch: {} as ServerSearch,
+        erasures: {} as ErasureLog,
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,

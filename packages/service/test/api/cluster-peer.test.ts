@@ -125,6 +125,7 @@ function setUp({
     withEntry: () => assert.fail('not used'),
     names: () => new Map(),
     series: () => new Map(),
+    denials: { isErased: () => false } as unknown as LocalPinsComponents['state']['denials'],
     count: () => pins.length,
     search: async () => ({ pins, next: undefined })
   }
@@ -170,6 +171,8 @@ function setUp({
         typeof createClusterPeer
       >['denials'],
       search: () => ReadableStream.from([]),
+      erasures: {} as Parameters<typeof createClusterPeer>[0]['erasures'],
+      erasing: { progress: () => assert.fail('not used'), refused: () => undefined },
       ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],
       series: {} as Parameters<typeof createClusterPeer>[0]['series'],

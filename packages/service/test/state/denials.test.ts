@@ -7,7 +7,13 @@ import { DenialReceiver, DenialSender } from '../../src/client-role/followed-den
 import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
 import { decodeOperation } from '../../src/state/read-op.ts'
-import { type DenialOperation, hashOfCid, type StoredDenial, shownDenial } from '../../src/state/stored-denial.ts'
+import {
+  type DenialOperation,
+  hashOfCid,
+  NOT_ERASED,
+  type StoredDenial,
+  shownDenial
+} from '../../src/state/stored-denial.ts'
 import { commands, temporaryFolder, testCid } from './fixtures.ts'
 
 const SEEDED = { seed: 52, numRuns: 200 }
@@ -139,7 +145,7 @@ describe('the denials of a client', () => {
     new Map(
       Array.from({ length: to - from }, (_, at) => testCid(from + at)).map((cid) => [
         hashOfCid(cid),
-        { ...denial(cid), erasedIndex }
+        { ...denial(cid), ...NOT_ERASED, erasedIndex }
       ])
     )
   const blocksOf = (list: Map<string, StoredDenial>) =>

@@ -1,6 +1,12 @@
 /** The list of denied content. IPFS Cluster's API does not have these routes. */
 
-import { denialCodec, denialRequestCodec } from '../denial-codec.ts'
+import {
+  denialCodec,
+  denialRequestCodec,
+  erasureReportCodec,
+  erasureRequestCodec,
+  resolvedPathCodec
+} from '../denial-codec.ts'
 import { formatContentPath, parseContentPath } from '../identifiers.ts'
 import { objectOf, route, streamOf } from './declare.ts'
 import { cidParams, type PathParams } from './parameters.ts'
@@ -34,5 +40,18 @@ export const denialRoutes = {
     query: pathQuery,
     answer: objectOf(denialCodec),
     meaning: 'The same for the content at a path.'
+  }),
+  denialResolve: route('GET', '/denials/resolve', {
+    role: 'admin',
+    query: pathQuery,
+    answer: objectOf(resolvedPathCodec),
+    meaning: 'The CID that a denial of this path is about.'
+  }),
+  erase: route('POST', '/erasures', {
+    role: 'admin',
+    body: erasureRequestCodec,
+    answer: streamOf(erasureReportCodec),
+    meaning:
+      'Denies a block, removes every pin that contains it, and wipes it from the peers. The body is that of a denial, and needs no reason. The last line says which peers are outstanding.'
   })
 }

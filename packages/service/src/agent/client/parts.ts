@@ -15,6 +15,7 @@ import { remoteTokens } from '../../client-role/followed-tokens.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { remoteDenials } from '../../client-role/remote-denials.ts'
+import { remoteErasures } from '../../client-role/remote-erasures.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
 import { remoteOwnerClaims, remoteOwners } from '../../client-role/remote-owners.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
@@ -118,6 +119,7 @@ export async function openClientParts(
       ownerClaims: remoteOwnerClaims({ rpc, link, seen, pins }),
       denials: remoteDenials({ rpc, link, seen, pins }, denials),
       serverSearch: remoteSearch(link),
+      erasures: remoteErasures({ link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),

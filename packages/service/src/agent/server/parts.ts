@@ -95,7 +95,7 @@ export async function openServerParts(
   let tracker: LocalPinTracker | undefined
   const { trash, content } = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
   const { owners, ownerClaims, fetchWorker } = createOwners(server, { content, requests: server.ownerRequests })
-  const series = createSeries(server, ipfs, ownerClaims)
+  const series = createSeries(server, ipfs, node.endpoints.denyList, ownerClaims)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
     repair,
@@ -181,6 +181,7 @@ function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts
     backupState: server.backupState,
     names: server.ownNames,
     denials: server.denials,
+    erasures: server.erasures,
     holdsPins: true,
     pinset: server.pinset,
     monitor,

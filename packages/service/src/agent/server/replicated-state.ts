@@ -38,6 +38,7 @@ import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
 import { LocalDenials } from '../../takedown/local-denials.ts'
+import { LocalErasures } from '../../takedown/local-erasures.ts'
 import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
@@ -83,6 +84,7 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly shards: ShardClaims
   readonly ownerRequests: OwnerRequests
   readonly denials: LocalDenials
+  readonly erasures: LocalErasures
   readonly tokens: AccessTokens
   readonly ownNames: LocalNames
   /** Not started yet. */
@@ -152,6 +154,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
   const denials = new LocalDenials({ raft, consensus, state, pins, answers: readiness.answers() })
+  const erasures = new LocalErasures({ raft, consensus, state, pins, shards, connector: init.connector })
   const running = parts.move()
   return {
     members,
@@ -162,6 +165,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     shards,
     ownerRequests,
     denials,
+    erasures,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     backupState,
     ownNames,
@@ -193,6 +197,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           pins,
           backupState,
           denials,
+          erasures,
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),

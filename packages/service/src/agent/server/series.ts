@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import { measureOf, ownerCounters } from '../../api/owner/view-series.ts'
 import { copiesOf } from '../../api/versions.ts'
 import { whenReady } from '../../client-role/answer-clients.ts'
@@ -14,13 +15,15 @@ import { SeriesWriter } from '../../names/versions/series-writer.ts'
 import type { LocalOwnerClaims } from '../../owners/local-claims.ts'
 import type { ClusterPeer, SeriesParts } from '../../ports.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { refuseDenied } from '../../takedown/refusing-connector.ts'
 import type { ResolvingIpfsNode } from '../shared/names.ts'
 import type { Peer } from '../shared/peer.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 
 export function createSeries(
   { stored, consensus, pins, shards, members, raft, ownNames, readiness }: ReplicatedState,
-  { names, connector }: ResolvingIpfsNode,
+  { names, connector, refusing }: ResolvingIpfsNode,
+  denyList: DenyListSource,
   ownerClaims: Pick<LocalOwnerClaims, 'ofSeries'>
 ): SeriesParts & { start(rpc: PeerRpc, peer: Peer): AsyncDisposable } {
   // The peer is made of these parts, so it comes later.
@@ -42,7 +45,8 @@ export function createSeries(
   const follows = new LocalFollows({
     writer,
     names,
-    connector,
+    connector: refusing,
+    refuseDenied: (cid) => refuseDenied(denyList, cid),
     measure: async (...call) => await (await started.promise).measured.measure(...call)
   })
   return {

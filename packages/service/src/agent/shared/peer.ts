@@ -43,9 +43,9 @@ import type {
   ClusterHealth,
   ClusterPeer,
   Denials,
+  ErasureLog,
   Informer,
   Kept,
-  LocalSearch,
   Members,
   PinRecordReader,
   Pins,
@@ -56,7 +56,6 @@ import type {
   Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
-import { createLocalSearch } from '../../takedown/local-search.ts'
 import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
@@ -65,6 +64,7 @@ import { type AllCopyCalls, type CopyCallsComponents, connectCopyCalls } from '.
 import type { IpfsNode } from './ipfs-node.ts'
 import type { ResolvingIpfsNode } from './names.ts'
 import { noteMetric } from './swarm-news.ts'
+import { createTakedown, type Takedown } from './takedown.ts'
 
 /** How long a peer may be down before its pins move to others; undefined: they never do. */
 export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
@@ -101,6 +101,7 @@ export interface PeerSources {
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
   readonly denials: Denials
+  readonly erasures: ErasureLog
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState
@@ -144,16 +145,8 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
   const exchange: MetricsExchange = createExchange(node, ipfs, sources, tracker)
   const workers = new Workers(() => node.endpoints.denyFiles.statuses())
   const onCollected = (): void => exchange.refresh(config.informer.disk?.metricType ?? '')
-  const searchHere = createLocalSearch({
-    ...sources,
-    id,
-    rpc: node.network.rpc,
-    connector,
-    tracker,
-    folder: config.folder
-  })
-  sources.serverSearch.answerClients?.(searchHere)
-  const api = createApi(node, ipfs, sources, { tracker, calls, searchHere, workers, onCollected })
+  const takedown = createTakedown(node, sources, { connector, tracker })
+  const api = createApi(node, ipfs, sources, { tracker, calls, takedown, workers, onCollected })
   // Begins with the latest changes, which are in memory.
   const { leader, followPins = async (listener) => pins.follow(listener, 0) } = sources
   const events = new EventHub({ peer: api, members, pins, leader, tracker, followPins, logger: logger('events') }, id)
@@ -173,6 +166,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
       }
       await tracker.start()
       parts.defer(() => tracker.stop())
+      parts.use(workers.run(takedown.erasing))
       const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
       if (measuring) {
         parts.use(workers.run(measuring))
@@ -303,10 +297,10 @@ function createApi(
   {
     tracker,
     calls,
-    searchHere,
+    takedown,
     workers,
     onCollected
-  }: Holder & { readonly searchHere: LocalSearch; readonly workers: Workers; readonly onCollected: () => void }
+  }: Holder & { readonly takedown: Takedown; readonly workers: Workers; readonly onCollected: () => void }
 ): ClusterPeer {
   const { config, network, logger, version } = node
   const { id, libp2p, rpc } = network
@@ -343,7 +337,7 @@ function createApi(
       rpc,
       directory,
       copies,
-      search: (cid, call) => sources.serverSearch.everywhere(cid, searchHere, call),
+      ...takedown,
       services: savedServicesOf(node.endpoints.registry),
       ipfsNodeOf,
       logger: logger('cluster'),

@@ -75,7 +75,8 @@ export class ClusterBlocks {
     )
   }
 
-  async *read(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Read> {
+  /** @param isPatient - false: a member that is down or fails is not awaited */
+  async *read(cids: readonly CID[], signal: AbortSignal, isPatient = true): AsyncGenerator<Read> {
     for (let from = 0; from < cids.length; from += MAX_CIDS) {
       const wanted = new Set<Wanted>()
       for (const cid of cids.slice(from, from + MAX_CIDS)) {
@@ -89,18 +90,19 @@ export class ClusterBlocks {
         // This peer is asked again below, and awaited like any other.
         signal.throwIfAborted()
       }
-      yield* this.#takeFromMembers(wanted, signal)
+      yield* this.#takeFromMembers(wanted, isPatient, signal)
       for (const { cid } of wanted) yield { cid, bytes: undefined }
     }
   }
 
   /** Asks each member, and then again those that have failed and are awaited. */
-  async *#takeFromMembers(wanted: Set<Wanted>, signal: AbortSignal): AsyncGenerator<Read> {
-    for (let open = this.#order(); wanted.size > 0 && open.length > 0; ) {
+  async *#takeFromMembers(wanted: Set<Wanted>, isPatient: boolean, signal: AbortSignal): AsyncGenerator<Read> {
+    let open = this.#order().filter(({ id, status }) => isPatient || id === this.#self || status === 'alive')
+    while (wanted.size > 0 && open.length > 0) {
       const awaited = new Set<PeerIdString>()
       for (const member of open)
         if (wanted.size > 0 && (yield* this.#takeFrom(member, wanted, signal))) awaited.add(member.id)
-      open = this.#order().filter(({ id }) => awaited.has(id))
+      open = this.#order().filter(({ id }) => isPatient && awaited.has(id))
       if (wanted.size > 0 && open.length > 0) await delay(RETRY_MS, undefined, { signal })
     }
   }

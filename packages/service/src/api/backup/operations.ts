@@ -47,7 +47,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       }
       return { ...rest, lines }
     },
-    async *blocks(cids, signal) {
+    async *blocks(cids, signal, isPatient) {
       // It may not ask the others, so it would report their blocks as missing.
       if (members.list().some(({ id, storing }) => id === self && storing !== undefined))
         throw new ApiError(
@@ -55,7 +55,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
           'this member only stores, and cannot read the whole cluster. Ask another member'
         )
       using _slot = begin('requests for blocks')
-      yield* blocks.read(cids, signal)
+      yield* blocks.read(cids, signal, isPatient)
     },
     extra: (kind, signal) => extras[kind](signal),
     async stored(cids, signal, owners = []) {

@@ -13,12 +13,15 @@ import {
   type RestoreQuery
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { cidText, packCid } from '@quorate/ipfs/dag'
+import { cidText, type DenyListSource, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { holderIds, holdersOf } from '../../pins/upload/copies.ts'
 import { UploadedDag } from '../../pins/upload/uploaded-dag.ts'
-import type { BackupState, Members, Pins } from '../../ports.ts'
+import type { BackupState, Members, Pins, Refusal } from '../../ports.ts'
+import { isCid } from '../../rpc/schemas.ts'
+import { erasedMessage } from '../../state/erase-ops.ts'
+import { SHARD_OF } from '../../state/marks.ts'
 import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
 import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
@@ -26,6 +29,7 @@ const PINS_PER_TURN = 128
 const CONCURRENT_WALKS = 16
 /** If the pins that exist have at most so many holders, each of them gets all blocks. */
 const FEW_PEERS = 4
+const LEFT_OUT_WITH_BYTES = 8
 
 export interface RestorePinsComponents {
   readonly backupState: BackupState
@@ -36,6 +40,9 @@ export interface RestorePinsComponents {
   /** The ID of a member's IPFS node; undefined if unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly self: PeerIdString
+  readonly denyList?: DenyListSource | undefined
+  /** A restore had this erased block, and may have left the blocks below it on disks. */
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined
 }
 
 export interface RestoreRequest {
@@ -51,7 +58,12 @@ interface Entry extends SavedPin {
   exists: boolean
   /** Why its content is not complete. */
   gap?: string | undefined
+  /** It lacks a block because that is erased, so it is refused in any case. */
+  isErased?: boolean
 }
+
+/** The erased blocks of a request, the first ones with their bytes. */
+type LeftOut = Map<CidString, Uint8Array | undefined>
 
 export async function restorePins(
   parts: RestorePinsComponents,
@@ -62,10 +74,19 @@ export async function restorePins(
   const { backupState, connector, manyCopies } = parts
   const results: RestoredPin[] = []
   const entries: Entry[] = []
+  const left: LeftOut = new Map()
+  // At the end, when the blocks below them have arrived.
+  using _erasing = { [Symbol.dispose]: () => left.forEach((bytes, cid) => void parts.onRefused?.({ cid, bytes })) }
   for (const [at, line] of lines.entries()) {
     if (at % PINS_PER_TURN === 0) await threadTurns.next()
     try {
-      entries.push({ at, ...readLine(line), exists: false })
+      const saved = readLine(line)
+      const erased = [saved.pin.cid, rootOfShard(saved.pin)].find((cid) => cid && isErased(parts, parseCid(cid)))
+      if (erased === undefined) entries.push({ at, ...saved, exists: false })
+      else {
+        results[at] = refused(erasedMessage(erased))
+        left.set(erased, undefined)
+      }
     } catch (error) {
       results[at] = refused(errorMessage(error))
     }
@@ -77,16 +98,19 @@ export async function restorePins(
 
   const dag = new UploadedDag()
   const copyTo = { nodes, count: Math.min(1, nodes.length) }
-  const { release } = await connector.putBlocks(noted(blocks, dag), { signal, copyTo }).catch((error: unknown) => {
-    throw error instanceof IpfsRequestError && error.code === 'corrupt'
-      ? new BadRequestError(error.message, { cause: error })
-      : error
-  })
+  const { release } = await connector
+    .putBlocks(noted(parts, blocks, dag, left), { signal, copyTo })
+    .catch((error: unknown) => {
+      throw error instanceof IpfsRequestError && error.code === 'corrupt'
+        ? new BadRequestError(error.message, { cause: error })
+        : error
+    })
   try {
-    await findGaps(entries, dag, connector, signal)
-    const accepted = entries.filter(({ at, gap }) => {
-      if (gap !== undefined && !allowIncomplete) results[at] = refused(gap)
-      return gap === undefined || allowIncomplete
+    await findGaps(parts, entries, dag, signal)
+    const accepted = entries.filter(({ at, gap, isErased }) => {
+      if (gap === undefined || (allowIncomplete && isErased !== true)) return true
+      results[at] = refused(gap)
+      return false
     })
     const committed = await commitSaved(backupState, accepted, signal)
     const awaited: Entry[] = []
@@ -156,8 +180,27 @@ async function chooseReceivers(
   return peers.flatMap((peer) => (peer === self ? undefined : ipfsNodeOf(peer)) ?? [])
 }
 
-async function* noted(blocks: RestoreRequest['blocks'], dag: UploadedDag): AsyncGenerator<IpfsBlock> {
+const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList?.get().block(cid) === 'erased'
+
+/** The mark may be any text. */
+const rootOfShard = ({ type, metadata }: Pin): CidString | undefined =>
+  type === 'shard-pin' && isCid(metadata[SHARD_OF] ?? '') ? metadata[SHARD_OF] : undefined
+
+/** Leaves the erased blocks out, so that the other pins of the request are restored. */
+async function* noted(
+  parts: RestorePinsComponents,
+  blocks: RestoreRequest['blocks'],
+  dag: UploadedDag,
+  left: LeftOut
+): AsyncGenerator<IpfsBlock> {
   for await (const { cid, bytes } of blocks) {
+    if (isErased(parts, cid)) {
+      left.set(
+        cidText(cid),
+        left.size < LEFT_OUT_WITH_BYTES && matchesCid(cid, bytes) ? Uint8Array.from(bytes) : undefined
+      )
+      continue
+    }
     dag.add(cid, bytes)
     // Small blocks share their memory with others, and the connector copies these.
     yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isTransferable: true }
@@ -165,9 +208,9 @@ async function* noted(blocks: RestoreRequest['blocks'], dag: UploadedDag): Async
 }
 
 async function findGaps(
+  parts: RestorePinsComponents,
   entries: readonly Entry[],
   dag: UploadedDag,
-  connector: RestorePinsComponents['connector'],
   signal: AbortSignal
 ): Promise<void> {
   const open = entries.filter(({ pin }) => pin.type !== 'meta-pin').values()
@@ -176,8 +219,11 @@ async function findGaps(
     for (const entry of open) {
       if (++count % PINS_PER_TURN === 0) await threadTurns.next()
       try {
-        const missing = await dag.findMissing(entry.pin, connector, { signal })
-        entry.gap = missing && `its content is not complete: block ${missing} is missing`
+        const missing = await dag.findMissing(entry.pin, parts.connector, { signal })
+        entry.isErased = missing !== undefined && isErased(parts, missing)
+        entry.gap = entry.isErased
+          ? `it contains ${missing}, which the operators have erased`
+          : missing && `its content is not complete: block ${missing} is missing`
       } catch (error) {
         signal.throwIfAborted()
         if (asError(error).name === 'IpfsUnavailableError') throw error

@@ -67,6 +67,8 @@ export interface LocalFollowsComponents {
   readonly writer: SeriesWriter
   readonly names: Pick<Names, 'resolve'>
   readonly connector: Pick<IpfsConnector, 'resolve'>
+  /** @throws if the operators have denied the block */
+  readonly refuseDenied?: (cid: CidString) => void
   /** Fetches content for an owner, and calls `claim` with its size. */
   readonly measure: (
     owner: string,
@@ -232,6 +234,7 @@ export class LocalFollows implements Follows {
     const segments = [...found.segments, ...below.segments]
     const whole = formatContentPath({ namespace: 'ipfs', root, segments })
     const cid = segments.length === 0 ? root : await this.#parts.connector.resolve(whole, { signal })
+    this.#parts.refuseDenied?.(cid)
     return { cid, sequences, ttlMs }
   }
 }

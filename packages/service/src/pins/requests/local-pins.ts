@@ -3,8 +3,9 @@
  * commits the claim through consensus. Reads use the local state of the server.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, errorCode } from '@quorate/base'
 import {
+  ApiError,
   type CidString,
   ConsensusUnavailableError,
   checkPin,
@@ -30,6 +31,7 @@ import {
   withCopiesOfRoot,
   withoutOwners
 } from '../../state/claims.ts'
+import { erasedMessage } from '../../state/erase-ops.ts'
 import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
 import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -53,7 +55,10 @@ export interface LocalPinsComponents {
     RaftConsensus,
     'logPin' | 'logPins' | 'logUnpin' | 'logProtection' | 'readBarrier' | 'hasClaims'
   >
-  readonly state: Pick<PinsetState, 'get' | 'list' | 'count' | 'search' | 'claims' | 'withEntry' | 'names' | 'series'>
+  readonly state: Pick<
+    PinsetState,
+    'get' | 'list' | 'count' | 'search' | 'claims' | 'withEntry' | 'names' | 'series' | 'denials'
+  >
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
@@ -76,6 +81,11 @@ function scopeOf(request: PinsetRequest | undefined, holder: ClaimOptions['holde
 
 /** For the further commands of a request. The number of a client's write is good for one command only. */
 const ownCall = ({ signal, by }: RemovalOptions): RemovalOptions => ({ ...(signal && { signal }), by })
+
+/** A command has the pins of many callers, and the log refuses only the erased ones. Each caller then looks at its own. */
+function unlessErased(error: unknown): void {
+  if (errorCode(error) !== 'content-denied') throw error
+}
 
 export class LocalPins implements Pins {
   readonly #parts: LocalPinsComponents
@@ -105,10 +115,12 @@ export class LocalPins implements Pins {
   async pin(cid: CidString, options: PinOptions, call: WriteOptions = {}): Promise<Pin> {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
+    this.#refuseErased(cid)
     const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.get(pinUpdate)
     const pin = this.#prepare({ cid, options }, existing, source)
-    await consensus.logPin(pin, call)
+    await consensus.logPin(pin, call).catch(unlessErased)
+    this.#refuseErased(cid)
     const isShared = existing?.claims.some(({ holder }) => holder !== OPERATORS) === true
     return (isShared ? await state.get(cid) : undefined) ?? pin
   }
@@ -132,6 +144,7 @@ export class LocalPins implements Pins {
     const refusals = requests.map((request) => {
       const { cid, options } = request
       try {
+        this.#refuseErased(cid)
         if (scopeOf(request, named).holder !== holder)
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
         const source = options.pinUpdate === undefined ? undefined : pins.get(options.pinUpdate)?.pin
@@ -154,9 +167,18 @@ export class LocalPins implements Pins {
     })
     const own = ownCall({ ...call, by: 'upload' })
     const former = await Promise.all([...roots.values()].map((root) => (root ? shards.prepare(root, own) : [])))
-    await consensus.logPins([...records.values()], { ...call, ...scope, onlyNew })
+    await consensus.logPins([...records.values()], { ...call, ...scope, onlyNew }).catch(unlessErased)
     for (const [at, cid] of [...roots.keys()].entries()) await shards.finish(cid, former[at]!, own)
-    return refusals
+    return refusals.map((refusal, at) => refusal ?? this.#erasureOf(requests[at]!.cid))
+  }
+
+  #erasureOf(cid: CidString): Error | undefined {
+    return this.#parts.state.denials.isErased(cid) ? new ApiError('content-denied', erasedMessage(cid)) : undefined
+  }
+
+  #refuseErased(cid: CidString): void {
+    const refusal = this.#erasureOf(cid)
+    if (refusal !== undefined) throw refusal
   }
 
   /**

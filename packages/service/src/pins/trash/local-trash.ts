@@ -16,6 +16,7 @@ import { purgeEntries } from '../../consensus/purge.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Holder, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
 import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
+import { erasedMessage } from '../../state/erase-ops.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -28,7 +29,7 @@ import { listShards, type ShardList } from '../shards/shard-list.ts'
 import { type FoundContent, type KeptContent, worstContent } from './kept-content.ts'
 
 export interface LocalTrashComponents {
-  readonly state: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims'>
+  readonly state: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
@@ -145,6 +146,7 @@ export class LocalTrash implements Trash {
   }
 
   async #whyNot(cid: CidString): Promise<string> {
+    if (this.#parts.state.denials.isErased(cid)) return erasedMessage(cid)
     const { entry } = await this.#parts.state.withEntry(cid)
     const pin = withoutOwners(await this.#parts.state.claims(cid))?.pin
     if (pin !== undefined && (entry === undefined || keepsAllOf(pin, entry.pin))) return 'it is pinned already'

@@ -24,11 +24,20 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import {
+  blockKey,
+  DAG_CBOR,
+  DeniedBlockError,
+  hashFunctionOf,
+  inlineBytes,
+  parseCid,
+  RAW,
+  SHA2_256
+} from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { Pins, PinsetRequest } from '../../ports.ts'
+import type { Pins, PinsetRequest, Refusal } from '../../ports.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import { type Copies, worse } from './copies.ts'
 import { UploadedDag } from './uploaded-dag.ts'
@@ -48,6 +57,7 @@ export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly pins: Pick<Pins, 'get' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
+  readonly onRefused?: (refusal: Refusal) => void
 }
 
 export class ShardedUploads {
@@ -69,6 +79,7 @@ export class ShardedUploads {
     const importing = importFiles(entries, options, call)
     let last: AddedOutput | undefined
     let hasTop = false
+    let denied: CID | undefined
     try {
       for (;;) {
         const step = await importing.next()
@@ -94,10 +105,14 @@ export class ShardedUploads {
           last = { ...output, allocations: [] }
         }
       }
+    } catch (error) {
+      if (error instanceof DeniedBlockError) denied = error.cid
+      throw error
     } finally {
       abandoned.abort()
       await importing.return('').catch(() => undefined)
       await upload.end()
+      if (denied !== undefined) this.#parts.onRefused?.({ cid: denied.toString(), shards: upload.shards })
     }
   }
 }
@@ -134,6 +149,10 @@ class Upload {
     this.#init = init
     this.#shardBytes = Math.max(MIN_SHARD_BYTES, init.options.shardSizeBytes || DEFAULT_SHARD_BYTES)
     this.#dag = init.options.format === 'car' ? new UploadedDag() : undefined
+  }
+
+  get shards(): readonly CidString[] {
+    return this.#shards
   }
 
   async add(block: IpfsBlock): Promise<void> {

@@ -138,7 +138,10 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       blocks: () => [],
       watch: () => () => undefined
     } as unknown as ClusterPeer['denials'],
-    takedown: { search: () => ReadableStream.from([{ found: [], searched: 1, total: 1, unasked: [], done: true }]) },
+    takedown: {
+      search: () => ReadableStream.from([{ found: [], searched: 1, total: 1, unasked: [], done: true }]),
+      erase: () => ReadableStream.from([{ removed: [], erasedAt: [], outstanding: [], done: true }])
+    },
     ownerClaims: {} as ClusterPeer['ownerClaims'],
     ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],

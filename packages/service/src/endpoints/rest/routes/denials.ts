@@ -5,7 +5,7 @@ import { confirmAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
-export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials'>): void {
+export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials' | 'takedown'>): void {
   server.pages(routes.denials, ({ signal }) => peer.denials.list({ signal }))
   server.object(routes.denialAdd, async ({ body: { cid: given, path = '', reason }, by, sender, signal }) => {
     if ((given === undefined) === (path === '')) throw new BadRequestError('the body must have either "cid" or "path"')
@@ -20,5 +20,14 @@ export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denia
     const cid = await peer.denials.find(query.path, 'remove', { signal })
     await confirmAdmitted(sender, signal)
     return await peer.denials.remove(cid, { signal })
+  })
+  server.object(routes.denialResolve, async ({ query, signal }) => ({
+    cid: await peer.denials.find(query.path, 'add', { signal })
+  }))
+  server.pages(routes.erase, async function* ({ body: { cid: given, path = '', reason = '' }, by, sender, signal }) {
+    if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
+    const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
+    const confirm = () => confirmAdmitted(sender, signal)
+    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { signal, confirm })) yield [report]
   })
 }

@@ -1,0 +1,69 @@
+/** `erase`: removes content from the disks of all peers. Not a command of `ipfs-cluster-ctl`. */
+
+import { type ErasureReport, erasureReportCodec, type PinClaims } from '@quorate/client'
+import type { Command } from '../command-table.ts'
+import type { Context } from '../context.ts'
+import { CtlError, exitCodes } from '../io.ts'
+import { printable } from '../layout.ts'
+import { contentOf } from './deny.ts'
+import { showSearch } from './pin-contains.ts'
+
+const counted = (count: number, one: string): string => `${count} ${one}${count === 1 ? '' : 's'}`
+
+/** @throws {CtlError} unless the user agrees */
+async function confirm(context: Context, cid: string, isConfirmed: boolean): Promise<void> {
+  const { io, json } = context
+  // The list would be a second document in the output.
+  const shown = json ? { ...io, writeOut: io.writeErr } : io
+  const { count, protectedCount } = await showSearch({ ...context, io: shown }, cid)
+  if (protectedCount > 0)
+    throw new CtlError(
+      `nothing was erased, because of ${counted(protectedCount, 'protected pin')}. Remove the protection first: quorate-ctl pin unprotect CID`,
+      { exitCode: exitCodes.refused }
+    )
+  if (isConfirmed) return
+  if (io.ask === undefined) throw new CtlError('nothing was erased. Without a terminal, add --yes to erase it')
+  const pins = count === 0 ? '' : `, and remove ${counted(count, 'pin')} with all claims`
+  const answer = await io.ask(`Erase ${cid}${pins}? This cannot be undone [y/N] `)
+  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was erased')
+}
+
+function layoutReport(cid: string, { removed, erasedAt, outstanding }: ErasureReport, nameOf: (id: string) => string) {
+  const names = [...new Set(removed.flatMap((root) => root.names))].sort()
+  const follows = removed.flatMap(({ claims }) => claims.flatMap(({ holder, id }) => (holder === 'follow' ? id : [])))
+  const peers = erasedAt.length + outstanding.length
+  return [
+    `${cid} is denied. Removed pins: ${removed.filter(({ claims }) => claims.length > 0).length}`,
+    ...(names.length > 0 ? [`These names point to nothing until they are published again: ${names.join(', ')}`] : []),
+    ...(follows.length > 0 ? [`These follows have lost their content: ${[...new Set(follows)].join(', ')}`] : []),
+    `Erased on ${erasedAt.length} of ${counted(peers, 'peer')}${erasedAt.length > 0 ? ': ' : ''}${erasedAt.map(nameOf).sort().join(', ')}`,
+    ...outstanding.map(({ peer, peername, why }) => `Outstanding: ${peername || peer}: ${why}`),
+    ...(outstanding.length > 0 ? ['Run this command again to see the present state.'] : [])
+  ]
+    .map(printable)
+    .join('\n')
+}
+
+export const erase: Command = {
+  operands: { usage: '<CID|path>', min: 1, max: 1 },
+  options: {
+    reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
+    yes: { type: 'boolean', describe: 'Do not ask' }
+  },
+  run: async (args, context) => {
+    const { client, signal } = context
+    const content = contentOf(args)
+    const path = content.startsWith('/') ? content : undefined
+    const cid = path === undefined ? content : await client.denials.resolve(path, { signal })
+    const names = new Map(await Array.fromAsync(client.members({ signal }), ({ id, name }) => [id, name] as const))
+    await confirm(context, cid, args.flag('yes'))
+    const removed: PinClaims[] = []
+    let last: ErasureReport | undefined
+    for await (last of client.denials.erase(cid, { reason: args.text('reason'), path, signal }))
+      removed.push(...last.removed)
+    if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
+    await context.print(erasureReportCodec, { ...last, removed }, (report) =>
+      layoutReport(cid, report, (id) => names.get(id) || id)
+    )
+  }
+}

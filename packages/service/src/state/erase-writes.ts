@@ -1,0 +1,61 @@
+/** What the commands of `erase-ops.ts` do, within one batch. Called by `pin-batch.ts`. */
+
+import type { DenialWrites } from './denial-writes.ts'
+import { chunkKey, type EraseOperation, encodeChunk, listLimits } from './erase-ops.ts'
+import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
+import { cidToBytes, isProtected } from './pin-codec.ts'
+import { type BatchAccess, type PinWrites, pinKey } from './pin-writes.ts'
+import { recordIn } from './stored-claims.ts'
+
+interface Writes {
+  readonly batch: BatchAccess
+  readonly pins: PinWrites
+  readonly denials: DenialWrites
+}
+
+/** The reason of a denial that an erasure makes without one. */
+const NO_REASON = 'erased'
+
+export function performErase(writes: Writes, index: number, operation: EraseOperation): Performed {
+  const refused = protectionOf(writes.batch, operation) ?? change(writes, index, operation)
+  if (refused === undefined) writes.batch.chain(index, OUTCOME.batch)
+  else writes.batch.chain(index, OUTCOME.error, Buffer.from(refused.code))
+  return { result: refused === undefined ? { ok: true, kind: 'batch' } : refusal(refused.code, refused.message) }
+}
+
+export const protectedMessage = (cid: string): string =>
+  `cannot erase it, because the protected pin ${cid} contains it. Remove the protection first: quorate-ctl pin unprotect ${cid}`
+
+function protectionOf(batch: BatchAccess, operation: EraseOperation): Refused | undefined {
+  for (const { cid } of operation.kind === 'erase-list' ? [] : operation.endings) {
+    const stored = batch.get(pinKey(cidToBytes(cid)))
+    if (stored !== undefined && isProtected(recordIn(stored)))
+      return { code: 'PIN_PROTECTED', message: protectedMessage(cid) }
+  }
+  return undefined
+}
+
+function change({ batch, pins, denials }: Writes, index: number, operation: EraseOperation): Refused | undefined {
+  if (operation.kind === 'erase-begin') {
+    const { denial } = operation
+    if (denial.reason === '' && denials.get(denial.cid) !== undefined) return undefined
+    return denials.add(index, { ...denial, reason: denial.reason || NO_REASON })
+  }
+  const { erased } = operation
+  const denial = denials.get(erased)
+  if (denial === undefined || (operation.kind === 'erase' && operation.isRepeat && denial.erasedIndex === 0))
+    return { code: 'DENIAL_NOT_FOUND', message: `cannot erase ${erased}: it was allowed again meanwhile` }
+  if (operation.kind === 'erase') {
+    for (const ending of operation.endings) pins.erase(index, ending)
+    denials.put(index, { ...denial, erasedIndex: index, isComplete: denial.isComplete || operation.isComplete })
+    return undefined
+  }
+  const number = denial.chunkCount
+  if (number >= listLimits.chunks)
+    return { code: 'TOO_MANY_DENIALS', message: `cannot erase ${erased}: the list of its blocks is full` }
+  const record = encodeChunk({ erased, number, blocks: operation.blocks })
+  batch.set(chunkKey(erased, number), record)
+  batch.chain(index, OUTCOME.denial, record)
+  denials.put(index, { ...denial, chunkCount: number + 1 })
+  return undefined
+}

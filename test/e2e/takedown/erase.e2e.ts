@@ -1,0 +1,226 @@
+/** Erasing, on three servers and a client that keep removed content. Each test has texts of its own, and looks for them in all files of the data folders. */
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, it } from 'node:test'
+import { type AddOptions, createClient, type ErasureReport, type QuorateClient } from '@quorate/client'
+import { allocationsOf, localStatus, readContent, untilStatus } from '../support/content.ts'
+import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../support/daemon.ts'
+import { addSharded, collectAll, succeed } from '../support/sharded.ts'
+
+const CHUNK_BYTES = 262_144
+
+let one: Daemon
+let two: Daemon
+let three: Daemon
+let client: Daemon
+let all: Daemon[] = []
+let folder = ''
+
+/** A block that is one unique text, again and again. */
+function chunk(bytes = CHUNK_BYTES): { text: string; bytes: Buffer } {
+  const text = randomBytes(16).toString('hex')
+  return { text, bytes: Buffer.alloc(bytes, text) }
+}
+
+async function add(
+  at: QuorateClient,
+  files: Record<string, Buffer>,
+  options: Partial<AddOptions> = {}
+): Promise<string[]> {
+  const sources = Object.entries(files).map(([path, content]) => ({ path, content }))
+  return (await Array.fromAsync(at.add(sources, options))).map(({ cid }) => cid!)
+}
+
+/** The names of the peers for which `grep -r` would find the text. */
+async function having(text: string, peers = all): Promise<string[]> {
+  const names: string[] = []
+  for (const peer of peers) {
+    const files = (await readdir(peer.folder, { recursive: true, withFileTypes: true })).filter((it) => it.isFile())
+    const read = files.map(({ parentPath, name }) => readFile(join(parentPath, name)).catch(() => Buffer.alloc(0)))
+    if ((await Promise.all(read)).some((bytes) => bytes.includes(text))) names.push(peer.name)
+  }
+  return names
+}
+
+const untilGone = (text: string) => until('no peer has the text', async () => (await having(text)).length === 0)
+const erase = async (peer: Daemon, cid: string): Promise<ErasureReport> =>
+  (await Array.fromAsync(peer.client.denials.erase(cid))).at(-1)!
+const statusOf = async (peer: Daemon, path: string): Promise<number> => {
+  const response = await fetch(`${peer.api}/ipfs/${path}`)
+  await response.arrayBuffer()
+  return response.status
+}
+const trashOf = async (at: QuorateClient): Promise<string[]> =>
+  await Array.fromAsync(at.removedPins({}), ({ pin }) => pin.cid)
+const only = (peer: Daemon) => ({ replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [peer.id] })
+
+before(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'quorate-erase-'))
+  const env = { CLUSTER_SECRET: secret(), CLUSTER_KEEPREMOVED: '1h' }
+  all = [...(await bootstrapCluster(3, { env }))]
+  all.push(await Daemon.init({ name: 'client', env: { ...env, CLUSTER_ROLE: 'client' } }))
+  ;[one, two, three, client] = all as [Daemon, Daemon, Daemon, Daemon]
+  await client.start(['--bootstrap', one.address]).ready()
+})
+after(async () => {
+  await cleanUp(all)
+  await rm(folder, { recursive: true, force: true })
+})
+
+it('erases a file on all peers, also on one that was down and had the only copy of a folder with it', async () => {
+  const [shared, bad, unpinned] = [chunk(), chunk(1000), chunk(1000)]
+  const [content, other] = [Buffer.concat([shared.bytes, bad.bytes]), Buffer.concat([shared.bytes, Buffer.from('ok')])]
+  const [cid = ''] = await add(one.client, { content })
+  const [sharing = ''] = await add(one.client, { other })
+  await add(one.client, { unpinned: unpinned.bytes }, { noPin: true })
+  const hidden = (await add(three.client, { content }, { wrapWithDirectory: true, ...only(three) })).at(-1)!
+  await untilStatus(all, cid, 'pinned')
+  await untilStatus(all, sharing, 'pinned')
+  assert.equal((await having(bad.text)).length, 4)
+  await three.stop()
+
+  const unconfirmed = await one.ctl('erase', cid)
+  assert.deepEqual([unconfirmed.code, await statusOf(one, cid)], [1, 200])
+  assert.match(unconfirmed.stdout, new RegExp(`${cid} is needed by`))
+  assert.match(unconfirmed.stderr, /Without a terminal, add --yes/)
+  const { stdout } = await succeed(one, 'erase', cid, '--yes', '--reason', 'notice 7')
+  assert.match(stdout, /^Erased on 3 of 4 peers: client, peer1, peer2\nOutstanding: peer3: it does not answer/m)
+  assert.deepEqual(await having(bad.text), ['peer3'])
+
+  await three.start().ready()
+  assert.deepEqual([await statusOf(three, cid), await statusOf(three, `${hidden}/content`)], [410, 410])
+  await untilGone(bad.text)
+  assert.deepEqual([...(await allocationsOf(one, 'linearizable'))], [sharing])
+  assert.deepEqual([await trashOf(one.client), await having(unpinned.text)], [[], ['peer1']])
+  assert.match((await succeed(two, 'erase', cid, '--yes')).stdout, /^Erased on 4 of 4 peers/m)
+  assert.match((await succeed(two, 'deny', 'ls')).stdout, /\| erased \|.* Reason: notice 7/)
+  for (const peer of all) assert.deepEqual(await readContent(peer, sharing), other)
+})
+
+it('wipes what a collection has left in a pack, and what a refused upload leaves', async () => {
+  const [first, last] = [chunk(), chunk(1000)]
+  const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])
+  // A collection rewrites only a pack of which a fifth is garbage.
+  await add(one.client, { large: randomBytes(8 * CHUNK_BYTES) })
+  const [cid = ''] = await add(one.client, { content })
+  await untilStatus(all, cid, 'pinned')
+  await succeed(one, 'pin', 'rm', cid)
+  await Array.fromAsync(one.client.purgePins({ cids: [cid] }))
+  await collectAll(all)
+  assert.notDeepEqual(await having(last.text), [])
+  assert.deepEqual((await erase(client, cid)).outstanding, [])
+  assert.deepEqual([await having(first.text), await having(last.text)], [[], []])
+
+  // No list has the leaves, because the first block was collected.
+  async function* slowly(): AsyncGenerator<Buffer> {
+    yield content.subarray(0, -1)
+    await until('a leaf has reached a disk', async () => (await having(first.text)).length > 0)
+    yield content.subarray(-1)
+  }
+  const again = Array.fromAsync(two.client.add([{ path: 'again', content: slowly() }]))
+  await assert.rejects(again, { code: 'content-denied' })
+  await assert.rejects(one.client.pin(cid), { code: 'content-denied' })
+  await untilGone(first.text)
+  await untilGone(last.text)
+})
+
+it('ends the versions, the claims of owners and the kept trash that contain a file, unless one is protected', async () => {
+  const [first, last, removed] = [chunk(), chunk(1000), chunk(1000)]
+  const bad = Buffer.concat([first.bytes, last.bytes])
+  const site = async (at: QuorateClient, index: string, files = { 'site/bad': bad }) =>
+    await add(at, { ...files, 'site/index': Buffer.from(index) })
+  await one.client.names.create('www')
+  const [cid = '', , old = ''] = await site(one.client, '1')
+  const current = (await site(one.client, '2')).at(-1)!
+  for (const version of [old, current]) await one.client.versions.publish('www', version, { keep: 5 })
+  const trashed = (await site(one.client, '3')).at(-1)!
+  const [unrelated = ''] = await add(one.client, { removed: removed.bytes })
+  for (const root of [trashed, unrelated]) await one.client.unpin(root)
+  await one.client.ownerCreate('ann', { quotaBytes: 0, maxPins: 0, maxCopies: 0 })
+  const ann = createClient({ baseUrl: one.api, owner: 'ann' })
+  await add(ann, { bad })
+  await ann.unpin((await site(ann, '4')).at(-1)!)
+  await add(ann, { good: Buffer.from('good') }, { rawLeaves: true })
+
+  await one.client.protect(old)
+  const pins = await allocationsOf(one)
+  await assert.rejects(erase(client, cid), { code: 'pin-protected', message: new RegExp(old) })
+  assert.deepEqual([await allocationsOf(one, 'linearizable'), await statusOf(client, cid)], [pins, 200])
+  await one.client.unprotect(old)
+
+  const { stdout } = await succeed(client, 'erase', `/ipfs/${current}/bad`, '--yes')
+  assert.match(stdout, /Removed pins: 5\nThese names point to nothing .*: www\nErased on 4 of 4/)
+  assert.deepEqual([await having(first.text), await having(last.text)], [[], []])
+  assert.deepEqual((await one.client.versions.list('www')).versions, [])
+  assert.deepEqual([await trashOf(one.client), await trashOf(ann)], [[unrelated], []])
+  assert.notDeepEqual(await having(removed.text), [])
+  assert.partialDeepStrictEqual(await Array.fromAsync(one.client.owners()), [{ pins: 1, bytes: 4 }])
+  const [outcome] = await Array.fromAsync(one.client.restorePins({ cids: [cid] }))
+  assert.match(outcome!.error, /was erased/)
+
+  // The folder is still on the disks, as other unpinned content is.
+  await one.client.pin(current, only(one))
+  await untilStatus([one], current, 'pin_error')
+  assert.match((await localStatus(one, current)).error, /erased/)
+  await one.client.unpin(current)
+})
+
+it('erases sharded content with all its shards, and keeps those that it shares', async () => {
+  const [shared, own] = [Array.from({ length: 4 }, () => chunk()), Array.from({ length: 6 }, () => chunk())]
+  const [content, other] = [own, [chunk()]].map((more) => Buffer.concat([...shared, ...more].map(({ bytes }) => bytes)))
+  const copies = { replicationFactorMin: 1, replicationFactorMax: 1 }
+  const sharing = await addSharded(one, other!, copies)
+  const pins = await allocationsOf(one, 'linearizable')
+  // The second upload moves the shards of the first to the trash.
+  await addSharded(two, content!, copies)
+  const cid = await addSharded(one, content!, copies)
+  assert.deepEqual((await erase(three, cid)).outstanding, [])
+  for (const { text } of own) assert.deepEqual(await having(text), [])
+  assert.deepEqual(await allocationsOf(one, 'linearizable'), pins)
+  assert.deepEqual(await readContent(two, sharing), other)
+
+  await assert.rejects(addSharded(one, content!, copies), { code: 'content-denied' })
+  await untilGone(own[0]!.text)
+  assert.deepEqual(await allocationsOf(one, 'linearizable'), pins)
+})
+
+it('restores the other pins of a backup, and follows no name to erased content', async () => {
+  const [bad, good] = [chunk(1000), chunk(1000)]
+  const [cid = '', root = ''] = await add(one.client, { 'folder/bad': bad.bytes })
+  const [kept = ''] = await add(one.client, { good: good.bytes })
+  await one.client.pin(cid)
+  await succeed(one, 'backup', 'create', folder)
+  const { id } = await one.client.names.create('feed')
+  await one.client.names.publish('feed', cid)
+  await erase(one, cid)
+  await one.client.unpin(kept)
+  const { code, stdout, stderr } = await two.ctl('backup', 'restore', folder)
+  assert.equal(code, 4, stderr)
+  assert.match(stdout + stderr, new RegExp(`${root}.*erased`))
+  const pins = await allocationsOf(two, 'linearizable')
+  assert.deepEqual([pins.has(cid), pins.has(root), pins.has(kept), await having(bad.text)], [false, false, true, []])
+  await assert.rejects(one.client.follows.add(`/ipns/${id}`, {}), { code: 'content-denied' })
+})
+
+it('finishes after the asked peer is killed, and takes the content again after deny rm', async () => {
+  const bad = chunk()
+  const content = Buffer.concat([bad.bytes, chunk().bytes])
+  const [cid = ''] = await add(one.client, { content })
+  await untilStatus(all, cid, 'pinned')
+  // The first report comes when the claims have ended, and before the peers are asked.
+  const reports = two.client.denials.erase(cid)
+  await reports.next()
+  await two.stop('SIGKILL')
+  await reports.return(undefined).catch(() => undefined)
+  await two.start().ready()
+  await untilGone(bad.text)
+
+  await two.client.denials.remove(cid)
+  await add(two.client, { content })
+  await untilStatus(all, cid, 'pinned')
+  assert.deepEqual(await readContent(three, cid), content)
+})
