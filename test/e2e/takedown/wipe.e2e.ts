@@ -6,7 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
 import { type AddOptions, createClient, type QuorateClient, routes, searchReportCodec } from '@quorate/client'
-import { CID } from 'multiformats/cid'
+import { parseCid } from '@quorate/ipfs/dag'
 import { absentCid } from '../support/content.ts'
 import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 import { Kubo, withoutKubo } from '../support/kubo.ts'
@@ -25,6 +25,9 @@ const onlyAt = ({ id }: Daemon): Partial<AddOptions> => ({
   replicationFactorMax: 1,
   userAllocations: [id]
 })
+
+const withCodec = (hex: string, cid: string): string =>
+  parseCid(`f01${hex}${Buffer.from(parseCid(cid).multihash.bytes).toString('hex')}`).toString()
 
 /** Adds a folder with `content` and a file of its own. */
 async function addSite(api: QuorateClient, options: Partial<AddOptions> = {}): Promise<string> {
@@ -86,14 +89,14 @@ it('finds the pins and removed pins that only one peer has, by any spelling of t
     [sites.removed]: ['trash']
   }
   assert.deepEqual(await search(server, sites.file), expected)
-  assert.deepEqual(await search(client, CID.createV1(0x55, CID.parse(sites.file).multihash).toString()), expected)
+  assert.deepEqual(await search(client, withCodec('55', sites.file)), expected)
   assert.deepEqual(await search(other, direct), { [direct]: ['operators'] })
   assert.deepEqual(await search(server, absentCid()), {})
 })
 
 it('finds roots that no peer has, and what an owner has asked for or removed', async () => {
   const absent = absentCid()
-  const asCbor = CID.createV1(0x71, CID.parse(absent).multihash).toString()
+  const asCbor = withCodec('71', absent)
   await server.client.pin(asCbor, onlyAt(other))
   await blog.pin(absent)
   assert.deepEqual(await search(client, absent), { [asCbor]: ['operators'], [absent]: ['owner-request'] })
