@@ -8,8 +8,7 @@ import { type IncomingMessage, request } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
-import { CID } from 'multiformats/cid'
-import { identity } from 'multiformats/hashes/identity'
+import { parseCid, rawCidOf, unpackCid } from '../../../packages/ipfs/src/dag/cids.ts'
 import { commandsOf } from '../../../packages/service/src/endpoints/ipfs-proxy/ipfs-proxy.ts'
 import { type Call, linesOf, must, type Part, send } from '../../kubo/support/rpc.ts'
 import { readContent, untilStatus } from '../support/content.ts'
@@ -95,7 +94,7 @@ async function add(parts: Part[], more = {}): Promise<void> {
 
 /** Each with the headers of its request. */
 function gatewayRequests(): [string, Record<string, string>?][] {
-  const [v0, host] = [CID.parse(binary), { host: `${CID.parse(site).toV1()}.ipfs.localhost` }]
+  const [v0, host] = [parseCid(binary), { host: `${parseCid(site).toV1()}.ipfs.localhost` }]
   const block = Buffer.concat([
     Buffer.of(0x0a, 6 + TEXT.length, 8, 2, 0x12, TEXT.length),
     Buffer.from(TEXT),
@@ -118,8 +117,8 @@ function gatewayRequests(): [string, Record<string, string>?][] {
       [`/ipfs/${path}?format=raw`, { 'if-none-match': '*' }]
     ]),
     [`/ipfs/${binary}?format=car&entity-bytes=0:1`],
-    [`/ipfs/${CID.createV1(0x55, v0.multihash)}?format=raw`],
-    [`/ipfs/${CID.createV1(0x70, identity.digest(block))}`],
+    [`/ipfs/${rawCidOf(v0.multihash.bytes)}?format=raw`],
+    [`/ipfs/${unpackCid(String.fromCharCode(1, 0x70, 0, block.length, ...block))}`],
     [`/ipfs/${cids.document}?format=dag-json`],
     [`/ipfs/${site}/page/`],
     [`/ipfs/${site}/page/`, { 'if-none-match': '*' }],
@@ -228,7 +227,7 @@ describe('denied content', () => {
       assert.deepEqual(JSON.parse((await get(gateway, `/routing/v1/providers/${text}`)).body), { Providers: [] })
       assert.notDeepEqual(JSON.parse((await get(gateway, `/routing/v1/providers/${site}`)).body), { Providers: [] })
       assert.match((await get(gateway, `/ipfs/${site}/`)).body, /bad\.txt.*good\.txt/s)
-      assert.equal((await get(gateway, '/fine', { host: `${CID.parse(site).toV1()}.ipfs.localhost` })).body, 'lawful')
+      assert.equal((await get(gateway, '/fine', { host: `${parseCid(site).toV1()}.ipfs.localhost` })).body, 'lawful')
       assert.equal((await get(gateway, `/ipfs/${cids['site/bad-folder/inner.txt']}`)).body, PAGE)
     })
 
@@ -321,9 +320,14 @@ describe('denied content', () => {
     const { client, api } = peers.holder.daemon
     const { token } = await client.tokenCreate({ role: 'read' })
     const given = async ({ backup }: typeof client): Promise<number> => {
-      const frames = await Array.fromAsync(backup.blocks([text, site].map((cid) => CID.parse(cid).bytes)))
+      const frames = await Array.fromAsync(backup.blocks([text, site].map((cid) => parseCid(cid).bytes)))
       return frames.flat().filter(({ bytes }) => bytes !== undefined).length
     }
+    const { daemon } = peers.holder
+    const partial = await daemon.ctl('--token', token, 'backup', 'create', `${daemon.folder}/saved`)
+    assert.match(partial.stdout + partial.stderr, /it is denied and the backup lacks the role admin/)
+    assert.notEqual(partial.code, 0)
+    assert.equal((await daemon.ctl('backup', 'create', `${daemon.folder}/saved`)).code, 0)
     assert.deepEqual([await given(client), await given(createClient({ baseUrl: api, token }))], [2, 1])
   })
 
@@ -331,6 +335,9 @@ describe('denied content', () => {
     const { client } = peers.holder.daemon
     const daemons = Object.values(peers).map(({ daemon }) => daemon)
     if (kubo !== undefined) await kubo.ipfs('files', 'rm', '-r', '/copy')
+    await client.unpin(site)
+    assert.equal((await Array.fromAsync(client.restorePins({ cids: [site] })))[0]?.error, '')
+    await untilStatus([peers.holder.daemon], site, 'pinned')
     await client.repoGc()
     for (const place of places.slice(1))
       assert.equal(
