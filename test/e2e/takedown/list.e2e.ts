@@ -5,9 +5,7 @@ import { appendFile, mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promi
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
-import { createClient, type Denial, linesOfDenials } from '@quorate/client'
-import { base36 } from 'multiformats/bases/base36'
-import { CID } from 'multiformats/cid'
+import { cidToBytes, createClient, type Denial, linesOfDenials } from '@quorate/client'
 import { absentCid } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, run, secret, until } from '../support/daemon.ts'
 import { succeed } from '../support/sharded.ts'
@@ -56,7 +54,7 @@ after(async () => {
 
 it('denies and allows by a path or any spelling of the CID, through a client and a server', async () => {
   const path = `/ipfs/${cids.site}/bad one`
-  const spelling = CID.createV1(0x55, CID.parse(cids.bad).multihash).toString(base36)
+  const spelling = `f0155${Buffer.from(cidToBytes(cids.bad)).toString('hex')}`
   const { stdout, stderr } = await succeed(client, 'deny', 'add', path, '--reason', REASON)
   assert.match(
     stdout,
@@ -154,7 +152,7 @@ it('comes back from a scheduled backup, together with the denied content', async
   assert.match((await succeed(other, 'backup', 'restore', join(folder, 'backup'))).stdout, /denied again/)
   assert.deepEqual(await listOf(other), await listOf(server))
   await other.client.denials.remove(cids.bad)
-  assert.deepEqual(await other.client.backup.stored([CID.parse(cids.site).bytes]), [true])
+  assert.deepEqual(await other.client.backup.stored([cidToBytes(cids.site)]), [true])
 })
 
 it('is only for admins. A backup with the role read lacks the reasons', async () => {
