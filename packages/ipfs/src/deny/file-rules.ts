@@ -1,25 +1,31 @@
 /** Finds the last rule of the denylist files that matches a block or a path. Used by `deny-list.ts`. */
 
-import { BoundedMap } from '@quorate/base'
-import { bytesOfName } from '@quorate/base/byte-names'
-import { hashFunctionOf, packCid, SHA2_256 } from '../dag/cids.ts'
+import { packCid, SHA2_256 } from '../dag/cids.ts'
 import { type RuleTable, rankIn } from './rule-table.ts'
-import { clearDigest, legacyTexts, modernText, type Root } from './rule-texts.ts'
+import { clearDigest, digestOf, type Root, type Spellings, spellingsOf } from './rule-texts.ts'
 
 /** Each costs hashes of its whole path, and the sender chooses the depth. */
 const MAX_FOLDERS = 32
-const MAX_RANKS = 4096
+const MAX_REMEMBERED = 4096
 const MAX_KEY_CHARACTERS = 256
 
 const isDenying = (rank: number): boolean => rank > 0 && rank % 2 === 0
+
+/** What is known about a root. Each search costs several hashes, and a request asks about the same blocks and paths several times. */
+interface Known {
+  readonly rank: number
+  /** Only once a path below it has been asked about. */
+  below?: { readonly spellings: Spellings; readonly ranks: Map<string, number> }
+}
 
 export class FileRules {
   readonly #tables: readonly RuleTable[]
   readonly #hashCodes: readonly number[]
   readonly #prefixLengths: readonly number[]
   readonly #hasClearRules: boolean
-  /** Each search costs several hashes, and most requests begin with the same blocks. */
-  readonly #ranks = new BoundedMap<string, number>(MAX_RANKS)
+  /** Emptied when it is full, because dropping single entries would cost as much as the hashes. */
+  readonly #known = new Map<string, Known>()
+  #remembered = 0
 
   /** @param tables - a later one overrides the earlier ones */
   constructor(tables: readonly RuleTable[]) {
@@ -31,28 +37,53 @@ export class FileRules {
 
   /** A denied name or folder denies the paths through it, unless a later rule allows one. @param names - none is empty */
   denies(root: Root, names: readonly string[]): boolean {
-    const id = `${root.kind} ${root.kind === 'domain' ? root.domain : packCid(root.cid)}/`
-    let rank = this.#rankOf(id, root, names.join('/'))
-    for (let depth = 0; depth < Math.min(names.length, MAX_FOLDERS); depth++) {
-      const above = this.#rankOf(id, root, names.slice(0, depth).join('/'))
-      if (isDenying(above)) rank = Math.max(rank, above)
+    const known = this.#knownOf(root)
+    let denying = isDenying(known.rank) ? known.rank : 0
+    if (names.length === 0) return denying > 0
+    let path = names[0]!
+    for (let depth = 1; depth < names.length; depth++) {
+      const rank = depth <= MAX_FOLDERS ? this.#rankOf(root, known, path) : 0
+      if (isDenying(rank)) denying = Math.max(denying, rank)
+      path += `/${names[depth]}`
     }
-    return isDenying(rank)
+    return isDenying(Math.max(denying, this.#rankOf(root, known, path)))
   }
 
-  /** @param id - of the root */
-  #rankOf(id: string, root: Root, path: string): number {
-    const key = id + path
-    let rank = this.#ranks.get(key)
+  #knownOf(root: Root): Known {
+    const key =
+      root.kind === 'block' ? packCid(root.cid) : `/${root.kind === 'domain' ? root.domain : packCid(root.cid)}`
+    let known = this.#known.get(key)
+    if (known === undefined) {
+      known = { rank: this.#search(root, spellingsOf(root), '') }
+      this.#remember(this.#known, key, known)
+    }
+    return known
+  }
+
+  #rankOf(root: Root, known: Known, path: string): number {
+    known.below ??= { spellings: spellingsOf(root), ranks: new Map() }
+    let rank = known.below.ranks.get(path)
     if (rank === undefined) {
-      rank = this.#search(root, path)
-      if (key.length <= MAX_KEY_CHARACTERS) this.#ranks.set(key, rank)
+      rank = this.#search(root, known.below.spellings, path)
+      this.#remember(known.below.ranks, path, rank)
     }
     return rank
   }
 
-  #search(root: Root, path: string): number {
-    const digests = [...this.#clearDigests(root, path), ...this.#doubleHashes(root, path)]
+  #remember<Value>(map: Map<string, Value>, key: string, value: Value): void {
+    if (key.length > MAX_KEY_CHARACTERS) return
+    if (++this.#remembered % MAX_REMEMBERED === 0) this.#known.clear()
+    map.set(key, value)
+  }
+
+  #search(root: Root, { modern, legacy }: Spellings, path: string): number {
+    const digests = this.#hasClearRules ? this.#clearDigests(root, path) : []
+    for (const code of this.#hashCodes) {
+      if (modern !== undefined) digests.push(digestOf(code, path === '' ? modern : `${modern}/${path}`))
+      // Another codec does not lead along the same path.
+      const count = code !== SHA2_256 ? 0 : path === '' ? legacy.length : 1
+      for (let at = 0; at < count; at++) digests.push(digestOf(code, `${legacy[at]}/${path}`))
+    }
     for (let at = this.#tables.length - 1; at >= 0; at--) {
       let rank = 0
       for (const digest of digests) rank = Math.max(rank, rankIn(this.#tables[at]!, digest))
@@ -61,21 +92,11 @@ export class FileRules {
     return 0
   }
 
-  #clearDigests(own: Root, path: string): Uint8Array[] {
-    if (!this.#hasClearRules) return []
+  #clearDigests(own: Root, path: string): string[] {
     const prefixes = this.#prefixLengths.filter((length) => length <= path.length).map((end) => path.slice(0, end))
     return (path === '' ? [own] : [own, undefined]).flatMap((root) => [
       clearDigest(root, path, false),
       ...prefixes.map((prefix) => clearDigest(root, prefix, true))
     ])
-  }
-
-  #doubleHashes(root: Root, path: string): Uint8Array[] {
-    if (this.#hashCodes.length === 0) return []
-    const modern = modernText(root, path)
-    return this.#hashCodes.flatMap((code) => {
-      const texts = [...(modern === undefined ? [] : [modern]), ...(code === SHA2_256 ? legacyTexts(root, path) : [])]
-      return texts.map((text) => hashFunctionOf(code)!.digest(bytesOfName(text)))
-    })
   }
 }

@@ -192,8 +192,8 @@ const GROUP = 58n ** BigInt(GROUP_DIGITS)
 const digestBytes = new Map<number, number>()
 
 /** No supported multihash has 64 digits in base 58 that are all hexadecimal, so a text has only one meaning. */
-function doubleHashOf(text: string): { readonly code: number; readonly digest: Uint8Array } | undefined {
-  if (/^[\da-f]{64}$/i.test(text)) return { code: SHA2_256, digest: Buffer.from(text, 'hex') }
+function doubleHashOf(text: string): { readonly code: number; readonly digest: string } | undefined {
+  if (/^[\da-f]{64}$/i.test(text)) return { code: SHA2_256, digest: Buffer.from(text, 'hex').toString('latin1') }
   if (!/^[2-9A-HJ-NP-Za-km-z][1-9A-HJ-NP-Za-km-z]{20,100}$/.test(text)) return undefined
   // The library converts one digit at a time, which takes seconds for a public list.
   let value = 0n
@@ -207,7 +207,9 @@ function doubleHashOf(text: string): { readonly code: number; readonly digest: U
     const { code, digest } = Digest.decode(Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'))
     const hash = hashFunctionOf(code)
     if (hash !== undefined && !digestBytes.has(code)) digestBytes.set(code, hash.digest(new Uint8Array()).length)
-    return digest.length === digestBytes.get(code) ? { code, digest } : undefined
+    return digest.length === digestBytes.get(code)
+      ? { code, digest: Buffer.from(digest).toString('latin1') }
+      : undefined
   } catch {
     return undefined
   }

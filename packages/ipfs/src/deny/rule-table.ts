@@ -31,9 +31,10 @@ export interface RuleTable {
 
 const entry = new Uint32Array(WORDS)
 
-function fold(digest: Uint8Array): void {
-  entry.fill(0)
-  for (let at = 0; at < digest.length; at++) entry[(at >> 2) % 3]! ^= digest[at]! << (8 * (at & 3))
+/** @param digest - as Latin-1 text, here and below, because Node makes that in half the time of a buffer */
+function fold(digest: string): void {
+  for (let at = 0; at < 3; at++) entry[at] = 0
+  for (let at = 0; at < digest.length; at++) entry[(at >> 2) % 3]! ^= digest.charCodeAt(at) << (8 * (at & 3))
 }
 
 /** The position of the rank of the slot that has `entry`, or else of the free slot for it. */
@@ -50,7 +51,7 @@ function search(slots: Uint32Array, seed: number): number {
 }
 
 /** @returns 0 if the table has no rule with this digest */
-export function rankIn({ slots, seed }: RuleTable, digest: Uint8Array): number {
+export function rankIn({ slots, seed }: RuleTable, digest: string): number {
   fold(digest)
   return slots[search(slots, seed)]!
 }
@@ -62,7 +63,7 @@ export class TableBuilder implements Disposable {
   #count = 0
 
   /** @throws {RangeError} if there are too many rules */
-  add(digest: Uint8Array, rank: number): void {
+  add(digest: string, rank: number): void {
     if (this.#count === MAX_RULES) throw new RangeError(`it has more than ${MAX_RULES} rules`)
     const { byteLength } = this.#buffer
     if (this.#count * SLOT_BYTES === byteLength) this.#buffer.resize(byteLength + GROWTH_BYTES)

@@ -100,6 +100,18 @@ describe('a rule', () => {
     }
   })
 
+  it('may be the hexadecimal double hash of any CID', async () => {
+    const property = fc.asyncProperty(
+      fc.nat(300),
+      fc.uint8Array({ maxLength: 80, size: 'max' }),
+      async (codec, bytes) => {
+        const cid = CID.createV1(codec, Digest.create(0, bytes))
+        assert.equal((await listOf(legacy(`${cid}/`))).block(cid), 'denied')
+      }
+    )
+    await fc.assert(property, RUNS)
+  })
+
   it('is found among many', async () => {
     const cids = Array.from({ length: 4000 }, (_, at) => cidOf(`${at}`))
     const list = await listOf(cids.map((cid, at) => (at % 2 === 0 ? modern(base58(cid)) : '')).join('\n'))
