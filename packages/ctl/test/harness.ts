@@ -131,6 +131,7 @@ export interface Run {
 }
 
 export interface RunOptions {
+  readonly ask?: Io['ask']
   readonly env?: Record<string, string>
   readonly signal?: AbortSignal
   readonly tty?: boolean
@@ -170,6 +171,7 @@ export async function run(
     stderrIsTty: options.tty ?? false,
     columns: 100,
     rows: 40,
+    ask: options.ask,
     signal: options.signal ?? new AbortController().signal
   }
   const host = peer === undefined ? [] : ['--host', peer.host]

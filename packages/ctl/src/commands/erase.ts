@@ -1,6 +1,7 @@
 /** `erase`: removes content from the disks of all peers. Not a command of `ipfs-cluster-ctl`. */
 
 import { type ErasureReport, erasureReportCodec, type PinClaims } from '@quorate/client'
+import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
@@ -59,8 +60,12 @@ export const erase: Command = {
     await confirm(context, cid, args.flag('yes'))
     const removed: PinClaims[] = []
     let last: ErasureReport | undefined
-    for await (last of client.denials.erase(cid, { reason: args.text('reason'), path, signal }))
-      removed.push(...last.removed)
+    {
+      using status = new StatusLine(context.io)
+      status.show(() => `erased on ${counted(last?.erasedAt.length ?? 0, 'peer')} so far`)
+      for await (last of client.denials.erase(cid, { reason: args.text('reason'), path, signal }))
+        removed.push(...last.removed)
+    }
     if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
     await context.print(erasureReportCodec, { ...last, removed }, (report) =>
       layoutReport(cid, report, (id) => names.get(id) || id)

@@ -76,7 +76,7 @@ interface Failure {
 export class Erasing extends LoopWorker {
   readonly #parts: ErasingComponents
   readonly #init: { readonly folder: string; readonly clusterId: string }
-  /** All three by `hashOfCid`. */
+  /** All four by `hashOfCid`. */
   #completed = new Map<string, number>()
   readonly #failures = new Map<string, Failure>()
   readonly #refusals = new Map<string, Refusal>()
@@ -100,13 +100,13 @@ export class Erasing extends LoopWorker {
       const failure = this.#failures.get(hash)
       if (erasedIndex >= index && this.#completed.get(hash) === erasedIndex) return { state: 'erased', why: '' }
       if (failure !== undefined && failure.index >= index) return { state: 'failed', why: failure.why }
-      if (erasedIndex === 0 && performance.now() + POLL_MS >= endMs && !(await this.#isErased(cid, signal)))
-        return { state: 'failed', why: ALLOWED }
       // Somebody waits, and may have removed the cause.
       if (failure !== undefined && erasedIndex >= index) failure.retryAtMs = 0
       this.#news.wake()
     }
-    return { state: 'working', why: this.activity.status().detail }
+    // This peer may only be behind.
+    if (!this.#erasedBlocks().has(hash)) await this.#parts.pins.allFollowed({ signal })
+    return this.#erasedBlocks().has(hash) ? { state: 'working', why: '' } : { state: 'failed', why: ALLOWED }
   }
 
   /** If the block is erased, the blocks that came with it are wiped. */
@@ -138,7 +138,8 @@ export class Erasing extends LoopWorker {
     try {
       while (!signal.aborted) {
         const erased = this.#erasedBlocks()
-        for (const hash of this.#failures.keys()) if (!erased.has(hash)) this.#failures.delete(hash)
+        for (const notes of [this.#failures, this.#reported])
+          for (const hash of notes.keys()) if (!erased.has(hash)) notes.delete(hash)
         const open = [...erased].filter(([hash, { erasedIndex }]) => this.#completed.get(hash) !== erasedIndex)
         const waitMsOf = (hash: string): number => (this.#failures.get(hash)?.retryAtMs ?? 0) - performance.now()
         const due = open.filter(([hash]) => waitMsOf(hash) <= 0).map(([, block]) => block)
@@ -160,12 +161,6 @@ export class Erasing extends LoopWorker {
       this.#erased = { of, byHash: new Map(erased.map((block) => [hashOfCid(block.cid), block])) }
     }
     return this.#erased.byHash
-  }
-
-  /** For a peer that has not heard of an erasure. */
-  async #isErased(cid: CidString, signal: AbortSignal): Promise<boolean> {
-    await this.#parts.pins.allFollowed({ signal })
-    return this.#erasedBlocks().has(hashOfCid(cid))
   }
 
   /** One wipe serves all, because each reads every pin. */
@@ -235,7 +230,7 @@ export class Erasing extends LoopWorker {
     const call = { signal }
     const list = await BlockList.read(erasures, cid, call)
     if (list.erasedIndex === 0) throw new Error(ALLOWED)
-    if (onlyStores() || this.#reported.has(cid)) return list
+    if (onlyStores() || this.#reported.has(hashOfCid(cid))) return list
     const wasComplete = list.isComplete
     if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
     const roots = new Set<CidString>()
@@ -246,7 +241,7 @@ export class Erasing extends LoopWorker {
       await list.store(erasures, call)
       await endClaims(erasures, list, [...roots], true, call)
     }
-    if (connector.embedded === undefined) this.#reported.add(cid)
+    if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
     else if (roots.size > 0) {
       // A mirror may claim a root again before the tracker has dropped it. That pin must begin anew, so that it fails.
       for (const root of roots) await connector.unpin(root, call)
