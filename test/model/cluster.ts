@@ -67,6 +67,14 @@ export class Cluster {
     this.peers.sort((one, other) => one.daemon.name.localeCompare(other.daemon.name, 'en', { numeric: true }))
   }
 
+  /** Brings back the missing disks, and starts the members that are down. */
+  async mend(): Promise<void> {
+    for (const peer of this.peers) {
+      await peer.mount()
+      if (!peer.isRunning) await peer.daemon.start().ready()
+    }
+  }
+
   /** Kills a peer that is no member any more. */
   async forget(peer: Peer): Promise<void> {
     this.peers.splice(this.peers.indexOf(peer), 1)

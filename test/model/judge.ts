@@ -8,6 +8,7 @@ import type { Block } from './items.ts'
 import { ALL, type Entry, NOTHING } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
+import { endTakedown } from './takedown.ts'
 import { demand, Violation, type World } from './world.ts'
 
 type Copies = (block: Block) => Peer[]
@@ -15,10 +16,7 @@ type Copies = (block: Block) => Peer[]
 /** Ends all faults that can end, collects garbage everywhere, and checks each promise. */
 export async function judge(world: World): Promise<void> {
   const { cluster } = world
-  for (const peer of cluster.peers) {
-    await peer.mount()
-    if (!peer.isRunning) await peer.daemon.start().ready()
-  }
+  await cluster.mend()
   for (const peer of cluster.peers.filter(({ isDrained }) => isDrained)) {
     await world.eventually(() => cluster.client().peerUndrain(peer.daemon.id))
     peer.isDrained = false
@@ -32,6 +30,7 @@ export async function judge(world: World): Promise<void> {
         demand(![...statuses.values()].some((it) => it?.startsWith('unpin')), 'stuck', `${cid} is being unpinned`)
     })
   await cluster.client().repoGc()
+  await endTakedown(world)
   await world.eventually(async () => {
     const copiesOf = await readCopies(world, world.blocks)
     for (const entry of world.entries) checkContent(world, entry, copiesOf)
@@ -53,7 +52,7 @@ export async function judge(world: World): Promise<void> {
 /** Whether owed content seems to have no pin, or no unharmed copy or holder. It is then judged at once, because a further `add` could hide the loss. */
 export async function looksLost(world: World): Promise<boolean> {
   const { cluster, entries } = world
-  if (!cluster.isWhole || entries.every(({ owed }) => owed === NOTHING)) return false
+  if (!cluster.isWhole || world.takedown !== undefined || entries.every(({ owed }) => owed === NOTHING)) return false
   const pinset = await world.eventually(() => readPinset(world))
   for (const entry of entries)
     for (const block of entry.blocks(entry.owed)) {

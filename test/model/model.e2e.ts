@@ -7,17 +7,18 @@ import { isFailure, Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
 /** The seeds of a group have the same setup, and share a cluster. */
-const GROUPS = [[6], [21, 181, 835], [158, 32], [41, 2764]]
+const GROUPS = [[15320], [23028, 16395, 21973], [14363, 14781], [24905, 6329]]
 const PATIENCE_MS = 60_000
 
 const runner = new Runner(PATIENCE_MS)
 after(() => runner.close())
 
-/** Shrunk sequences that have failed. */
+/** Shrunk sequences that have failed, and one with a takedown. */
 const SCRIPTS = [
   'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
   'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc',
   'cluster keep-removed; add item=a; add item=ab; rm item=ab; block-rm item=ab; block-rm item=chunk; restore item=ab',
+  'cluster keep-removed; add item=a shard; add item=ab; deny item=a again; gc; owner-add item=a; erase item=a interrupt=50 again',
   'cluster; add item=a; pin-unfetchable; backup; rm-all scheduled; prune keep=last-2',
   'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
   'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names',

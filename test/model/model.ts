@@ -147,6 +147,12 @@ export class Entry {
     this.#changed()
   }
 
+  /** All claims end, and nothing goes to a trash. */
+  erase(): void {
+    this.orphan()
+    this.disown()
+  }
+
   /** The cluster has acknowledged this much of the content. */
   store(extent: number): void {
     this.owed = Math.max(this.owed, extent)

@@ -81,6 +81,13 @@ export class Peer {
     return response.ok ? bytes : undefined
   }
 
+  /** Whether the gateway refuses a block as denied. */
+  async refuses(cid: string): Promise<boolean> {
+    const headers = { 'cache-control': 'only-if-cached' }
+    const url = `http://127.0.0.1:${this.#gatewayPort}/ipfs/${cid}?format=raw`
+    return (await fetch(url, { method: 'HEAD', headers, signal: AbortSignal.timeout(60_000) })).status === 410
+  }
+
   /** Sends Kubo's `block/rm`. @returns the answer, which may be a refusal */
   async removeBlocks(blocks: readonly Block[]): Promise<string> {
     const query = blocks.map(({ cid }) => `arg=${cid}`).join('&')

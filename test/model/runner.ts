@@ -13,6 +13,7 @@ import { OPERATIONS } from './operations/index.ts'
 import { judgeBackups } from './operations/restore.ts'
 import { removeFolder } from './peer.ts'
 import { formatStep, type Script, type Step } from './script.ts'
+import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
 import { Undecided, Violation, World } from './world.ts'
 
 export interface Result {
@@ -86,6 +87,7 @@ export class Runner {
 async function perform(world: World, { name, args }: Step): Promise<boolean> {
   const { run, usesClaims, isSlow } = OPERATIONS[name]!
   if (isSlow && !usesClaims && world.entries.every(({ owed }) => owed === NOTHING)) return false
+  if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)
   if (!usesClaims) return await run(world, args)
   const { cluster } = world
   // A step does not begin shortly before an expiry.

@@ -7,6 +7,7 @@ import type { Cluster } from './cluster.ts'
 import type { Block, Items } from './items.ts'
 import { ALL, Entry, ONE_COPY } from './model.ts'
 import type { Peer } from './peer.ts'
+import type { Takedown } from './takedown.ts'
 
 /** The product has broken a promise. */
 export class Violation extends Error {
@@ -41,6 +42,8 @@ export class World {
   readonly owners = new Map<string, OwnerLimits>()
   /** What the name `feed` points to. */
   feed: Entry | undefined
+  /** The item whose first block is denied or erased. */
+  takedown: Takedown | undefined
   /** The backups in the target, the oldest first. */
   backups: Backup[] = []
   /** Whether a file of the target has been damaged. */

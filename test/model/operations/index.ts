@@ -10,6 +10,7 @@ import { ownerOperations } from './owners.ts'
 import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
 import { restoreOperations } from './restore.ts'
+import { takedownOperations } from './takedown.ts'
 import { undoOperations } from './undo.ts'
 
 export const OPERATIONS: Operations = {
@@ -19,6 +20,7 @@ export const OPERATIONS: Operations = {
   ...restoreOperations,
   ...nameOperations,
   ...ownerOperations,
+  ...takedownOperations,
   ...peerOperations,
   ...faultOperations,
   'await-expiry': { run: (world) => untilExpired(world) }
@@ -110,5 +112,6 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     weight: ({ disks, peers }) => (disks && peers !== '2' ? 4 : 0)
   },
   damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 8 : 1) },
-  losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] }
+  losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] },
+  takedowns: { operations: ['deny', 'erase', 'erase', 'stop'], options: ['interrupt', 'again'], weight: () => 5 }
 }

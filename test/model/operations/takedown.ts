@@ -1,0 +1,105 @@
+/** Denying and erasing the first block of an item. Other items may have that block, or only those below it. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError, type ErasureReport } from '@quorate/client'
+import { collect } from '../../../packages/ipfs/test/blocks.ts'
+import { UNFETCHABLE } from '../items.ts'
+import { ALL, type Entry, NOTHING } from '../model.ts'
+import type { Peer } from '../peer.ts'
+import type { Args } from '../script.ts'
+import { checkRefused, checkWiped } from '../takedown.ts'
+import { demand, type World } from '../world.ts'
+import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
+import { upload } from './pins.ts'
+
+/** The milliseconds from the request to the kill. An erasure takes about as long as the last. */
+const INTERRUPT = ['5', '20', '50', '100', '200']
+
+const isNeeded = (entry: Entry): boolean => entry.mayStay || entry.pin.extent + entry.kept + entry.inherited > NOTHING
+
+/** Kills the asked peer during a request, and starts it again. @returns the answer, if it came before */
+async function interrupted<T>(world: World, peer: Peer, afterMs: string, request: Promise<T>): Promise<T | undefined> {
+  const answer = request.catch(() => undefined)
+  await delay(Number(afterMs))
+  world.hadFault = true
+  await peer.daemon.stop('SIGKILL')
+  await peer.daemon.start().ready()
+  await world.eventually(() => world.cluster.pins())
+  return await answer
+}
+
+async function addAgain(world: World, entry: Entry, { at }: Args): Promise<void> {
+  const error = await upload(world.cluster.client(at), entry, {}).catch((error: unknown) => error)
+  demand(error instanceof ApiError && error.code === 'content-denied', 'served', `adding it again gives ${error}`)
+}
+
+export const takedownOperations: Operations = {
+  /** It changes nothing in the model, because members keep denied blocks. */
+  deny: {
+    args: { item: ITEM, at: PEER },
+    options: { interrupt: INTERRUPT.slice(0, 2), again: FLAG },
+    async run(world, args) {
+      const { cluster } = world
+      const entry = await world.entry(args.item)
+      if (!isNeeded(entry) || !cluster.isWhole) return false
+      const deny = () => cluster.client(args.at).denials.add(entry.item.cid, 'a notice')
+      const denial = args.interrupt && (await interrupted(world, cluster.peer(args.at), args.interrupt, deny()))
+      if (!denial) await world.request(false, deny)
+      world.takedown = { entry }
+      await checkRefused(world, entry)
+      if (args.again) await addAgain(world, entry, args)
+      return true
+    }
+  },
+
+  erase: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    options: { interrupt: INTERRUPT, again: FLAG },
+    async run(world, args) {
+      const { cluster } = world
+      const entry = await world.entry(args.item)
+      const { cid, name, blocks } = entry.item
+      const root = blocks[0]!
+      const hit = world.entries.filter(({ item }) => item.blocks.some(({ key }) => key === root.key))
+      // The manual does not say whether a search finds a pin that lacks content. A peer with disks of unknown origin deletes nothing.
+      const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && it.item.blocks[0]!.key !== root.key)
+      const isProtected = hit.some(({ pin }) => pin.isProtected)
+      if (name === UNFETCHABLE || isInDoubt || cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)) return false
+      if (isProtected && (!cluster.isWhole || world.hadFault)) return false
+      const peer = cluster.peer(args.at, cluster.running)
+      const erase = async (): Promise<ErasureReport> =>
+        (await collect(cluster.client(args.at).denials.erase(cid))).at(-1)!
+      if (isProtected) {
+        demand((await world.request(true, erase)) === undefined, 'weakened', `${name} was erased from a protected pin`)
+        demand((await collect(cluster.client().denials.list())).length === 0, 'refused', `${name} is denied`)
+        return true
+      }
+
+      const mayStay = new Set(world.entries.filter((it) => !hit.includes(it) && isNeeded(it)))
+      const isUnneeded = ({ key }: typeof root): boolean =>
+        !mayStay.values().some(({ item }) => item.blocks.some((block) => block.key === key))
+      const isClear =
+        entry.owed === ALL && !world.mayHaveLeftovers && !cluster.mayKeepGarbage && world.harmed.size === 0
+      const wiped = isClear ? blocks.filter(isUnneeded) : [root]
+      let report = args.interrupt && cluster.isWhole && (await interrupted(world, peer, args.interrupt, erase()))
+      // The peers finish by themselves what is committed. Otherwise the operator repeats the command.
+      if (!report && (await collect(cluster.client().denials.list()))[0]?.erased !== true)
+        report = await world.request(false, erase)
+      for (const other of hit) other.erase()
+      world.takedown = { entry, erased: { blocks: wiped, entries: hit } }
+      if (report) {
+        const { erasedAt, outstanding } = report
+        await checkWiped(
+          // A pin that only a peer which is down knows of may need the blocks below.
+          cluster.isWhole && !world.hadFault ? wiped : [root],
+          cluster.peers.filter(({ daemon }) => erasedAt.includes(daemon.id))
+        )
+        demand(world.hadFault || outstanding.length === 0, 'not-erased', JSON.stringify(outstanding))
+      }
+      await checkRefused(world, entry)
+      if (args.again && cluster.isWhole) await addAgain(world, entry, args)
+      return true
+    }
+  }
+}
