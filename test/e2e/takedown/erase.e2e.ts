@@ -105,7 +105,7 @@ it('wipes what a collection has left in a pack, and what a refused upload leaves
   const [first, last] = [chunk(), chunk(1000)]
   const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])
   // A collection rewrites only a pack of which a fifth is garbage.
-  await add(one.client, { large: randomBytes(8 * CHUNK_BYTES) })
+  await add(one.client, { large: randomBytes(16 * CHUNK_BYTES) })
   const [cid = ''] = await add(one.client, { content })
   await untilStatus(all, cid, 'pinned')
   await succeed(one, 'pin', 'rm', cid)
