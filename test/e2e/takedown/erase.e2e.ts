@@ -35,11 +35,13 @@ async function add(
   return (await Array.fromAsync(at.add(sources, options))).map(({ cid }) => cid!)
 }
 
-/** The names of the peers for which `grep -r` would find the text. */
+/** The names of the peers for which `grep -r` would find the text. The ballast has only reserved space. */
 async function having(text: string, peers = all): Promise<string[]> {
   const names: string[] = []
   for (const peer of peers) {
-    const files = (await readdir(peer.folder, { recursive: true, withFileTypes: true })).filter((it) => it.isFile())
+    const files = (await readdir(peer.folder, { recursive: true, withFileTypes: true })).filter(
+      (it) => it.isFile() && !it.name.startsWith('ballast')
+    )
     const read = files.map(({ parentPath, name }) => readFile(join(parentPath, name)).catch(() => Buffer.alloc(0)))
     if ((await Promise.all(read)).some((bytes) => bytes.includes(text))) names.push(peer.name)
   }
