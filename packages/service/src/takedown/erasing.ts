@@ -243,7 +243,7 @@ export class Erasing extends LoopWorker {
     }
     if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
     else if (roots.size > 0) {
-      // A mirror may claim a root again before the tracker has dropped it. That pin must begin anew, so that it fails.
+      // A mirror may claim a root again before the tracker has dropped it. That pin must begin again, so that it fails.
       for (const root of roots) await connector.unpin(root, call)
       tracker.compare()
     }
