@@ -122,6 +122,7 @@ describe('a member that only stores, and says what it likes', () => {
           'Cluster.follow',
           'Cluster.joinClient',
           'Cluster.membership',
+          'Erasures.listed',
           'Monitor.push',
           'Peer.duplicates',
           'Peer.info'

@@ -80,15 +80,16 @@ export class TokenTable {
   }
 
   with(record: StoredToken): TokenTable {
-    return this.without(record.id).#changed(record, true)
+    return this.without(record.id).changedBy(record, true)
   }
 
   without(id: string): TokenTable {
     const record = this.get(id)
-    return record === undefined ? this : this.#changed(record, false)
+    return record === undefined ? this : this.changedBy(record, false)
   }
 
-  #changed(record: StoredToken, isAdded: boolean): TokenTable {
+  /** With a `#`, the compiler would name the class by an alias that it sets only after `empty`. */
+  private changedBy(record: StoredToken, isAdded: boolean): TokenTable {
     const kind = kindOf(record)
     const before = this.group(kind, record.owner)
     const group = isAdded ? [...before, record] : before.filter((other) => other !== record)

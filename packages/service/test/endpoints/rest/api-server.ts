@@ -134,7 +134,6 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       async *list() {
         yield [{ cid: cidV1, path: '/ipns/a.org', reason: 'a', by: 'a', deniedAtMs: 1000, erased: false }]
       },
-      find: async () => cidV1,
       isKnown: () => true,
       blocks: () => [],
       watch: () => () => undefined

@@ -21,9 +21,10 @@ export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denia
     await confirmAdmitted(sender, signal)
     return await peer.denials.remove(cid, { signal })
   })
-  server.object(routes.denialResolve, async ({ query, signal }) => ({
-    cid: await peer.denials.find(query.path, 'add', { signal })
-  }))
+  server.object(routes.denialResolve, async ({ query, signal }) => {
+    if (query.path === '') throw new BadRequestError('the parameter path is missing')
+    return { cid: await peer.denials.find(query.path, 'add', { signal }) }
+  })
   server.pages(routes.erase, async function* ({ body: { cid: given, path = '', reason = '' }, by, sender, signal }) {
     if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
     const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
