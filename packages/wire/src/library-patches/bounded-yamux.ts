@@ -17,6 +17,7 @@ import type { Bytes } from './fewer-copies.ts'
 
 const HEADER_BYTES = 12
 const DATA = 0
+const WINDOW_UPDATE = 1
 /** FIN and RST. They take effect after the data of their frame, and the other flags before it. */
 const ENDING_FLAGS = 0x4 | 0x8
 /** Streams stop writing while the connection is full, so only short answers add up. This many take about 2 MB. */
@@ -91,6 +92,9 @@ function bound(muxer: YamuxMuxer, connection: MessageStream): void {
     unsentCount = 0
   })
   muxer.send = (frame) => {
+    // yamux sends some of these in a later microtask, where an error would end the process.
+    if (['closing', 'closed'].includes(connection.writeStatus) && frame.subarray(1, 2)[0] === WINDOW_UPDATE)
+      return false
     if (connection.writableNeedsDrain) unsentCount++
     if (unsentCount <= MAX_UNSENT_FRAMES) return send(frame)
     connection.abort(new WireProtocolError(`the peer has not read the last ${MAX_UNSENT_FRAMES} frames`))
