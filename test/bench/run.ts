@@ -16,6 +16,7 @@ import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
 import { measureNames, runClusterBench } from './cluster/run.ts'
 import { coldNames, runColdBench } from './cold/run.ts'
+import { runCopyCpuBench } from './copy-cpu.ts'
 import { runCtlStartBench } from './ctl-start.ts'
 import { runDatacentersBench } from './datacenters/run.ts'
 import { runDenylistBench } from './denylist.ts'
@@ -46,6 +47,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   datacenters: (short) => runDatacentersBench(short),
   backup: (short) => runBackupBench(short, init.runs),
   denylist: (short) => (short ? runDenylistBench(10_000, 1) : runDenylistBench()),
+  'copy-cpu': (short) => runCopyCpuBench(short, init.runs, init.file),
   dns: (short) => runDnsBench(short ? 1 : undefined),
   page: (short) => (short ? runPageBench(1_000, 1_000) : runPageBench()),
   install: (short) => runInstallBench(short ? shortInstall : {})

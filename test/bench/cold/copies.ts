@@ -36,19 +36,23 @@ function tree(options: Options): Scenario {
   }
 }
 
-function fill(options: Options): Scenario {
-  const input = fileOf(options, 600e6)
-  const what = `fill: an empty third peer joins and fetches ${megabytes(statSync(input).size)}, counted from its start`
+function fill(name: string, goal: number, input: string, options: Options, withTree = false): Scenario {
+  const { short, scratch } = options
+  const more = withTree
+    ? [options.tree ?? makeTree(join(scratch, 'tree'), short ? 40 : 4_355, short ? 500e3 : 52e6)]
+    : []
+  const what = `${name}: an empty third peer joins and fetches ${megabytes(statSync(input).size)}${withTree ? ' and a source tree' : ''}, counted from its start`
   return {
-    rows: [{ what, unit: 's', goal: 2 }],
+    rows: [{ what, unit: 's', goal }],
     withoutThird: true,
     measure: async (peers) => {
       const cid = await add(peers, input, options)
-      await pinnedEverywhere(peers.apis.slice(0, 2), [cid], PATIENCE_MS)
+      const cids = [cid, ...(await Promise.all(more.map((folder) => add(peers, folder, options))))]
+      await pinnedEverywhere(peers.apis.slice(0, 2), cids, PATIENCE_MS)
       await settle(peers)
       // The clock stops when the peer holds the file, which may be before it reports that it has joined.
       let hasFailed = false
-      const isOver = () => hasFailed || arePinned(peers.apis[2]!, [cid])
+      const isOver = () => hasFailed || arePinned(peers.apis[2]!, cids)
       const [seconds] = await Promise.all([
         secondsOf(() => until('the third peer holds the file', isOver, PATIENCE_MS)),
         peers.startThird().catch((error: unknown) => {
@@ -63,11 +67,10 @@ function fill(options: Options): Scenario {
   }
 }
 
-function firstFile(options: Options): Scenario {
-  const input = fileOf(options, 60e6)
-  const what = `first-file: the first file of ${megabytes(statSync(input).size)} after the start, until three peers hold it`
+function firstFile(name: string, input: string, options: Options): Scenario {
+  const what = `${name}: the first file of ${megabytes(statSync(input).size)} after the start, until three peers hold it`
   return {
-    rows: [{ what, unit: 's', goal: 2.5 }],
+    rows: [{ what, unit: 's', goal: 2 }],
     measure: async (peers) => {
       const { cid, seconds } = await addEverywhere(peers, input, options)
       await readBack(peers, cid, input)
@@ -100,7 +103,15 @@ function kuboSmallFiles({ short, files, cidVersion }: Options): Scenario {
   }
 }
 
-export const copies = { tree, fill, 'first-file': firstFile, 'kubo-small-files': kuboSmallFiles }
+export const copies = {
+  tree,
+  fill: (options: Options) => fill('fill', 1, fileOf(options, 600e6), options),
+  'fill-mixed': (options: Options) => fill('fill-mixed', 1, fileOf(options, 600e6), options, true),
+  'fill-large': (options: Options) => fill('fill-large', 1.3, fileOf(options, 3e9), options),
+  'first-file': (options: Options) => firstFile('first-file', fileOf(options, 60e6), options),
+  'large-file': (options: Options) => firstFile('large-file', fileOf(options, 1e9), options),
+  'kubo-small-files': kuboSmallFiles
+}
 
 const fileOf = ({ file, short, scratch }: Options, bytes: number): string =>
   file ?? makeFile(join(scratch, 'file'), short ? 2e6 : bytes)

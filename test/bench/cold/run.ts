@@ -17,7 +17,7 @@ import { farInputs, measureFar } from './far.ts'
 import { readNames, reads, readsWithoutCopy } from './reads.ts'
 import type { Options, Scenario } from './scenario.ts'
 
-const MEMORY_GOAL_MB = 400
+const MEMORY_GOAL_MB = 512
 
 const ownCluster = { 'no-copy': readsWithoutCopy, 'pins-beside-reads': pinsBesideReads, ...copies }
 

@@ -1,6 +1,6 @@
 /**
  * The certificates of libp2p's TLS handshake. A host makes a key for TLS and a self-signed certificate for it. An extension of the certificate holds the
- * host's identity key, and a signature of the TLS key by the identity key. Used by `tls.ts`.
+ * host's identity key, and a signature of the TLS key by the identity key. Used by `identity.ts`.
  *
  * @see https://github.com/libp2p/specs/blob/master/tls/tls.md#peer-authentication
  */
