@@ -1,7 +1,7 @@
 /**
  * Lets downloads read large blocks into the same memory again and again. New memory costs more than the read, and waits long for garbage collection.
  * `pack-reader.ts` takes a buffer, `unixfs-content.ts` says which piece of a file is its only use, and the gateway returns that piece when it is sent.
- * `block-server.ts` does both for other nodes. A buffer that is not returned is ordinary garbage.
+ * `block-server.ts` does both for other nodes, and `direct/` takes buffers for what they send. A buffer that is not returned is ordinary garbage.
  */
 
 /** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
@@ -41,6 +41,17 @@ export function takeBlockBuffer(bytes: number): Buffer {
 /** Declares that nothing but this piece refers to its block. */
 export function markOnlyUse(piece: Uint8Array): void {
   if (taken.has(piece.buffer)) onlyUses.add(piece)
+}
+
+/** Declares that several pieces refer to this block, so that its buffer is never used again. */
+export function markShared(block: Uint8Array): void {
+  taken.delete(block.buffer)
+}
+
+/** `markOnlyUse` and `returnPiece` in one. */
+export function returnBlock(block: Uint8Array): void {
+  markOnlyUse(block)
+  returnPiece(block)
 }
 
 /** The caller must not use the piece afterwards. Does nothing unless it is the only use of a taken buffer. */

@@ -39,6 +39,8 @@ export interface EmbeddedNodeInit {
   readonly disks?: readonly DiskInit[]
   /** Until `setDenyList`, the node takes all content for denied, and announces none. @default false */
   readonly awaitsDenyList?: boolean
+  /** The most bytes a second that pins fetch together. @default 0: no limit */
+  readonly copyBytesPerSecond?: number
   /** How often all pinned blocks are compared with their checksums. @default never */
   readonly scrubIntervalMs?: number
 }

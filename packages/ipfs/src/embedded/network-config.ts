@@ -18,6 +18,7 @@ import { boundedYamux, fastNoise, tls } from '@quorate/wire'
 import { DialOrder, offered } from '@quorate/wire/hosts'
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
+import type { SharedPort } from './direct/shared-port.ts'
 import type { EmbeddedNetwork } from './init.ts'
 import { dhtService } from './routing/dht-service.ts'
 import type { ConnectionLimits } from './transport/connection-limits.ts'
@@ -40,6 +41,7 @@ export interface HostInit {
   /** Only a public node uses it. */
   readonly guard: DialGuard
   readonly limits: ConnectionLimits
+  readonly port?: SharedPort
   /** The address that the node has learned from others, if it is confirmed. */
   readonly outerAddress: () => Multiaddr | undefined
   /** True if this address belongs to a trusted node or a remote node. */
@@ -51,6 +53,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   const isPublic = init.network === 'public'
   const basic = { announceListenAddresses, identify: identify(), ping: ping() }
   const { guard, limits, certificate } = init
+  const plain = init.port?.watch(tcp()) ?? tcp()
   const dialOrder = new DialOrder(init.isSource)
   const self = peerIdFromPrivateKey(init.privateKey)
   const withOuter = (addresses: Multiaddr[]): Multiaddr[] => {
@@ -66,7 +69,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       announceFilter: (addresses) => offered(withOuter(addresses))
     },
     transports: [
-      dialOrder.watch(isPublic ? guard.watch(tcp()) : tcp()),
+      dialOrder.watch(isPublic ? guard.watch(plain) : plain),
       dialOrder.watch(
         webSockets({
           certificate,

@@ -9,19 +9,22 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { errorMessage, orUndefined, pause } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
-import { connectedPeers } from '@quorate/wire/hosts'
+import { connectedPeers, TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { PublicStatus, SwarmRoles } from '../connector.ts'
+import { returnBlock } from '../dag/block-buffers.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { DenyList } from '../deny/deny-list.ts'
 import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from './direct/direct-links.ts'
+import { SharedPort } from './direct/shared-port.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
-import { serveBlocks } from './exchange/block-server.ts'
+import { type AnswerGet, serveBlocks } from './exchange/block-server.ts'
 import { type AskStrangers, Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
 import { publicHost } from './exchange/public-host.ts'
@@ -65,7 +68,7 @@ const BLOCKS_LIMITS = {
 }
 
 /** The calls that readers may make. */
-const READING_CALLS = ['get', 'has']
+const READING_CALLS = ['get', 'has', ANNOUNCE]
 
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
@@ -74,6 +77,10 @@ export interface NetworkComponents {
   /** Only trusted nodes and keepers get these blocks. */
   readonly denyList: () => DenyList
   readonly logger: Logger
+}
+
+interface HostParts extends Pick<DirectLinksComponents, 'port' | 'identity'> {
+  readonly limits: ConnectionLimits
 }
 
 /** What a public node has beside its host. */
@@ -111,6 +118,7 @@ export class Network {
   readonly #suppliers: Suppliers
   readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
+  readonly #direct: DirectLinks
   readonly #client: BlockClient
   /** Undefined on a private node. */
   readonly #bitswap: BitswapClient | undefined
@@ -125,7 +133,7 @@ export class Network {
   private constructor(
     libp2p: Libp2p,
     components: NetworkComponents,
-    limits: ConnectionLimits,
+    { limits, ...forDirect }: HostParts,
     publicParts: PublicParts | undefined
   ) {
     const isPublic = publicParts !== undefined
@@ -148,12 +156,13 @@ export class Network {
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
     const deniedTo = (peer: string): DenyList => (swarm.isKeeper(peer) ? DenyList.empty : components.denyList())
-    serveBlocks(this.#rpc, components.served, deniedTo)
+    this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
-    this.#pushed = new PushedBlocks(this.#rpc, keeper)
+    this.#pushed = new PushedBlocks(this.#rpc, keeper, (node) => this.#direct.prepare(node))
     this.#reader = new RemoteReader(this.#rpc)
     this.#client = new BlockClient({
       rpc: this.#rpc,
+      direct: this.#direct,
       sources: () => swarm.connectedSources(),
       relays: () => swarm.connectedRelays(),
       isTrusted: (node) => swarm.isTrusted(node),
@@ -202,6 +211,29 @@ export class Network {
     this.#own = publicParts && this.#watchAddresses(publicParts)
   }
 
+  #createDirect(parts: Omit<HostParts, 'limits'>, answerGet: AnswerGet): DirectLinks {
+    const swarm = this.#swarm
+    const refusal = (node: string): Error => new IpfsRequestError(`node ${node} may not make this call`)
+    const direct = new DirectLinks({
+      ...parts,
+      rpc: this.#rpc,
+      addressOf: (node) => swarm.tcpAddressOf(node),
+      mayRead: (node) => swarm.mayRead(node),
+      answerGet: (node) => (request, signal) => {
+        if (!swarm.mayRead(node)) throw refusal(node)
+        return answerGet(node, request, signal)
+      },
+      answerPut: (node) => async (message) => {
+        if (!swarm.isTrusted(node)) throw refusal(node)
+        await this.#pushed.put(node, message)
+        returnBlock(message)
+      },
+      logger: this.#components.logger
+    })
+    this.#libp2p.addEventListener('peer:disconnect', ({ detail }) => direct.onDisconnected(detail.toString()))
+    return direct
+  }
+
   #watchAddresses({ routing, addresses, announceMultiaddrs }: PublicParts): PublicAddresses {
     const own = new PublicAddresses(
       {
@@ -236,10 +268,13 @@ export class Network {
       isKnown: (peer) => (network === undefined ? false : network.#swarm.isKnown(peer)),
       isNeeded: ({ remoteAddr }) => !isPublic || dials.isOrigin(remoteAddr)
     })
+    const privateKey = await loadOrCreateIdentity(init.folder, components.logger)
+    const port = new SharedPort()
     const libp2p = await createLibp2p(
       await hostOptions({
         network: init.network,
-        privateKey: await loadOrCreateIdentity(init.folder, components.logger),
+        privateKey,
+        port,
         listenMultiaddrs: init.listenMultiaddrs,
         announceMultiaddrs,
         certificate: init.certificate,
@@ -252,7 +287,8 @@ export class Network {
     const routing = isPublic
       ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
       : undefined
-    network = new Network(libp2p, components, limits, routing && { routing, addresses, dials, announceMultiaddrs })
+    const host = { limits, port, identity: new TlsIdentity(privateKey) }
+    network = new Network(libp2p, components, host, routing && { routing, addresses, dials, announceMultiaddrs })
     limits.start(libp2p)
     await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
       // The message of libp2p has stack traces, and advice about its own options.
@@ -279,6 +315,7 @@ export class Network {
     clearInterval(this.#rejoining)
     await this.#own?.stop()
     await this.#public?.routing.stop()
+    this.#direct.stop()
     this.#client.stop()
     this.#pushed.stop()
     await this.#rpc.stop()
@@ -391,7 +428,11 @@ export class Network {
   /** Sends the blocks of an upload to those of the given nodes that are connected sources. */
   pushTo(nodes: readonly string[], uploadId: number): BlockPusher {
     const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
-    return new BlockPusher({ rpc: this.#rpc, held: this.#heldForPeers, ...this.#components }, uploadId, connected)
+    return new BlockPusher(
+      { rpc: this.#rpc, direct: this.#direct, held: this.#heldForPeers, ...this.#components },
+      uploadId,
+      connected
+    )
   }
 
   /** Also connects in the background to the origins. */

@@ -27,6 +27,7 @@ import type {
   SwarmRoles,
   WipeResult
 } from '../connector.ts'
+import { returnPiece } from '../dag/block-buffers.ts'
 import { assertHashKnown, inlineBytes, parseCid, rawCidOf, unpackCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
@@ -37,6 +38,7 @@ import { releaseTables } from '../deny/rule-table.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { NodeAddresses } from '../network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
+import { Bandwidth } from './bandwidth.ts'
 import type { AskStrangers } from './exchange/exchange.ts'
 import { ServedBlocks } from './exchange/served-blocks.ts'
 import { Fetches } from './fetches.ts'
@@ -191,6 +193,7 @@ export class EmbeddedNode {
       ...shared,
       read: (cid, signal) => this.#read(cid, signal),
       assertNotErased: (cid) => this.#assertNotErased(cid),
+      bandwidth: new Bandwidth(init.copyBytesPerSecond ?? 0),
       usefulWants: () => this.#net.usefulWants,
       logger
     })
@@ -609,8 +612,13 @@ export class EmbeddedNode {
     // On a listed disk each read waits for another thread, and in the pool several can wait at once.
     const stored =
       this.#blocks.packs.listed.length > 0 ? this.#served.read(cid, signal) : this.#blocks.read(cid, signal)
+    const found = await stored
+    if (found !== undefined) return found
+    const fetched = await this.#fetch(cid, signal, false, supply)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
-    return (await stored) ?? new Uint8Array(await this.#fetch(cid, signal, false, supply))
+    const copy = new Uint8Array(fetched)
+    returnPiece(fetched)
+    return copy
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */

@@ -3,11 +3,13 @@
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { PinProgress } from '../connector.ts'
+import { returnPiece } from '../dag/block-buffers.ts'
 import { assertHashKnown, inlineBytes } from '../dag/cids.ts'
 import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
-import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
+import { assertCodecKnown, isLeafCodec, mayHaveLinks } from '../dag/links.ts'
 import { NodeSet } from '../dag/multihash-set.ts'
 import type { ReadBlock } from '../dag/unixfs.ts'
+import type { Bandwidth } from './bandwidth.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Garbage } from './store/garbage.ts'
 import { SizeCount } from './store/pin-sizes.ts'
@@ -26,6 +28,7 @@ export interface PinFetcherComponents {
   /** How many blocks the network can fetch at a time, if that is more than usual. */
   readonly usefulWants: () => number
   readonly assertNotErased: (cid: CID) => void
+  readonly bandwidth: Bandwidth
   readonly logger: Logger
 }
 
@@ -45,6 +48,7 @@ export class PinFetcher {
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<number> {
+    const { bandwidth } = this.#components
     const size = new SizeCount()
     let blocks = 0
     let bytes = 0
@@ -63,6 +67,7 @@ export class PinFetcher {
       assertCodecKnown(cid)
       this.#components.garbage.touch(cid)
       let data: Uint8Array | undefined
+      let isFetched = false
       const storedBytes = this.#components.blocks.sizeOf(cid)
       const isHere = storedBytes !== undefined
       const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
@@ -73,11 +78,17 @@ export class PinFetcher {
           this.#components.logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
         data = await fetch(cid, visitSignal)
         bytes += data.byteLength
+        isFetched = true
       }
       size.add(cid, data?.byteLength ?? storedBytes!)
       blocks++
       reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
-      return data
+      if (!isFetched) return data
+      const { length } = data!
+      const hasLinks = mayHaveLinks(cid, data!)
+      if (!hasLinks) returnPiece(data!)
+      await bandwidth.spend(length, visitSignal)
+      return hasLinks ? data : undefined
     }
     this.#fetching++
     try {
@@ -85,7 +96,10 @@ export class PinFetcher {
       else {
         const reread = (cid: CID, rereadSignal: AbortSignal) => this.#components.read(cid, rereadSignal)
         const concurrency = () =>
-          Math.min(Math.max(CONCURRENT_VISITS, this.#components.usefulWants()), Math.ceil(MAX_FETCHES / this.#fetching))
+          Math.min(
+            Math.max(CONCURRENT_VISITS, this.#components.usefulWants()),
+            Math.ceil(Math.min(MAX_FETCHES, bandwidth.usefulWants) / this.#fetching)
+          )
         await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
       }
       if (reporting !== undefined) report()

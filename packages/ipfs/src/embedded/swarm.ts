@@ -9,6 +9,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { backoffMs, errorMessage, untilAborted, Wakeup } from '@quorate/base'
+import { hostOf } from '@quorate/wire/hosts'
 import type { SwarmRoles } from '../connector.ts'
 
 const FIRST_PAUSE_MS = 250
@@ -16,6 +17,8 @@ const LONGEST_PAUSE_MS = 30_000
 /** A relay that has restarted cannot connect to a node behind a router, so that node must not wait long. */
 const LONGEST_RELAY_PAUSE_MS = 2000
 const DIAL_TIMEOUT_MS = 10_000
+
+const PLAIN_TCP = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/[^/]+)?$/
 
 const ONLY_TRUSTED: SwarmRoles = { relays: [], remotes: [], readers: [], isComplete: false }
 
@@ -55,6 +58,17 @@ export class Swarm {
   /** True for the sources that may also send uploads and use this node as a relay. */
   isTrusted(peer: string): boolean {
     return this.#sources.has(peer) && !this.#remotes.has(peer)
+  }
+
+  /** Where a connected node accepts TCP: at the address that this node has dialled, or at a known one with the host from which it has connected. */
+  tcpAddressOf(peer: string): { readonly host: string; readonly port: number } | undefined {
+    const link = this.#links.get(peer)
+    const addresses = (link === undefined ? [] : this.#libp2p.getConnections(link.id)).flatMap(
+      ({ direction, remoteAddr }) =>
+        direction === 'outbound' ? remoteAddr : link!.addresses.filter((one) => hostOf(one) === hostOf(remoteAddr))
+    )
+    const [, host, port] = addresses.flatMap((one) => [PLAIN_TCP.exec(String(one))]).find(Boolean) ?? []
+    return host === undefined ? undefined : { host, port: Number(port) }
   }
 
   /** True for the trusted nodes and the readers. */

@@ -362,6 +362,18 @@ export function size(fallback: string, meaning: string, options: FieldOptions = 
   })
 }
 
+/** Bytes a second. With fewer than 100 kB, a pin would wait longer for one block than `pin_timeout` allows. */
+export function rate(meaning: string, options: FieldOptions = {}): Field<number> {
+  const schema = z.union([z.string(), z.number()]).transform((value, context) => {
+    const bytes = String(value) === '0' ? 0 : parseSize(String(value).replace(/\/s$/, ''))
+    if (bytes === 0 || (bytes !== undefined && bytes >= 100_000)) return bytes
+    context.addIssue({ code: 'custom' })
+    return z.NEVER
+  })
+  const allowed = 'bytes a second, such as "20MB", at least "100kB"; or "0" for no limit'
+  return field('0', meaning, { options, schema, allowed, isAbsent: isEmptyText })
+}
+
 /** A key of 32 bytes in hexadecimal. Undefined if empty. */
 export function hexKey(meaning: string, options: FieldOptions = {}): Field<Uint8Array | undefined> {
   return field('', meaning, {

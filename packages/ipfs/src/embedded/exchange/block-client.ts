@@ -14,10 +14,12 @@
 import type { Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import { markShared } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { inBatches, type Question } from '../batches.ts'
+import type { DirectLinks } from '../direct/direct-links.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
-import { decodeRecords, encodeCids, encodeRelayed, MAX_CIDS } from './block-frames.ts'
+import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, MAX_CIDS, RECORD_HEAD_BYTES } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
 import { Holders } from './holders.ts'
 
@@ -79,6 +81,7 @@ type Holder = Source | 'nowhere' | undefined
 
 export interface BlockClientComponents {
   readonly rpc: RpcEndpoint
+  readonly direct: Pick<DirectLinks, 'get' | 'prepare'>
   /** The connected sources. */
   readonly sources: () => readonly string[]
   /** Those of them that are relays. */
@@ -314,17 +317,20 @@ export class BlockClient {
 
   /** Removes each block from `wants` when it is answered. Never rejects. */
   async #call(source: Source, wants: Map<string, Want>): Promise<void> {
-    const { rpc, onBlock, room, logger } = this.#components
+    const { rpc, direct, onBlock, room, logger } = this.#components
     const cids = [...wants.values()].map(({ cid }) => cid)
     const options = { timeoutMs: CALL_TIMEOUT_MS }
     const messages =
       source.relay === undefined
-        ? rpc.stream(source.id, 'get', encodeCids(cids), options)
+        ? (direct.get(source.id, encodeCids(cids)) ?? rpc.stream(source.id, 'get', encodeCids(cids), options))
         : rpc.stream(source.relay, 'pass', encodeRelayed([source.id], cids), options)
     try {
       for await (const message of messages) {
         source.heardAtMs = performance.now()
+        if (source.relay === undefined && message.length >= BULK_BYTES) direct.prepare(source.id)
         for (const { cid, bytes } of decodeRecords(message)) {
+          // The receiver of a block may use its memory again, unless the message has more.
+          if (cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) < message.length) markShared(message)
           const key = blockKey(cid)
           const want = wants.get(key)
           if (want === undefined) {

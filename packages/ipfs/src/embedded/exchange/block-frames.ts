@@ -12,6 +12,11 @@ import { IpfsRequestError } from '../../errors.ts'
 /** The maximum number of CIDs in a request. */
 export const MAX_CIDS = 256
 
+/** A message of this size shows that a direct connection is worth its handshake. */
+export const BULK_BYTES = 64 * 1024
+/** The two lengths in a record. */
+export const RECORD_HEAD_BYTES = 5
+
 export interface BlockRecord {
   readonly cid: CID
   /** Undefined if the sender does not have the block. */
@@ -57,7 +62,7 @@ export function decodeRelayed(bytes: Uint8Array): { readonly nodes: string[]; re
 }
 
 export function encodeRecord({ cid, bytes }: BlockRecord): Uint8Array[] {
-  const head = Buffer.allocUnsafe(1 + cid.bytes.length + 4)
+  const head = Buffer.allocUnsafe(cid.bytes.length + RECORD_HEAD_BYTES)
   head[0] = cid.bytes.length
   head.set(cid.bytes, 1)
   head.writeUInt32LE(bytes === undefined ? 0 : bytes.length + 1, head.length - 4)
@@ -82,7 +87,8 @@ export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
 function readCid(bytes: Uint8Array, start: number, end: number): CID {
   if (end > bytes.length) throw malformed('a CID that is longer than its message')
   try {
-    return CID.decode(bytes.subarray(start, end))
+    // A copy, because the memory of the message may be used again.
+    return CID.decode(new Uint8Array(bytes.subarray(start, end)))
   } catch (cause) {
     throw malformed(`what is no CID: ${(cause as Error).message}`)
   }

@@ -11,6 +11,7 @@ import type { Logger } from '@quorate/base'
 import { Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import type { DirectLinks } from '../direct/direct-links.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
 import type { LocalBlocks } from './exchange.ts'
 
@@ -54,6 +55,7 @@ interface Target {
 
 export interface BlockPusherComponents {
   readonly rpc: RpcEndpoint
+  readonly direct: Pick<DirectLinks, 'put'>
   readonly blocks: LocalBlocks
   readonly logger: Logger
   /** The bytes in the queues of all uploads. */
@@ -153,7 +155,9 @@ export class BlockPusher {
     try {
       while (this.#isDue(target, target.calls - 1)) {
         const message = this.#nextMessage(target)
-        await this.#components.rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS })
+        const { direct, rpc } = this.#components
+        await (direct.put(target.node, message) ??
+          rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS }))
         this.#progressAtMs = performance.now()
         this.#changed.wake()
       }

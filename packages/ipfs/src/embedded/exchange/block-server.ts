@@ -26,8 +26,11 @@ const MESSAGE_BLOCKS = 128
 
 type Served = Pick<ServedBlocks, 'has' | 'sizeOf' | 'read'>
 
+/** Yields the parts of each message. Their memory is used again when the next one is asked for. */
+export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal) => AsyncIterable<readonly Uint8Array[]>
+
 /** @param deniedTo - the blocks that count as missing for a node */
-export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): void {
+export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): AnswerGet {
   const servedTo = (peer: string): Served => {
     const isAllowed = (cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
     return {
@@ -37,14 +40,16 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
       read: async (cid, signal) => (isAllowed(cid) ? await all.read(cid, signal) : undefined)
     }
   }
-  rpc.handle('get', (request, { peer, signal }) => answer(servedTo(peer), decodeCids(request), signal))
+  const get: AnswerGet = (peer, request, signal) => answer(servedTo(peer), decodeCids(request), signal)
+  rpc.handle('get', (request, { peer, signal }) => joined(get(peer, request, signal)))
   rpc.handle('has', (request, { peer }) => {
     const { has } = servedTo(peer)
     return Uint8Array.from(decodeCids(request), (cid) => (has(cid) ? 1 : 0))
   })
+  return get
 }
 
-async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
   const ahead = new BlocksAhead(blocks, cids)
   // A block that was stored after its size was looked up might not fit into the message.
   const read = async ({ cid, bytes }: SizedBlock) => ({
@@ -56,7 +61,7 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
   let messageBytes = 0
   for (const group of ahead.groups()) {
     if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
-      yield joined(parts.splice(0))
+      yield* lent(parts.splice(0))
       messageBytes = 0
     }
     for (const record of await Promise.all(group.blocks.map(read))) {
@@ -67,14 +72,17 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
       if (record.bytes !== undefined) ahead.follow(record.cid, record.bytes)
     }
   }
-  if (parts.length > 0) yield joined(parts)
+  if (parts.length > 0) yield* lent(parts)
 }
 
 /** Lets the next reads use the memory of the blocks. */
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const message = Buffer.concat(parts)
+function* lent(parts: Uint8Array[]): Generator<Uint8Array[]> {
+  yield parts
   for (const part of parts) returnPiece(part)
-  return message
+}
+
+async function* joined(messages: AsyncIterable<readonly Uint8Array[]>): AsyncGenerator<Uint8Array> {
+  for await (const parts of messages) yield Buffer.concat(parts)
 }
 
 /** The blocks of one response: the requested ones, and then level by level those below them. */

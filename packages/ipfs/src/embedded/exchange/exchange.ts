@@ -23,6 +23,7 @@ import type { Libp2p, PeerId } from '@libp2p/interface'
 import { Backoff, backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, hashFunctionOf, MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
 import { abortReason, IpfsUnavailableError } from '../../errors.ts'
@@ -252,6 +253,7 @@ export class Exchange {
     if (want === undefined) return
     this.#wants.delete(key)
     want.ended.abort(ENDED)
+    if (want.waiting.size === 1) markOnlyUse(bytes)
     for (const { resolve } of want.waiting) resolve(bytes)
   }
 

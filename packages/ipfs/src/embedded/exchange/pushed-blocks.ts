@@ -10,7 +10,7 @@ import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
 import type { Hold } from '../store/garbage.ts'
-import { decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
+import { BULK_BYTES, decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
 
 /** The maximum number of concurrent uploads of one node. */
 const MAX_UPLOADS = 64
@@ -34,19 +34,26 @@ export class PushedBlocks {
   readonly #keeper: BlockKeeper
   readonly #uploads = new Map<string, Map<number, Upload>>()
 
-  constructor(rpc: RpcEndpoint, keeper: BlockKeeper) {
+  /** @param onBulk - a node sends many bytes over libp2p */
+  constructor(rpc: RpcEndpoint, keeper: BlockKeeper, onBulk: (peer: string) => void) {
     this.#keeper = keeper
     rpc.handle('put', async (request, { peer }) => {
-      const { hold } = this.#upload(peer, readUploadId(request))
-      for (const { cid, bytes } of decodeRecords(request.subarray(UPLOAD_ID_BYTES))) {
-        if (bytes !== undefined) await keeper.keep(cid, bytes, hold)
-      }
+      if (request.length >= BULK_BYTES) onBulk(peer)
+      await this.put(peer, request)
       return new Uint8Array(0)
     })
     rpc.handle('end', (request, { peer }) => {
       this.#end(peer, readUploadId(request))
       return new Uint8Array(0)
     })
+  }
+
+  /** Keeps nothing of `message`. */
+  async put(peer: string, message: Uint8Array): Promise<void> {
+    const { hold } = this.#upload(peer, readUploadId(message))
+    for (const { cid, bytes } of decodeRecords(message.subarray(UPLOAD_ID_BYTES))) {
+      if (bytes !== undefined) await this.#keeper.keep(cid, bytes, hold)
+    }
   }
 
   stop(): void {

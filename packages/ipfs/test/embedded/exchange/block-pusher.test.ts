@@ -15,7 +15,11 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
     blockCounts.push([...decodeRecords(Buffer.concat(parts).subarray(UPLOAD_ID_BYTES))].length)
     return answer.promise
   }
-  const pusher = new BlockPusher({ rpc: { call }, held: { bytes: 0 } } as unknown as BlockPusherComponents, 1, ['a'])
+  const pusher = new BlockPusher(
+    { rpc: { call }, direct: { put: () => undefined }, held: { bytes: 0 } } as unknown as BlockPusherComponents,
+    1,
+    ['a']
+  )
   const add = async (count: number) => {
     for (const { cid, bytes } of Array.from({ length: count }, () => randomBlock(256 * 1024))) {
       assert.equal(pusher.add(CID.parse(cid), bytes), true)

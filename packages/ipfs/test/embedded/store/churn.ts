@@ -95,11 +95,12 @@ export async function startNode(
   folder: string,
   storageMaxBytes = 0,
   owner: Partial<NodeOwner> = {},
-  init: Partial<EmbeddedNodeInit> = {}
+  init: Partial<EmbeddedNodeInit> = {},
+  logger = quiet
 ): Promise<EmbeddedNode> {
   const ipfs = new EmbeddedNode(
     { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes, ...init },
-    quiet,
+    logger,
     {
       missingPins: async function* () {},
       onPinsLost: () => undefined,

@@ -69,6 +69,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       announce: section.announce,
       storageMaxBytes: section.storageMaxBytes,
       disks: section.disks,
+      copyBytesPerSecond: section.copyBytesPerSecond,
       scrubIntervalMs: section.scrubIntervalMs,
       awaitsDenyList: true,
       limits: section,

@@ -7,7 +7,19 @@ import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, ROUTER_URLS }
 import * as z from 'zod'
 import { peerIdOf } from '../addresses/peer-address.ts'
 import type { Values } from '../field.ts'
-import { address, addresses, boolean, choice, duration, integer, path, size, text, texts } from '../field-types.ts'
+import {
+  address,
+  addresses,
+  boolean,
+  choice,
+  duration,
+  integer,
+  path,
+  rate,
+  size,
+  text,
+  texts
+} from '../field-types.ts'
 import { orDuration } from './deprecated.ts'
 import { disksField, repeatedFolder } from './disks.ts'
 
@@ -93,6 +105,10 @@ export const embeddedShape = {
     { key: 'storage_max', fallbackText: '`"10GB"`; `init` writes 80 % of the disk' }
   ),
   disks: disksField,
+  copyBytesPerSecond: rate(
+    'The most bytes a second that this peer fetches for its pins, as when it is filled or repairs copies. Blocks that an upload sends ahead, and reads of content that it does not hold, are not limited.',
+    { key: 'copy_bandwidth', omit: true }
+  ),
   scrubIntervalMs: duration(
     '24h0m0s',
     'How often a pass begins that compares all blocks with their checksums. Its rate follows from this, between 8 and 128 MiB a second. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
