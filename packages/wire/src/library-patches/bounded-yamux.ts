@@ -93,8 +93,7 @@ function bound(muxer: YamuxMuxer, connection: MessageStream): void {
   })
   muxer.send = (frame) => {
     // yamux sends some of these in a later microtask, where an error would end the process.
-    if (['closing', 'closed'].includes(connection.writeStatus) && frame.subarray(1, 2)[0] === WINDOW_UPDATE)
-      return false
+    if (connection.status !== 'open' && frame.subarray(1, 2)[0] === WINDOW_UPDATE) return false
     if (connection.writableNeedsDrain) unsentCount++
     if (unsentCount <= MAX_UNSENT_FRAMES) return send(frame)
     connection.abort(new WireProtocolError(`the peer has not read the last ${MAX_UNSENT_FRAMES} frames`))
