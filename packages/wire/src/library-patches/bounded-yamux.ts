@@ -86,14 +86,21 @@ interface YamuxMuxer {
 
 function bound(muxer: YamuxMuxer, connection: MessageStream): void {
   muxer.decoder = new YamuxDecoder()
-  const send = muxer.send.bind(muxer)
+  const sendOrThrow = muxer.send.bind(muxer)
+  const send = (frame: Bytes): boolean => {
+    try {
+      return sendOrThrow(frame)
+    } catch (error) {
+      // yamux sends some window updates in a later microtask, where the error of a closed connection would end the process.
+      if ((error as Error).name === 'StreamStateError' && frame.subarray(1, 2)[0] === WINDOW_UPDATE) return false
+      throw error
+    }
+  }
   let unsentCount = 0
   connection.addEventListener('drain', () => {
     unsentCount = 0
   })
   muxer.send = (frame) => {
-    // yamux sends some of these in a later microtask, where an error would end the process.
-    if (connection.status !== 'open' && frame.subarray(1, 2)[0] === WINDOW_UPDATE) return false
     if (connection.writableNeedsDrain) unsentCount++
     if (unsentCount <= MAX_UNSENT_FRAMES) return send(frame)
     connection.abort(new WireProtocolError(`the peer has not read the last ${MAX_UNSENT_FRAMES} frames`))
