@@ -43,7 +43,7 @@ it('an open API is listed, found by name and warned of, until the advice closes 
   const advice = warning.exec(open.daemon.log)?.[0] ?? ''
   const token = (await open.run(/`(.*?)`/.exec(advice)![1]!)).trim()
   await open.daemon.stop()
-  await open.start(`env ${advice.match(/CLUSTER_\S+/g)!.join(' ')} CLUSTER_RESTAPI_RATELIMIT=2 ${agent}`).ready()
+  await open.start(`env ${advice.match(/CLUSTER_\S+/g)!.join(' ')} CLUSTER_RESTAPI_RATELIMIT=1 ${agent}`).ready()
   assert.doesNotMatch(open.daemon.log, warning)
   for (const path of ['9094/ipfs/gc', '9095/api/v0/repo/gc', '9097/pins', '8500/v1/agent/reload'])
     assert.equal((await shut.http(`http://${open.address}:${path}`, ['-X', 'POST'])).status, 401, path)
@@ -51,5 +51,5 @@ it('an open API is listed, found by name and warned of, until the advice closes 
   const doctor = await open.attempt(`quorate-ctl --debug --token ${token} doctor`)
   assert.match(doctor.stderr, /: 429$/m)
   assert.match(doctor.stdout, /^ok +quorum/m)
-  assert.doesNotMatch(doctor.stdout, /access|too many requests/)
+  assert.doesNotMatch(doctor.stdout, /access|too many requests|no answer/)
 })

@@ -25,6 +25,8 @@ export interface ClientOptions {
   readonly timeoutMs?: number
   /** How long a request may wait and try again after status 429. Uploads and `pinMany` cannot be repeated. @default 0, it fails at once */
   readonly rateLimitWaitMs?: number
+  /** Called before each such wait. */
+  readonly onRateLimit?: () => void
   /** How long a request may try again while the peer is starting. Uploads and `pinMany` cannot be repeated. @default 0, it fails with `not-ready` */
   readonly startWaitMs?: number
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
@@ -71,6 +73,7 @@ export function createClient(options: ClientOptions): QuorateClient {
     datacenter: options.datacenter,
     timeoutMs,
     rateLimitWaitMs: options.rateLimitWaitMs,
+    onRateLimit: options.onRateLimit,
     startWaitMs: options.startWaitMs,
     log: options.log
   })

@@ -33,6 +33,7 @@ export interface QuorateClientInit {
   readonly timeoutMs: number
   /** How long a request may wait and try again after status 429. @default 0 */
   readonly rateLimitWaitMs?: number | undefined
+  readonly onRateLimit?: (() => void) | undefined
   /** How long a request may try again while the peer is starting. @default 0 */
   readonly startWaitMs?: number | undefined
   /** Called for each request and response. Used by `--debug` of the command line. */
@@ -136,6 +137,7 @@ export class Requester {
           const awaitsStart = isStarting(error) && performance.now() + START_PAUSE_MS < startEndMs
           const waitMs = awaitsStart ? START_PAUSE_MS : rateLimitPauseMs(error)
           if (waitMs !== undefined && isRepeatable && (awaitsStart || waitedMs + waitMs <= rateLimitWaitMs)) {
+            if (!awaitsStart) this.#init.onRateLimit?.()
             waitedMs += waitMs
             await pause(waitMs, deadline.signal)
             deadline.signal.throwIfAborted()

@@ -9,6 +9,8 @@ import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface Context {
   readonly client: QuorateClient
+  /** How often the client has waited for the rate limit of the peer. */
+  readonly rateLimitWaits: () => number
   readonly io: Io
   readonly json: boolean
   readonly signal: AbortSignal
@@ -31,8 +33,10 @@ export function createContext(args: Arguments, io: Io, datacenter = args.text('d
   const json = args.choice('encoding', ['text', 'json']) === 'json'
   const print: Context['print'] = async (codec, value, layout) =>
     await io.writeOut(`${json ? encodeJson(codec.encode(value), jsonIndentSpaces) : layout(value)}\n`)
+  let waits = 0
   return {
-    client: connect(args, io, datacenter, actsAsOwner),
+    client: connect(args, io, datacenter, actsAsOwner, () => waits++),
+    rateLimitWaits: () => waits,
     io,
     json,
     signal: io.signal,
@@ -54,7 +58,13 @@ const isOnThisMachine = (host: string): boolean =>
     host
   )
 
-function connect(args: Arguments, io: Io, datacenter: string, actsAsOwner: boolean): QuorateClient {
+function connect(
+  args: Arguments,
+  io: Io,
+  datacenter: string,
+  actsAsOwner: boolean,
+  onRateLimit: () => void
+): QuorateClient {
   const hosts = (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
   const urls = hosts.filter((host) => /^https?:\/\//.test(host))
   if (urls.length > 0 && urls.length < hosts.length) {
@@ -82,6 +92,7 @@ function connect(args: Arguments, io: Io, datacenter: string, actsAsOwner: boole
       connectLibp2p: async (address) => await (await import('./connect-libp2p.ts')).connectLibp2p(address),
       timeoutMs: seconds * 1000,
       rateLimitWaitMs: RATE_LIMIT_WAIT_MS,
+      onRateLimit,
       startWaitMs: START_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })

@@ -23,10 +23,12 @@ import {
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
 
-/** The peer ends its checks after 16 s. With the two limits below, `doctor` ends within 30 s. */
+/** The peer ends its checks after 16 s. With the two limits below, `doctor` ends within 30 s, unless a rate limit holds it up. */
 const CHECKS_TIMEOUT_MS = 18_000
 const ANSWER_TIMEOUT_MS = 6_000
 const DIAL_TIMEOUT_MS = 3_000
+/** Enough for a limit of one request a second. */
+const RATE_LIMITED_ATTEMPTS = 5
 /** Gossip and consensus learn of a new member one after the other. */
 const SETTLE_MS = 3_000
 const MAX_FAILED_PINS = 3
@@ -77,18 +79,23 @@ export function disagreement({ members, peers }: Pick<Facts, 'members' | 'peers'
   }
 }
 
-export async function gather({ client, signal }: Context): Promise<Facts> {
+export async function gather({ client, signal, rateLimitWaits }: Context): Promise<Facts> {
   const failures: Partial<Record<Subject, string>> = {}
   async function ask<T>(
     subject: Subject | undefined,
     request: (options: { signal: AbortSignal }) => Promise<readonly T[]>,
-    timeoutMs = ANSWER_TIMEOUT_MS
+    timeoutMs = ANSWER_TIMEOUT_MS,
+    attempt = 1
   ): Promise<readonly T[]> {
+    const waitsBefore = rateLimitWaits()
     const timeout = AbortSignal.timeout(timeoutMs)
     try {
       return await request({ signal: AbortSignal.any([signal, timeout]) })
     } catch (error) {
       if (signal.aborted || !(timeout.aborted || error instanceof ApiError)) throw error
+      // The time may have passed before the peer took the request.
+      if (timeout.aborted && rateLimitWaits() > waitsBefore && attempt < RATE_LIMITED_ATTEMPTS)
+        return await ask(subject, request, timeoutMs, attempt + 1)
       const reason =
         error instanceof ApiError && error.status === 404 ? 'it runs an earlier release' : errorMessage(error)
       if (subject !== undefined) failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : reason
