@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
-import { cleanUp, Daemon, freePort, until } from '../e2e/support/daemon.ts'
+import { bootstrapCluster, cleanUp, Daemon, freePort, secret, until } from '../e2e/support/daemon.ts'
 import { inParallel } from './cluster/requests.ts'
 import { printMachine } from './support/machine.ts'
 import { cpuMsOf } from './support/process.ts'
@@ -131,6 +131,35 @@ async function compareMemory(sides: readonly Side[], changes: number): Promise<v
   console.log(`  an appended rule holds after ${withSpread(delaysMs)} ms`)
 }
 
+/** From the call of `deny add` at a client until the last of three servers and the client answers 410. */
+async function measureDenials(rounds: number, daemons: Daemon[]): Promise<void> {
+  const env = { CLUSTER_SECRET: secret() }
+  const servers = await bootstrapCluster(3, { env })
+  const client = await Daemon.init({ name: 'client', env: { ...env, CLUSTER_ROLE: 'client' } })
+  daemons.push(...servers, client)
+  await client.start(['--bootstrap', servers[0]!.address]).ready()
+  const delaysMs: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    const cid = (await Array.fromAsync(client.client.add([{ path: 'file', content: randomBytes(2000) }])))[0]!.cid!
+    const untilAll = (status: number) =>
+      Promise.all(
+        [...servers, client].map(({ api }) =>
+          until(`${api} answers ${status}`, async () => {
+            const response = await fetch(`${api}/ipfs/${cid}`)
+            await response.arrayBuffer()
+            return response.status === status
+          })
+        )
+      )
+    await untilAll(200)
+    const startMs = performance.now()
+    await client.client.denials.add(cid, 'benchmark')
+    await untilAll(410)
+    delaysMs.push(performance.now() - startMs)
+  }
+  console.log(`  a denial holds on three servers and a client after ${withSpread(delaysMs)} ms, goal 2,000`)
+}
+
 export async function runDenylistBench(entries = 500_000, rounds = 15): Promise<void> {
   console.log(`denylist: a gateway with ${entries} double hashes, and one without; ${rounds} rounds`)
   await printMachine(tmpdir())
@@ -140,6 +169,7 @@ export async function runDenylistBench(entries = 500_000, rounds = 15): Promise<
     assert.match(sides[1]!.daemon.log, new RegExp(`rules\\W+${entries}\\b`))
     await compareSpeed(sides, rounds)
     await compareMemory(sides, rounds)
+    await measureDenials(rounds, daemons)
   } finally {
     agent.destroy()
     await cleanUp(daemons)

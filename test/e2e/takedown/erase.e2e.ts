@@ -208,6 +208,25 @@ it('restores the other pins of a backup, and follows no name to erased content',
   await assert.rejects(one.client.follows.add(`/ipns/${id}`, {}), { code: 'content-denied' })
 })
 
+it('restores no shard of a folder with an erased file', async () => {
+  const leaves = Array.from({ length: 10 }, () => chunk())
+  const files = { 'sharded/bad': Buffer.concat(leaves.map(({ bytes }) => bytes)), 'sharded/good': chunk().bytes }
+  const pins = await allocationsOf(one, 'linearizable')
+  await add(one.client, files, {
+    shard: true,
+    shardSizeBytes: 1 << 20,
+    replicationFactorMin: 1,
+    replicationFactorMax: 1
+  })
+  const [cid = ''] = await add(one.client, { bad: files['sharded/bad'] }, { noPin: true })
+  await succeed(one, 'backup', 'create', folder)
+  assert.deepEqual((await erase(two, cid)).outstanding, [])
+  const { code, stdout, stderr } = await two.ctl('backup', 'restore', folder)
+  assert.equal(code, 4, stdout + stderr)
+  assert.deepEqual(await allocationsOf(one, 'linearizable'), pins)
+  for (const { text } of leaves) assert.deepEqual(await having(text), [])
+})
+
 it('finishes after the asked peer is killed, and takes the content again after deny rm', async () => {
   const bad = chunk()
   const content = Buffer.concat([bad.bytes, chunk().bytes])

@@ -7,7 +7,7 @@
 export * from '../deny/deny-list.ts'
 export * from '../deny/parse-denylist.ts'
 export * from '../deny/read-guard.ts'
-export { type RuleTable, releaseTables } from '../deny/rule-table.ts'
+export { extendsTable, type RuleTable, releaseTables } from '../deny/rule-table.ts'
 export * from './allowance.ts'
 export { mapBlockBuffers, markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'

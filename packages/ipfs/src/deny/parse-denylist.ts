@@ -7,8 +7,8 @@
 import type { AbortOptions } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import type { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
-import { blockKey, hashFunctionOf, parseCid, SHA2_256 } from '../dag/cids.ts'
+import { blockKey, parseCid } from '../dag/cids.ts'
+import { readDoubleHash } from './double-hashes.ts'
 import { type RuleTable, TableBuilder } from './rule-table.ts'
 import { clearDigest, type Root, rootOfName } from './rule-texts.ts'
 
@@ -96,6 +96,8 @@ class Parser {
 
   #readLine(line: string, isInHeader: boolean): void {
     this.#line++
+    // Nearly all lines of a large list.
+    if (this.#addDoubleHash(line, 2 * this.#line)) return
     if (isInHeader && /^(?:\s|- |[^!/#][^:]*:)/.test(line)) checkVersion(line, this.#line)
     else if (line.length > MAX_LINE_CHARACTERS) this.#report('it is longer than 2 MiB')
     else if (/^[^#]*?[\0\ufffd]/.test(line))
@@ -114,19 +116,22 @@ class Parser {
 
   /** @returns what is wrong. An exception for each line would make a file of another kind take minutes */
   #addRule(rule: string, rank: number): string | undefined {
-    if (rule.startsWith('//')) {
-      const hashed = doubleHashOf(rule.slice(2))
-      if (hashed === undefined)
-        return `${shown(rule)} is not a double hash: that is 64 hexadecimal digits, or a known multihash in base 58`
-      this.hashCodes.add(hashed.code)
-      this.#builder.add(hashed.digest, rank)
-      return undefined
-    }
+    if (this.#addDoubleHash(rule, rank)) return undefined
+    if (rule.startsWith('//'))
+      return `${shown(rule)} is not a double hash: that is 64 hexadecimal digits, or a known multihash in base 58`
     if (!/^\/./.test(rule)) return `${shown(rule)} is not a rule: write /ipfs/CID, /ipns/NAME, /PATH or //HASH`
     const [, namespace, id = '', below = ''] = /^\/(ipfs|ipld|ipns)(?:\/([^/]*)(.*))?$/i.exec(rule) ?? []
     if (namespace === undefined) return this.#addPath(undefined, rule, rank)
     const root = namespace.toLowerCase() === 'ipns' ? nameIn(id) : blockIn(id)
     return typeof root === 'string' ? root : this.#addPath(root, below, rank)
+  }
+
+  #addDoubleHash(rule: string, rank: number): boolean {
+    const hashed = rule.startsWith('//') ? readDoubleHash(rule.slice(2)) : undefined
+    if (hashed === undefined) return false
+    this.hashCodes.add(hashed.code)
+    this.#builder.add(hashed.digest, rank)
+    return true
   }
 
   #addPath(root: Root | undefined, written: string, rank: number): string | undefined {
@@ -182,35 +187,4 @@ function blockIn(text: string): Root | string {
   }
   emptyKeys ??= new Set(EMPTY_CIDS.map((empty) => blockKey(parseCid(empty))))
   return emptyKeys.has(blockKey(cid)) ? `${text} is empty content, which is not denied` : { kind: 'block', cid }
-}
-
-const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
-const DIGITS = Uint8Array.from({ length: 128 }, (_, code) => BASE58.indexOf(String.fromCharCode(code)))
-/** 58^9 is below 2^53. */
-const GROUP_DIGITS = 9
-const GROUP = 58n ** BigInt(GROUP_DIGITS)
-const digestBytes = new Map<number, number>()
-
-/** No supported multihash has 64 digits in base 58 that are all hexadecimal, so a text has only one meaning. */
-function doubleHashOf(text: string): { readonly code: number; readonly digest: string } | undefined {
-  if (/^[\da-f]{64}$/i.test(text)) return { code: SHA2_256, digest: Buffer.from(text, 'hex').toString('latin1') }
-  if (!/^[2-9A-HJ-NP-Za-km-z][1-9A-HJ-NP-Za-km-z]{20,100}$/.test(text)) return undefined
-  // The library converts one digit at a time, which takes seconds for a public list.
-  let value = 0n
-  for (let at = 0, end = text.length % GROUP_DIGITS; end <= text.length; end += GROUP_DIGITS) {
-    let group = 0
-    while (at < end) group = 58 * group + DIGITS[text.charCodeAt(at++)]!
-    value = value * GROUP + BigInt(group)
-  }
-  const hex = value.toString(16)
-  try {
-    const { code, digest } = Digest.decode(Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'))
-    const hash = hashFunctionOf(code)
-    if (hash !== undefined && !digestBytes.has(code)) digestBytes.set(code, hash.digest(new Uint8Array()).length)
-    return digest.length === digestBytes.get(code)
-      ? { code, digest: Buffer.from(digest).toString('latin1') }
-      : undefined
-  } catch {
-    return undefined
-  }
 }

@@ -5,20 +5,24 @@
 
 import { randomInt } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 
-/** Three for the digest, and one for the rank, which is 0 in an empty slot. */
+/** Of a rule: three for the digest, and one for the rank. */
 const WORDS = 4
-const SLOT_BYTES = 4 * WORDS
-const MAX_RULES = 2 ** 24
-const GROWTH_BYTES = 256 * 1024
+/** A slot has the number of a rule, counted from 1, and above it a few bits of its digest. So a search reads few rules. */
+const MAX_RULES = 2 ** 24 - 1
+const TAG = ~MAX_RULES
 /** A search for an absent digest then reads about eight neighbouring slots. */
 const LOAD = 0.75
+const MAX_BYTES = 4 * (WORDS + 2) * MAX_RULES
+const GROWTH_BYTES = 256 * 1024
 const RULES_PER_TURN = 16_384
 
-/** Plain data. A thread that receives it shares the slots. */
+/** Plain data. A thread that receives it shares the memory. */
 export interface RuleTable {
   /** Random. It identifies the table, and keeps the author of a file from choosing the slots. */
   readonly seed: number
+  readonly rules: Uint32Array
   readonly slots: Uint32Array
   readonly count: number
   /** The multihash codes of its double hashes. */
@@ -29,6 +33,8 @@ export interface RuleTable {
   readonly prefixLengths: readonly number[]
 }
 
+type Indexed = Pick<RuleTable, 'seed' | 'rules' | 'slots' | 'count'>
+
 const entry = new Uint32Array(WORDS)
 
 /** @param digest - as Latin-1 text, here and below, because Node makes that in half the time of a buffer */
@@ -37,55 +43,72 @@ function fold(digest: string): void {
   for (let at = 0; at < digest.length; at++) entry[(at >> 2) % 3]! ^= digest.charCodeAt(at) << (8 * (at & 3))
 }
 
-/** The position of the rank of the slot that has `entry`, or else of the free slot for it. */
-function search(slots: Uint32Array, seed: number): number {
+/** The slot of the rule that has the digest in `entry`, or else the free slot for it. */
+function search({ rules, slots, seed }: Indexed): number {
   let mixed = seed
   for (let at = 0; at < 3; at++) {
     mixed = Math.imul(mixed ^ entry[at]!, 0x9e3779b1)
     mixed ^= mixed >>> 15
   }
-  let at = ((mixed >>> 0) % (slots.length / WORDS)) * WORDS
-  while (slots[at + 3] !== 0 && (slots[at] !== entry[0] || slots[at + 1] !== entry[1] || slots[at + 2] !== entry[2]))
-    at = (at + WORDS) % slots.length
-  return at + 3
+  for (let at = (mixed >>> 1) % slots.length; ; at = at + 1 === slots.length ? 0 : at + 1) {
+    const slot = slots[at]!
+    if (slot === 0) return at
+    if (((slot ^ entry[0]!) & TAG) !== 0) continue
+    const rule = WORDS * ((slot & MAX_RULES) - 1)
+    if (rules[rule] === entry[0] && rules[rule + 1] === entry[1] && rules[rule + 2] === entry[2]) return at
+  }
 }
 
 /** @returns 0 if the table has no rule with this digest */
-export function rankIn({ slots, seed }: RuleTable, digest: string): number {
+export function rankIn(table: RuleTable, digest: string): number {
   fold(digest)
-  return slots[search(slots, seed)]!
+  const number = table.slots[search(table)]! & MAX_RULES
+  return number === 0 ? 0 : table.rules[WORDS * number - 1]!
 }
 
-/** Collects rules until their number is known. Its memory is returned at once, without a garbage collection. */
+/** Whether `table` begins with all rules of `earlier`. */
+export function extendsTable(table: RuleTable, earlier: RuleTable): boolean {
+  const first = ({ rules }: RuleTable): Uint32Array => rules.subarray(0, WORDS * earlier.count)
+  return table.count >= earlier.count && isDeepStrictEqual(first(table), first(earlier))
+}
+
+/** Collects the rules in the memory of the table. That memory grows in place, and returns to the system when the table is collected. */
 export class TableBuilder implements Disposable {
-  readonly #buffer = new ArrayBuffer(0, { maxByteLength: MAX_RULES * SLOT_BYTES })
-  readonly #entries = new Uint32Array(this.#buffer)
+  readonly #buffer = new SharedArrayBuffer(0, { maxByteLength: MAX_BYTES })
+  #rules = new Uint32Array(this.#buffer, 0, 0)
   #count = 0
+  #isFinished = false
 
   /** @throws {RangeError} if there are too many rules */
   add(digest: string, rank: number): void {
     if (this.#count === MAX_RULES) throw new RangeError(`it has more than ${MAX_RULES} rules`)
-    const { byteLength } = this.#buffer
-    if (this.#count * SLOT_BYTES === byteLength) this.#buffer.resize(byteLength + GROWTH_BYTES)
+    const start = WORDS * this.#count++
+    if (start === this.#rules.length) {
+      this.#buffer.grow(this.#buffer.byteLength + GROWTH_BYTES)
+      this.#rules = new Uint32Array(this.#buffer, 0, this.#buffer.byteLength / 4)
+    }
     fold(digest)
     entry[3] = rank
-    this.#entries.set(entry, WORDS * this.#count++)
+    for (let at = 0; at < WORDS; at++) this.#rules[start + at] = entry[at]!
   }
 
-  async finish(signal?: AbortSignal): Promise<Pick<RuleTable, 'seed' | 'slots' | 'count'>> {
-    const count = this.#count
-    const seed = randomInt(2 ** 47)
-    const slots = new Uint32Array(new SharedArrayBuffer((Math.ceil(count / LOAD) + 1) * SLOT_BYTES))
+  async finish(signal?: AbortSignal): Promise<Indexed> {
+    const [count, rules] = [this.#count, this.#rules]
+    const slotCount = Math.ceil(count / LOAD) + 1
+    this.#buffer.grow(rules.byteLength + 4 * slotCount)
+    const slots = new Uint32Array(this.#buffer, rules.byteLength, slotCount)
+    const table = { seed: randomInt(2 ** 47), rules, slots, count }
     for (let rule = 0; rule < count; rule++) {
       if (rule % RULES_PER_TURN === 0) await nextTurn(undefined, { signal })
-      for (let at = 0; at < WORDS; at++) entry[at] = this.#entries[WORDS * rule + at]!
-      slots.set(entry, search(slots, seed) - 3)
+      for (let at = 0; at < 3; at++) entry[at] = rules[WORDS * rule + at]!
+      slots[search(table)] = (entry[0]! & TAG) | (rule + 1)
     }
-    return { seed, slots, count }
+    this.#isFinished = true
+    return table
   }
 
   [Symbol.dispose](): void {
-    this.#buffer.resize(0)
+    if (!this.#isFinished) release(this.#buffer)
   }
 }
 
@@ -98,8 +121,11 @@ let garbageBytes = 0
  * collection. Needs Node's option `--expose-gc`.
  */
 export function releaseTables(before: readonly RuleTable[], after: readonly RuleTable[]): void {
-  for (const { seed, slots } of before)
-    if (!after.some((table) => table.seed === seed)) garbageBytes += slots.byteLength
+  for (const { seed, slots } of before) if (!after.some((table) => table.seed === seed)) release(slots.buffer)
+}
+
+function release({ byteLength }: ArrayBufferLike): void {
+  garbageBytes += byteLength
   if (garbageBytes < MAX_GARBAGE_BYTES) return
   garbageBytes = 0
   setImmediate(() => globalThis.gc?.({ type: 'major', execution: 'sync', flavor: 'regular' }))

@@ -8,6 +8,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { DAG_CBOR, DAG_PB, hashFunctionNamed, hashFunctions, RAW, SHA2_256 } from '../../src/dag/cids.ts'
 import { DenyList, type NamedPath } from '../../src/deny/deny-list.ts'
+import { readDoubleHash } from '../../src/deny/double-hashes.ts'
 import { parseDenylist } from '../../src/deny/parse-denylist.ts'
 
 const RUNS = { seed: 383, numRuns: 200 }
@@ -149,6 +150,16 @@ describe('a rule', () => {
     })
     await fc.assert(property, RUNS)
   })
+})
+
+it('decodes a double hash as the library does', () => {
+  const property = fc.property(fc.constantFrom(...hashFunctions), fc.uint8Array(), ({ code, digest }, bytes) => {
+    const multihash = Digest.create(code, digest(bytes))
+    const expected = { code, digest: Buffer.from(multihash.digest).toString('latin1') }
+    assert.deepEqual(readDoubleHash(base58btc.baseEncode(multihash.bytes)), expected)
+    assert.equal(readDoubleHash(base58btc.baseEncode(multihash.bytes.subarray(0, -1))), undefined)
+  })
+  fc.assert(property, RUNS)
 })
 
 describe('a wrong line', () => {

@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { Activity, errorCode, errorMessage, Lock, type Logger, pause, Tasks, type WorkerStatus } from '@quorate/base'
 import { decodeWithLineFeeds, isInvalidText } from '@quorate/client/api'
-import { parseDenylist, type RuleTable } from '@quorate/ipfs/dag'
+import { extendsTable, parseDenylist, type RuleTable } from '@quorate/ipfs/dag'
 
 const POLL_MS = 500
 /** A file may be half written, so its earlier rules apply too until it has not changed for this time. */
@@ -118,7 +118,7 @@ class DenyFile {
       this.#restsUntilMs = 2 * performance.now() - startMs
     })
     const isWhole = isForced && stamp === (await stampOf(this.path))
-    this.tables = [...this.tables.slice(0, isWhole ? 0 : 1), table]
+    this.tables = [...this.tables.slice(0, isWhole ? 0 : 1).filter((before) => !extendsTable(table, before)), table]
     this.#stamp = stamp
     this.#settlesAtMs = Math.max(startMs + SETTLE_MS, performance.now())
     this.#detail = `${table.count} rules${problemCount > 0 ? `, ${problemCount} wrong lines` : ''}`

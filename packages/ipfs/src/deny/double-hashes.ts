@@ -1,0 +1,52 @@
+/** Decodes the double hashes of a denylist. The library converts one digit at a time and makes several buffers, which takes seconds for a public list. */
+
+import * as Digest from 'multiformats/hashes/digest'
+import { hashFunctionOf, SHA2_256 } from '../dag/cids.ts'
+
+export interface DoubleHash {
+  readonly code: number
+  /** As Latin-1 text. */
+  readonly digest: string
+}
+
+const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
+const DIGITS = Uint8Array.from({ length: 128 }, (_, code) => BASE58.indexOf(String.fromCharCode(code)))
+/** Enough for 101 digits. */
+const bytes = Buffer.alloc(76)
+const words = new DataView(bytes.buffer, bytes.byteOffset)
+const digestBytes = new Map<number, number>()
+
+/** No supported multihash has 64 digits in base 58 that are all hexadecimal, so a text has only one meaning. */
+export function readDoubleHash(text: string): DoubleHash | undefined {
+  if (text.length === 64 && /^[\da-f]+$/i.test(text))
+    return { code: SHA2_256, digest: bytes.toString('latin1', 0, bytes.write(text, 'hex')) }
+  if (!/^[2-9A-HJ-NP-Za-km-z][1-9A-HJ-NP-Za-km-z]{20,100}$/.test(text)) return undefined
+  const start = decodeBase58(text)
+  if (start === bytes.length - 34 && bytes[start] === SHA2_256 && bytes[start + 1] === 32)
+    return { code: SHA2_256, digest: bytes.toString('latin1', start + 2) }
+  try {
+    const { code, size } = Digest.decode(bytes.subarray(start))
+    const hash = hashFunctionOf(code)
+    if (hash !== undefined && !digestBytes.has(code)) digestBytes.set(code, hash.digest(new Uint8Array()).length)
+    return size === digestBytes.get(code) ? { code, digest: bytes.toString('latin1', bytes.length - size) } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Takes two digits at a time, whose product with a word fits into 31 bits. @returns where the number begins in `bytes`. It ends with them */
+function decodeBase58(text: string): number {
+  let start = bytes.length
+  for (let at = -(text.length % 2); at < text.length; at += 2) {
+    let carry = (at < 0 ? 0 : 58 * DIGITS[text.charCodeAt(at)]!) + DIGITS[text.charCodeAt(at + 1)]!
+    for (let word = bytes.length - 2; word >= start; word -= 2) {
+      carry += 58 * 58 * words.getUint16(word)
+      words.setUint16(word, carry)
+      carry >>>= 16
+    }
+    if (carry === 0) continue
+    start -= 2
+    words.setUint16(start, carry)
+  }
+  return bytes[start] === 0 ? start + 1 : start
+}
