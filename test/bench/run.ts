@@ -2,7 +2,7 @@
  * `npm run bench` runs all benchmarks one after the other, so that they do not affect each other. `docs/benchmarks.md` explains them.
  *
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
- *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N]
+ *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N] [--rules=N]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -23,6 +23,7 @@ import { runDenylistBench } from './denylist.ts'
 import { runDnsBench } from './dns.ts'
 import { runImportBench } from './import.ts'
 import { runInstallBench, shortInstall } from './install.ts'
+import { runLongUploadsBench } from './long-uploads.ts'
 import { runMembershipBench, shortMembership } from './membership/run.ts'
 import { runOwnersBench } from './owners.ts'
 import { runPageBench } from './page.ts'
@@ -46,8 +47,9 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   clients: (short) => runClientsBench(short ? shortClients : {}),
   datacenters: (short) => runDatacentersBench(short),
   backup: (short) => runBackupBench(short, init.runs),
-  denylist: (short) => (short ? runDenylistBench(10_000, 1) : runDenylistBench()),
+  denylist: (short) => (short ? runDenylistBench(10_000, 1) : runDenylistBench(numberOf('rules'))),
   'copy-cpu': (short) => runCopyCpuBench(short, init.runs, init.file),
+  'long-uploads': (short) => runLongUploadsBench(short ? 0.2 : 40),
   dns: (short) => runDnsBench(short ? 1 : undefined),
   page: (short) => (short ? runPageBench(1_000, 1_000) : runPageBench()),
   install: (short) => runInstallBench(short ? shortInstall : {})
@@ -73,12 +75,13 @@ const { values } = parseArgs({
     'kubo-blocks': text,
     'part-blocks': text,
     pins: text,
-    packs: text
+    packs: text,
+    rules: text
   }
 })
 
 function numberOf(
-  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins',
+  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins' | 'rules',
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {

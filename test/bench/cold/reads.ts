@@ -54,7 +54,10 @@ export function reads(names: readonly ReadName[], options: Options): Scenario {
 export function readsWithoutCopy(options: Options): Scenario {
   const chosen = readsOf(['gateway-files', 'gateway-whole'], options)
   return {
-    rows: chosen.map(({ what, unit }) => ({ what: `no-copy, ${what}`, unit })),
+    rows: [
+      ...chosen.map(({ what, unit }) => ({ what: `no-copy, ${what}`, unit })),
+      { what: 'no-copy, the same file from its holder, which is to be at most three times as fast', unit: 'MB/s' }
+    ],
     measure: async (peers) => {
       const { id } = (await (await fetch(`${peers.apis[0]}/id`)).json()) as { id: string }
       const paths = await addInputs(peers, chosen, options, id)
@@ -63,7 +66,8 @@ export function readsWithoutCopy(options: Options): Scenario {
         await settle(peers)
         values.push(await read.measure(peers.gateways[2]!, paths.get(read.input)!))
       }
-      return values
+      await settle(peers)
+      return [...values, await chosen[1]!.measure(peers.gateways[0]!, paths.get(chosen[1]!.input)!)]
     }
   }
 }

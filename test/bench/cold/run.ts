@@ -16,10 +16,16 @@ import { copies } from './copies.ts'
 import { farInputs, measureFar } from './far.ts'
 import { readNames, reads, readsWithoutCopy } from './reads.ts'
 import type { Options, Scenario } from './scenario.ts'
+import { wrkReads } from './wrk.ts'
 
 const MEMORY_GOAL_MB = 512
 
-const ownCluster = { 'no-copy': readsWithoutCopy, 'pins-beside-reads': pinsBesideReads, ...copies }
+const ownCluster = {
+  'gateway-wrk': wrkReads,
+  'no-copy': readsWithoutCopy,
+  'pins-beside-reads': pinsBesideReads,
+  ...copies
+}
 
 export const coldNames: readonly string[] = [...readNames, ...Object.keys(ownCluster), ...Object.keys(farInputs)]
 
@@ -103,7 +109,7 @@ async function repeat(scenario: Scenario, { short, runs, profileFolder }: ColdIn
   printPeak(Math.max(...peaksMb), short)
 }
 
-function printPeak(peakMb: number, short: boolean): void {
+export function printPeak(peakMb: number, short: boolean): void {
   const goal = short || Number.isNaN(peakMb) ? '' : `, goal ${MEMORY_GOAL_MB} MB: ${verdict(peakMb < MEMORY_GOAL_MB)}`
   console.log(`  peak resident memory of the largest peer of Quorate, in any run: ${peakMb} MB${goal}`)
 }
