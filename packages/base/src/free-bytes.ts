@@ -1,5 +1,5 @@
 /**
- * Gives the memory of a buffer back at once. Buffers that wait for garbage collection make it run much more often, which can cost more than the
+ * Gives the memory of buffers back early. Buffers that wait for garbage collection make it run much more often, which can cost more than the
  * work on them.
  */
 
@@ -9,4 +9,16 @@ const MIN_BYTES = 32 * 1024
 /** Empties the buffer. The caller must be its only user, and all writes of it must have ended. Ignores a small buffer, and a view of a part of one. */
 export function freeBytes({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= MIN_BYTES && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
+}
+
+/** V8 starts a full collection at 64 MiB of new buffers, which takes a hundred times as long as one of the young objects. */
+const YOUNG_BYTES = 4 * 1024 * 1024
+let youngBytes = 0
+
+/** For buffers that will be garbage in a moment, but whose last user is not known. Needs Node's option `--expose-gc`, and does nothing without it. */
+export function noteShortLived(bytes: number): void {
+  youngBytes += bytes
+  if (youngBytes < YOUNG_BYTES) return
+  youngBytes = 0
+  globalThis.gc?.({ type: 'minor' })
 }

@@ -9,7 +9,7 @@ export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.
 export { CallGroups, type CallGroupsInit } from './call-groups.ts'
 export { Deadline } from './deadline.ts'
 export { each } from './each.ts'
-export { freeBytes } from './free-bytes.ts'
+export { freeBytes, noteShortLived } from './free-bytes.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
 export { Lock } from './lock.ts'
 export {

@@ -4,6 +4,8 @@
  * `block-server.ts` does both for other nodes, and `direct/` takes buffers for what they send. A buffer that is not returned is ordinary garbage.
  */
 
+import { freeBytes } from '@quorate/base'
+
 /** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
 const STEP_BYTES = 32 * 1024
 const MAX_SPARE_BYTES = 16 * 1024 * 1024
@@ -11,6 +13,8 @@ const MAX_SPARE_BYTES = 16 * 1024 * 1024
 const IDLE_MS = 10_000
 
 const taken = new WeakSet<ArrayBufferLike>()
+/** Those among them that have come from another thread. */
+const adopted = new WeakSet<ArrayBufferLike>()
 const onlyUses = new WeakSet<Uint8Array>()
 /** By their size. */
 const spare = new Map<number, ArrayBufferLike[]>()
@@ -38,6 +42,12 @@ export function takeBlockBuffer(bytes: number): Buffer {
   return Buffer.from(buffer, 0, bytes)
 }
 
+/** For a block with a buffer of its own, which is freed when it is returned. */
+export function adoptBlock(block: Uint8Array): Uint8Array {
+  if (block.length >= STEP_BYTES) for (const set of [taken, adopted]) set.add(block.buffer)
+  return block
+}
+
 /** Declares that nothing but this piece refers to its block. */
 export function markOnlyUse(piece: Uint8Array): void {
   if (taken.has(piece.buffer)) onlyUses.add(piece)
@@ -58,6 +68,11 @@ export function returnBlock(block: Uint8Array): void {
 export function returnPiece(piece: Uint8Array): void {
   const { buffer } = piece
   if (!onlyUses.delete(piece) || !taken.delete(buffer)) return
+  if (adopted.has(buffer)) freeBytes(new Uint8Array(buffer))
+  else keepSpare(buffer)
+}
+
+function keepSpare(buffer: ArrayBufferLike): void {
   if (spareBytes + buffer.byteLength > MAX_SPARE_BYTES) dropSpare()
   const sameSize = spare.get(buffer.byteLength) ?? []
   sameSize.push(buffer)

@@ -8,6 +8,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Wakeup } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import { isLeafCodec, linksOf } from './links.ts'
 import type { NodeSet } from './multihash-set.ts'
@@ -46,7 +47,8 @@ export async function walkDag(init: WalkInit): Promise<void> {
   const failed = new AbortController()
   const signal = init.signal === undefined ? failed.signal : AbortSignal.any([init.signal, failed.signal])
   const frontier = new Frontier(init, signal)
-  const running = new Set<Promise<void>>()
+  let running = 0
+  const visited = new Wakeup()
   const { concurrency = () => CONCURRENT_VISITS } = init
   let failure: { error: unknown } | undefined
 
@@ -58,6 +60,8 @@ export async function walkDag(init: WalkInit): Promise<void> {
       failure ??= { error }
       failed.abort(error)
     }
+    running--
+    visited.wake()
   }
 
   frontier.pushRoot(init.root)
@@ -78,12 +82,12 @@ export async function walkDag(init: WalkInit): Promise<void> {
       }
     }
     if (next !== undefined) {
-      const visiting: Promise<void> = visit(next).finally(() => running.delete(visiting))
-      running.add(visiting)
-      if (running.size < concurrency()) continue
-    }
-    if (running.size === 0) break
-    await Promise.race(running)
+      running++
+      void visit(next)
+      if (running < concurrency()) continue
+    } else if (failure === undefined && !signal.aborted && !frontier.isEmpty) continue
+    else if (running === 0) break
+    if (running > 0) await visited.wait()
   }
   init.signal?.throwIfAborted()
   if (failure !== undefined) throw failure.error
@@ -111,6 +115,10 @@ class Frontier {
     this.#init = init
     this.#signal = signal
     this.#maxLinks = init.linksInMemory ?? LINKS_IN_MEMORY
+  }
+
+  get isEmpty(): boolean {
+    return this.#stack.length === 0
   }
 
   pushRoot(cid: CID): void {

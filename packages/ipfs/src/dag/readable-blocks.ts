@@ -5,6 +5,7 @@ import type { IpfsConnector } from '../connector.ts'
 import type { ReadGuard } from '../deny/read-guard.ts'
 import { type Allowance, BLOCK_WORK, unlimited } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
+import { cidText } from './cid-text.ts'
 import { DAG_PB, inlineBytes, RAW } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
 import type { UnixFsNode } from './unixfs-node.ts'
@@ -38,7 +39,7 @@ export function readableBlocks(
     const bytes =
       inlineBytes(cid) ??
       (await connector.embedded?.readStored(cid, { signal })) ??
-      (await connector.getBlock(cid.toString(), { signal }))
+      (await connector.getBlock(cidText(cid), { signal }))
     // Decoding a large directory takes 10 ms, and the blocks for many clients can arrive together.
     const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
     await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)

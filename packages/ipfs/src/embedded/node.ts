@@ -610,9 +610,10 @@ export class EmbeddedNode {
     this.#blocks.pace.noteUse()
     this.#garbage.touch(cid)
     // On a listed disk each read waits for another thread, and in the pool several can wait at once.
-    const stored =
-      this.#blocks.packs.listed.length > 0 ? this.#served.read(cid, signal) : this.#blocks.read(cid, signal)
-    const found = await stored
+    const [found] =
+      this.#blocks.packs.listed.length > 0
+        ? await this.#served.readAll([cid], signal)
+        : [await this.#blocks.read(cid, signal)]
     if (found !== undefined) return found
     const fetched = await this.#fetch(cid, signal, false, supply)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.

@@ -3,13 +3,13 @@
  * from trusted nodes (`exchange/pushed-blocks.ts`).
  */
 
-import { freeBytes } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { BlockCopies, IpfsBlock } from '../connector.ts'
-import { inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid, unpackCid } from '../dag/cids.ts'
+import { inlineBytes, MAX_BLOCK_BYTES, parseCid, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { BlockKeeper } from './exchange/pushed-blocks.ts'
+import { verifyBlock } from './exchange/verify-block.ts'
 import type { BlockStore } from './store/block-store.ts'
 import { despiteBusyDisks } from './store/disk-io.ts'
 import type { Garbage, Hold } from './store/garbage.ts'
@@ -84,8 +84,7 @@ export class Uploads implements BlockKeeper {
     const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
     await this.keep(cid, block.bytes, hold, block.isHashed)
-    const isQueued = pusher.add(cid, block.bytes)
-    if (!isQueued && block.isTransferable === true) freeBytes(block.bytes)
+    pusher.add(cid, block.bytes, block.isTransferable)
   }
 
   async keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {
@@ -95,7 +94,7 @@ export class Uploads implements BlockKeeper {
         'bad-request'
       )
     }
-    if (!isHashed && !matchesCid(cid, bytes)) {
+    if (!isHashed && !(await verifyBlock(cid, bytes))) {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     hold.blocks.add(cid)

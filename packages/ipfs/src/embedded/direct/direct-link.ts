@@ -80,11 +80,10 @@ export class DirectLink {
     const call: Call = { items: [], news: new Wakeup(), end: undefined }
     this.#lastId = (this.#lastId + 1) >>> 0
     this.#calls.set(this.#lastId, call)
-    void this.#write(FRAME.call, this.#lastId, request)
-    return this.#itemsOf(call)
+    return this.#itemsOf(call, this.#write(FRAME.call, this.#lastId, request))
   }
 
-  async *#itemsOf(call: Call): AsyncGenerator<Buffer> {
+  async *#itemsOf(call: Call, written: Promise<void>): AsyncGenerator<Buffer> {
     const items = call.items!
     try {
       for (;;) {
@@ -93,7 +92,8 @@ export class DirectLink {
           this.#noteRead(item)
           yield item
         } else if (call.end === undefined) await call.news.wait()
-        else if (call.end.error === undefined) return
+        // The other end may have answered without reading the request.
+        else if (call.end.error === undefined) return await written
         else throw call.end.error
       }
     } finally {

@@ -15,13 +15,14 @@ import type { Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { markShared } from '../../dag/block-buffers.ts'
-import { blockKey, matchesCid } from '../../dag/cids.ts'
+import { blockKey } from '../../dag/cids.ts'
 import { inBatches, type Question } from '../batches.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, MAX_CIDS, RECORD_HEAD_BYTES } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
 import { Holders } from './holders.ts'
+import { verifyBlock } from './verify-block.ts'
 
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
 const CONCURRENT_CALLS = 6
@@ -337,6 +338,9 @@ export class BlockClient {
             if (bytes !== undefined) this.#ahead.add(cid, bytes)
             continue
           }
+          const isIntact = bytes !== undefined && verifyBlock(cid, bytes)
+          // Without a wait, the blocks that a message has ahead are here before they are wanted.
+          const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
           source.owed.delete(key)
           if (bytes === undefined) {
@@ -344,7 +348,7 @@ export class BlockClient {
             want.settle(false)
             continue
           }
-          if (!matchesCid(cid, bytes)) {
+          if (isWrong) {
             source.distrustedUntilMs = performance.now() + LIAR_PAUSE_MS
             this.#giveUp(source)
             logger.warn({ peer: source.id, cid: cid.toString() }, 'a known IPFS node sent wrong bytes')

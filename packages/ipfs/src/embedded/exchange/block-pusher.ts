@@ -8,7 +8,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { Wakeup } from '@quorate/base'
+import { freeBytes, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import type { DirectLinks } from '../direct/direct-links.ts'
@@ -40,7 +40,13 @@ const CALL_TIMEOUT_MS = 30_000
 interface QueuedBlock {
   readonly cid: CID
   /** Undefined if the block must be read from disk. */
-  readonly bytes: Uint8Array | undefined
+  readonly held: HeldBlock | undefined
+}
+
+interface HeldBlock {
+  readonly bytes: Uint8Array
+  /** Its memory is freed when all have sent it. Infinite if it belongs to the caller. */
+  users: number
 }
 
 interface Target {
@@ -78,19 +84,21 @@ export class BlockPusher {
     this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
   }
 
-  /** Queues a block that is stored on this node. @returns whether a queue refers to these bytes */
-  add(cid: CID, bytes: Uint8Array): boolean {
-    let isQueued = false
+  /** Queues a block that is stored on this node. @param isOwned - the caller does not use the bytes again */
+  add(cid: CID, bytes: Uint8Array, isOwned = false): void {
+    const held = { bytes, users: isOwned ? 1 : Number.POSITIVE_INFINITY }
     for (const target of this.#targets) {
       if (target.isGivenUp) continue
       const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
-      if (isHeld) this.#hold(target, bytes.length)
-      isQueued ||= isHeld
-      target.queue.push({ cid, bytes: isHeld ? bytes : undefined })
+      if (isHeld) {
+        this.#hold(target, bytes.length)
+        held.users++
+      }
+      target.queue.push({ cid, held: isHeld ? held : undefined })
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
-    return isQueued
+    leave(held)
   }
 
   /** Slows the upload down to the speed of `count` nodes, so that their blocks need not be read from disk. */
@@ -140,7 +148,7 @@ export class BlockPusher {
   /** While other calls are unanswered, blocks wait until they fill a message. Blocks that must be read from disk do not wait. */
   #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
     if (queue.length === 0) return false
-    return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.bytes === undefined
+    return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.held === undefined
   }
 
   /** Sends the queue after this turn of the event loop, so that small blocks share a message. */
@@ -154,10 +162,12 @@ export class BlockPusher {
   async #sendQueue(target: Target): Promise<void> {
     try {
       while (this.#isDue(target, target.calls - 1)) {
-        const message = this.#nextMessage(target)
+        const { parts, blocks } = this.#nextMessage(target)
         const { direct, rpc } = this.#components
-        await (direct.put(target.node, message) ??
-          rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS }))
+        const sending = direct.put(target.node, parts)
+        await (sending ?? rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
+        // libp2p still has the bytes if the node has answered without reading them.
+        if (sending !== undefined) for (const block of blocks) leave(block)
         this.#progressAtMs = performance.now()
         this.#changed.wake()
       }
@@ -168,22 +178,24 @@ export class BlockPusher {
     this.#changed.wake()
   }
 
-  #nextMessage(target: Target): readonly Uint8Array[] {
+  #nextMessage(target: Target): { readonly parts: readonly Uint8Array[]; readonly blocks: readonly HeldBlock[] } {
+    const blocks: HeldBlock[] = []
     const parts: Uint8Array[] = [this.#id]
     let count = 0
     for (let bytes = 0; count < target.queue.length && bytes < MESSAGE_BYTES; count++) {
-      const { cid, bytes: held } = target.queue[count] as QueuedBlock
-      const block = held ?? this.#components.blocks.get(cid)
+      const { cid, held } = target.queue[count] as QueuedBlock
+      const block = held?.bytes ?? this.#components.blocks.get(cid)
       if (block !== undefined && bytes > 0 && bytes + block.length > MESSAGE_BYTES) break
-      if (held !== undefined) this.#hold(target, -held.length)
+      if (held !== undefined) this.#hold(target, -held.bytes.length)
       if (block === undefined) continue
+      blocks.push(held ?? { bytes: block, users: 1 })
       for (const part of encodeRecord({ cid, bytes: block })) {
         parts.push(part)
         bytes += part.length
       }
     }
     target.queue.splice(0, count)
-    return parts
+    return { parts, blocks }
   }
 
   #giveUp(target: Target, reason: string): void {
@@ -203,6 +215,10 @@ export class BlockPusher {
     target.queue = []
     this.#hold(target, -target.heldBytes)
   }
+}
+
+function leave(block: HeldBlock): void {
+  if (--block.users === 0) freeBytes(block.bytes)
 }
 
 const isDone = ({ queue, calls }: Target): boolean => queue.length === 0 && calls === 0

@@ -24,7 +24,7 @@ const AHEAD_BLOCKS = 1000
 /** The most blocks of one response that are read at a time. */
 const MESSAGE_BLOCKS = 128
 
-type Served = Pick<ServedBlocks, 'has' | 'sizeOf' | 'read'>
+type Served = Pick<ServedBlocks, 'has' | 'sizeOf' | 'readAll'>
 
 /** Yields the parts of each message. Their memory is used again when the next one is asked for. */
 export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal) => AsyncIterable<readonly Uint8Array[]>
@@ -37,7 +37,8 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
       has: (cid) => isAllowed(cid) && all.has(cid),
       sizeOf: (cid) => (isAllowed(cid) ? all.sizeOf(cid) : undefined),
       // A slow reader may have asked before the block was denied.
-      read: async (cid, signal) => (isAllowed(cid) ? await all.read(cid, signal) : undefined)
+      readAll: async (cids, signal) =>
+        (await all.readAll(cids, signal)).map((bytes, at) => (isAllowed(cids[at]!) ? bytes : undefined))
     }
   }
   const get: AnswerGet = (peer, request, signal) => answer(servedTo(peer), decodeCids(request), signal)
@@ -51,11 +52,6 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
 
 async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
   const ahead = new BlocksAhead(blocks, cids)
-  // A block that was stored after its size was looked up might not fit into the message.
-  const read = async ({ cid, bytes }: SizedBlock) => ({
-    cid,
-    bytes: bytes === undefined ? bytes : await blocks.read(cid, signal)
-  })
   // The records of several levels share a message, so that they have arrived when the receiver wants them.
   const parts: Uint8Array[] = []
   let messageBytes = 0
@@ -64,7 +60,11 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
       yield* lent(parts.splice(0))
       messageBytes = 0
     }
-    for (const record of await Promise.all(group.blocks.map(read))) {
+    // A block that was stored after its size was looked up might not fit into the message.
+    const present = group.blocks.flatMap(({ cid, bytes }) => (bytes === undefined ? [] : cid))
+    const read = (await blocks.readAll(present, signal)).values()
+    for (const { cid, bytes } of group.blocks) {
+      const record = { cid, bytes: bytes === undefined ? undefined : read.next().value }
       for (const part of encodeRecord(record)) {
         parts.push(part)
         messageBytes += part.length

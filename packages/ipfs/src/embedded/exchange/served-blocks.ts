@@ -1,7 +1,6 @@
 /** Reads blocks for `block-server.ts`, and those of listed disks for `node.ts`, in the thread pool, so that a slow read does not stop the other transfers of the node. Created by `node.ts`. */
 
 import type { CID } from 'multiformats/cid'
-import { packCid, unpackCid } from '../../dag/cids.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import { PackReader } from '../thread/pack-reader.ts'
 
@@ -11,7 +10,7 @@ export class ServedBlocks {
 
   constructor(blocks: BlockStore) {
     this.#blocks = blocks
-    this.#packs = new PackReader(blocks.packs.folder, async (cids) => cids.map((cid) => blocks.locate(unpackCid(cid))))
+    this.#packs = new PackReader(blocks.packs.folder)
   }
 
   has(cid: CID): boolean {
@@ -23,12 +22,15 @@ export class ServedBlocks {
     return this.#blocks.locate(cid)?.bytes ?? this.#blocks.get(cid)?.length
   }
 
-  /** Undefined if the block is missing or damaged. The store is asked in every case of doubt, because it reports losses. */
-  async read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  /** A block is undefined if it is missing or damaged. The store is asked in every case of doubt, because it reports losses. */
+  async readAll(cids: readonly CID[], signal: AbortSignal): Promise<(Uint8Array | undefined)[]> {
     this.#blocks.pace.noteUse()
-    const bytes = await this.#packs.read(packCid(cid), undefined)
+    const places = cids.map((cid) => this.#blocks.locate(cid))
+    const found = await this.#packs.readAll(places.filter((place) => place !== undefined))
     signal.throwIfAborted()
-    return bytes ?? (await this.#blocks.read(cid, signal))
+    return await Promise.all(
+      cids.map(async (cid, at) => found.get(places[at]!) ?? (await this.#blocks.read(cid, signal)))
+    )
   }
 
   close(): void {

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
+import { adoptBlock } from '../../dag/block-buffers.ts'
 import { multihashKey, packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { PinMode } from '../../types.ts'
@@ -88,7 +89,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       return near === '' ? [] : near.split(' ')
     },
     putBlocks: (blocks, options) => putBlocks(thread, blocks, options),
-    getBlock: (cid, options) => thread.ask('getBlock', [cid, options?.isLocal === true], options),
+    getBlock: (cid, options) => thread.ask('getBlock', [cid, options?.isLocal === true], options).then(adoptBlock),
     async openFetch({ cid: root }, origins) {
       const id = randomUUID()
       // Without a signal, because the node answers at once, and must not keep a fetch that the caller does not know.

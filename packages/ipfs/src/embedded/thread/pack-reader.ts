@@ -9,7 +9,7 @@
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
 import { Lock } from '@quorate/base'
-import { takeBlockBuffer } from '../../dag/block-buffers.ts'
+import { markShared, takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { inBatches } from '../batches.ts'
 import { checksumOf } from '../store/checksum.ts'
@@ -24,6 +24,8 @@ const MAX_OPEN_PACKS = 64
 /** A pack is opened again after this time, because an open file keeps its space when it is deleted. */
 const OPEN_MS = 1000
 const PLACE_CACHE_BYTES = 4 * 1024 * 1024
+/** Blocks are read in one call if at most this many other bytes lie between them. */
+const GAP_BYTES = 8 * 1024
 /** The memory of a location. */
 const PLACE_BYTES = 64
 
@@ -34,6 +36,9 @@ const closing = new Map<string, Lock>()
 
 /** The locations of blocks, given as `packCid` makes them. Undefined for a block that is not on disk. */
 export type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
+
+/** Neighbouring blocks in a pack. */
+type Run = Omit<Place, 'checksum'>
 
 interface OpenPack {
   readonly file: Promise<number>
@@ -61,9 +66,10 @@ export class PackReader {
 
   /**
    * @param folder - the folder of the packs whose location names none
+   * @param locate - not needed for `readAll`
    * @param removals - its only number changes whenever a block is deleted, lost or moved. Without it, no location is remembered
    */
-  constructor(folder: string, locate: Locate, removals?: Int32Array) {
+  constructor(folder: string, locate: Locate = async () => [], removals?: Int32Array) {
     this.#folder = folder
     this.#locate = inBatches(MAX_WAITING, async (questions) => {
       const places = await locate(questions.map(({ cid }) => cid)).catch(() => [])
@@ -80,6 +86,20 @@ export class PackReader {
   /** Resolves to undefined in every case of doubt, and when the signal aborts. */
   read(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     return this.#waitFor(() => this.#load(cid, signal), signal)
+  }
+
+  /** Reads neighbours in one call. They share their memory. A block is undefined in every case of doubt. */
+  async readAll(places: readonly Place[]): Promise<ReadonlyMap<Place, Uint8Array | undefined>> {
+    const found = new Map<Place, Uint8Array | undefined>()
+    const read = async (blocks: readonly Place[]): Promise<void> => {
+      const [first, last] = [blocks[0]!, blocks.at(-1)!]
+      const run = { ...first, bytes: last.offset + last.bytes - first.offset }
+      const data = await this.#waitFor(() => this.#readInTurn(run, undefined), undefined)
+      if (data !== undefined && blocks.length > 1) markShared(data)
+      for (const place of blocks) found.set(place, checked(data?.subarray(place.offset - run.offset), place))
+    }
+    await Promise.all(runsOf(places).map(read))
+    return found
   }
 
   /** Closes each pack when its reads have ended. */
@@ -120,7 +140,10 @@ export class PackReader {
 
   async #load(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     const place = this.#knownPlaces()?.get(cid) ?? (await this.#find(cid))
-    if (place === undefined) return undefined
+    return place && checked(await this.#readInTurn(place, signal), place)
+  }
+
+  async #readInTurn(place: Run, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     if (this.#overdue.length === MAX_READS) return undefined
     if (this.#readCount < MAX_READS) this.#readCount++
     else if (!(await new Promise<boolean>((resolve) => this.#queued.push(resolve)))) return undefined
@@ -149,13 +172,7 @@ export class PackReader {
     })
   }
 
-  async #readAt({
-    pack: number,
-    folder = this.#folder,
-    offset,
-    bytes,
-    checksum
-  }: Place): Promise<Uint8Array | undefined> {
+  async #readAt({ pack: number, folder = this.#folder, offset, bytes }: Run): Promise<Uint8Array | undefined> {
     const pack = this.#open.get(number) ?? this.#openPack(number, folder)
     pack.users++
     try {
@@ -164,7 +181,7 @@ export class PackReader {
       const count = await new Promise<number>((resolve) =>
         read(file, data, 0, bytes, offset, (error, readBytes) => resolve(error === null ? readBytes : -1))
       )
-      return count === bytes && checksumOf(data) === checksum ? data : undefined
+      return count === bytes ? data : undefined
     } finally {
       release(pack)
     }
@@ -184,6 +201,22 @@ export class PackReader {
     clearTimeout(pack.timer)
     release(pack)
   }
+}
+
+/** The block at the beginning of `data`, unless it is damaged. */
+function checked(data: Uint8Array | undefined, { bytes, checksum }: Place): Uint8Array | undefined {
+  const block = data?.length === bytes ? data : data?.subarray(0, bytes)
+  return block !== undefined && checksumOf(block) === checksum ? block : undefined
+}
+
+function runsOf(places: readonly Place[]): Place[][] {
+  const runs: Place[][] = []
+  for (const place of places.toSorted((a, b) => a.pack - b.pack || a.offset - b.offset)) {
+    const last = runs.at(-1)?.at(-1)
+    if (last?.pack === place.pack && place.offset - last.offset - last.bytes <= GAP_BYTES) runs.at(-1)!.push(place)
+    else runs.push([place])
+  }
+  return runs
 }
 
 function release(pack: OpenPack): void {

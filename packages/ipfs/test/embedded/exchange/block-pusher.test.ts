@@ -22,7 +22,7 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
   )
   const add = async (count: number) => {
     for (const { cid, bytes } of Array.from({ length: count }, () => randomBlock(256 * 1024))) {
-      assert.equal(pusher.add(CID.parse(cid), bytes), true)
+      pusher.add(CID.parse(cid), bytes)
       await nextTurn()
     }
   }
@@ -40,4 +40,22 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
   assert.deepEqual(blockCounts, [1, 4, 2, 3])
   answer.resolve()
   await finished
+})
+
+it('frees a block of its own when all nodes have it by a direct connection, and no other', async () => {
+  const slow = Promise.withResolvers<void>()
+  const put = (node: string) => (node === 'old' ? undefined : node === 'slow' ? slow.promise : Promise.resolve())
+  const parts = { rpc: { call: async () => undefined }, direct: { put }, held: { bytes: 0 } }
+  const push = (nodes: string[], isOwned: boolean) => {
+    const { cid, bytes } = randomBlock(256 * 1024)
+    new BlockPusher(parts as unknown as BlockPusherComponents, 1, nodes).add(CID.parse(cid), bytes, isOwned)
+    return bytes
+  }
+  const blocks = [push([], true), push(['fast', 'slow'], true), push(['fast', 'old'], true), push(['fast'], false)]
+  const areFree = () => blocks.map(({ length }) => length === 0)
+  await nextTurn()
+  assert.deepEqual(areFree(), [true, false, false, false])
+  slow.resolve()
+  await nextTurn()
+  assert.deepEqual(areFree(), [true, true, false, false])
 })

@@ -75,6 +75,30 @@ describe('reading packs on the main thread', () => {
     await assert.rejects(reading)
   })
 
+  it('reads neighbours together, in any order, and loses only the damaged one among them', async () => {
+    const bytes = bytesOf(100_000, 'run')
+    writeFileSync(packPath(folder, 70), bytes)
+    const places = [50_000, 0, 1000, 2100, 0].map((offset) => {
+      return {
+        pack: 70,
+        offset,
+        bytes: 1000,
+        checksum: offset === 1000 ? 0 : crc32(bytes.subarray(offset, offset + 1000))
+      }
+    })
+    const reader = new PackReader(folder)
+    const found = await reader.readAll(places).finally(() => reader.close())
+    const [far, first, damaged, third, again] = places.map((place) => found.get(place))
+    assert.deepEqual(
+      [far, first, third, again].map((block) => Buffer.from(block!)),
+      [50_000, 0, 2100, 0].map((offset) => Buffer.from(bytes.subarray(offset, offset + 1000)))
+    )
+    assert.deepEqual(
+      [damaged, first!.buffer === third!.buffer, first!.buffer === far!.buffer],
+      [undefined, true, false]
+    )
+  })
+
   it('waits for no read of a disk that hangs, and leaves the thread pool to others', async () => {
     const fifo = packPath(folder, 7)
     execFileSync('mkfifo', [fifo])

@@ -81,8 +81,7 @@ function fromMembers(
   const { connector } = parts
   let isRootPinned = false
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
-    const cid = CID.parse(text)
-    if (first !== undefined && cid.equals(root)) return first
+    if (first !== undefined && CID.parse(text).equals(root)) return first
     if (!isRootPinned) {
       try {
         return await connector.getBlock(text, { signal, isLocal: true })
@@ -92,6 +91,7 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
+    const cid = CID.parse(text)
     const bytes = await near.get(cid, signal)
     if (bytes === undefined) throw notHeld(cid)
     return bytes

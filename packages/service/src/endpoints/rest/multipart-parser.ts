@@ -79,6 +79,7 @@ export class MultipartParser {
     }
     // A delimiter may begin at the end.
     if (at === -1) at = bytes.indexOf(CR, Math.max(0, bytes.length - delimiter.length))
+    while (at !== -1 && !isPrefix(bytes.subarray(at), delimiter)) at = bytes.indexOf(CR, at + 1)
     this.#bytes = at === -1 ? NOTHING : bytes.subarray(at)
     return at === -1 ? bytes : bytes.subarray(0, at)
   }

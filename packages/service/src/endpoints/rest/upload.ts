@@ -7,7 +7,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { posix } from 'node:path'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, noteShortLived } from '@quorate/base'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry, FileStat } from '@quorate/ipfs'
@@ -198,6 +198,7 @@ class Upload {
   }
 
   readonly #onData = (chunk: Buffer): void => {
+    noteShortLived(chunk.length)
     this.#chunks.push(chunk)
     this.#chunkBytes += chunk.length
     if (this.#chunkBytes >= BUFFER_BYTES || this.#chunks.length >= BUFFER_CHUNKS) this.#request.pause()
