@@ -9,10 +9,11 @@ import { getHeapStatistics } from 'node:v8'
 
 const CHECK_INTERVAL_MS = 2000
 /**
- * The thread must be idle at so many checks in a row, except for its first collection. A collection makes V8 discard much of its compiled code, which
+ * The thread must be idle at so many checks in a row, and at fewer for its first collection. A collection makes V8 discard much of its compiled code, which
  * would slow down clients that only pause between their requests.
  */
 const IDLE_CHECKS = 15
+const FIRST_IDLE_CHECKS = 5
 /** A thread is idle if it has used less than this part of the last interval. A collection blocks it for about 50 ms. */
 const IDLE_SHARE = 0.1
 /**
@@ -38,7 +39,8 @@ export function returnMemoryWhenIdle(): () => void {
     const isQuiet = cpuMs() - lastCpuMs < QUIET_PROCESS_SHARE * CHECK_INTERVAL_MS
     lastCpuMs = cpuMs()
     idleChecks = isQuiet && utilization <= IDLE_SHARE ? idleChecks + 1 : 0
-    if (idleChecks < (keptBytes === 0 ? 1 : IDLE_CHECKS) || heldBytes() < keptBytes + GROWTH_BYTES) return
+    if (idleChecks < (keptBytes === 0 ? FIRST_IDLE_CHECKS : IDLE_CHECKS) || heldBytes() < keptBytes + GROWTH_BYTES)
+      return
     // Other flavors keep the pages of the young generation.
     gc({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     keptBytes = heldBytes()

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { returnMemoryWhenIdle } from '../src/idle-memory.ts'
 
 const CHECK_MS = 2000
+const FIRST_MS = 10_000
 const HALF_MINUTE_MS = 30_000
 const { gc } = globalThis
 
@@ -40,9 +41,10 @@ describe('the memory of a thread', () => {
 
   it('is returned when the thread is idle, and not while it works', () => {
     utilization = 0.5
-    mock.timers.tick(CHECK_MS)
-    assert.equal(collections, 0)
+    mock.timers.tick(FIRST_MS)
     utilization = 0.01
+    mock.timers.tick(FIRST_MS - CHECK_MS)
+    assert.equal(collections, 0)
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 1)
   })
@@ -50,7 +52,7 @@ describe('the memory of a thread', () => {
   it('is not returned while other threads work', () => {
     utilization = 0.01
     cpuMs += CHECK_MS
-    mock.timers.tick(CHECK_MS)
+    mock.timers.tick(FIRST_MS)
     assert.equal(collections, 0)
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 1)
@@ -58,8 +60,7 @@ describe('the memory of a thread', () => {
 
   it('is returned again only after it has grown, and half a minute later at the earliest', () => {
     utilization = 0
-    mock.timers.tick(CHECK_MS)
-    mock.timers.tick(HALF_MINUTE_MS)
+    mock.timers.tick(FIRST_MS + HALF_MINUTE_MS)
     assert.equal(collections, 1)
     grow()
     mock.timers.tick(CHECK_MS)
@@ -73,7 +74,7 @@ describe('the memory of a thread', () => {
 
   it('is not returned again during short pauses of the work', () => {
     utilization = 0
-    mock.timers.tick(CHECK_MS)
+    mock.timers.tick(FIRST_MS)
     grow()
     for (let pause = 0; pause < 3; pause++) {
       utilization = 0.5
@@ -89,7 +90,7 @@ describe('the memory of a thread', () => {
   it('is not returned any more after the end', () => {
     utilization = 0
     stop()
-    mock.timers.tick(CHECK_MS)
+    mock.timers.tick(FIRST_MS)
     assert.equal(collections, 0)
   })
 })

@@ -46,8 +46,6 @@ function environment({ argv, env: { XDG_CACHE_HOME, HOME = '' } }: Start): NodeJ
   return {
     // With the default, eight for each processor, threads keep free memory from each other.
     MALLOC_ARENA_MAX: '2',
-    // For large uploads. Asks for transparent huge pages if the system gives them only on request. Other C libraries ignore this.
-    GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1',
     // Node keeps compiled code here. Not in its default folder, which is among the temporary files, because other users could put code there.
     ...(isAbsolute(cache) && !isDev ? { NODE_COMPILE_CACHE: join(cache, 'quorate') } : {})
   }

@@ -1,7 +1,7 @@
 /**
  * Lends memory to `pack-buffer.ts`, so that blocks wait for the disk in the same memory again and again.
  *
- * The segments are parts of large slabs, because Linux can give these huge pages. The unused part of a slab takes no memory.
+ * The segments are parts of large slabs, which `malloc` gives back to the system whole. The unused part of a slab takes no memory.
  */
 
 export const SEGMENT_BYTES = 1024 * 1024

@@ -2,12 +2,6 @@
 
 import { Worker } from 'node:worker_threads'
 
-/**
- * Blocks are in short-lived buffers. With V8's default of 16 MB, garbage is collected after about every third block, and a transfer takes 50 %
- * longer.
- */
-const YOUNG_GENERATION_MB = 64
-
 let prepared: Worker | undefined
 
 /** The thread does nothing until it gets `WorkerData` as its first message. */
@@ -21,10 +15,7 @@ export function newThread(): Worker {
   }
   // The worker has the same extension as this file: .ts in the source, .js in the build.
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-  return new Worker(new URL(`./worker.${extension}`, import.meta.url), {
-    name: 'quorate-ipfs',
-    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB }
-  })
+  return new Worker(new URL(`./worker.${extension}`, import.meta.url), { name: 'quorate-ipfs' })
 }
 
 /** Begins the thread that the next `newThread` returns. Until then it does not keep the process alive. */
