@@ -61,7 +61,7 @@ function randomRules(count: number): string {
   return Array.from({ length: count }, rule).join('')
 }
 
-async function start(name: string, rules: string | undefined, daemons: Daemon[]): Promise<Side> {
+async function start(name: string, rules: string | undefined, daemons: Daemon[], isSmall = false): Promise<Side> {
   const port = await freePort()
   const env = {
     CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
@@ -71,8 +71,11 @@ async function start(name: string, rules: string | undefined, daemons: Daemon[])
   daemons.push(daemon)
   await writeFile(join(daemon.folder, 'list.deny'), rules ?? '')
   await daemon.start().ready()
-  const files = Array.from({ length: FILES }, (_, at) => ({ path: `site/${pathOf(at)}`, content: randomBytes(2000) }))
-  const added = daemon.client.add([...files, { path: 'site/large', content: randomBytes(30_000_000) }])
+  const files = Array.from({ length: isSmall ? FOLDERS : FILES }, (_, at) => ({
+    path: `site/${pathOf(at)}`,
+    content: randomBytes(2000)
+  }))
+  const added = daemon.client.add([...files, { path: 'site/large', content: randomBytes(isSmall ? 2000 : 30_000_000) }])
   return { daemon, port, root: (await Array.fromAsync(added)).at(-1)!.cid! }
 }
 
@@ -100,14 +103,14 @@ async function compareSpeed(sides: readonly Side[], rounds: number): Promise<voi
 }
 
 /** Both peers answer the same requests while the list is changed again and again. */
-async function compareMemory(sides: readonly Side[], changes: number): Promise<void> {
+async function compareMemory(sides: readonly Side[], changes: number, files = FILES): Promise<void> {
   const listed = sides[1]!
   const peaks = [0, 0]
   const delaysMs: number[] = []
   let isChanging = true
   async function watch(side: Side, at: number): Promise<void> {
     for (let count = 0; isChanging; count++) {
-      await statusOf(side, pathOf(count % FILES), { range: 'bytes=0-99' })
+      await statusOf(side, pathOf(count % files), { range: 'bytes=0-99' })
       peaks[at] = Math.max(peaks[at]!, await side.daemon.memoryBytes())
       await delay(5)
     }
@@ -169,6 +172,11 @@ export async function runDenylistBench(entries = 500_000, rounds = 15): Promise<
     assert.match(sides[1]!.daemon.log, new RegExp(`rules\\W+${entries}\\b`))
     await compareSpeed(sides, rounds)
     await compareMemory(sides, rounds)
+    await cleanUp(daemons.splice(0))
+    // The first of those peers has been idle, and has returned the memory of its upload.
+    console.log('two new peers that start together, with a small site')
+    const rules = [undefined, randomRules(entries)]
+    await compareMemory(await Promise.all(rules.map((list) => start('new', list, daemons, true))), rounds, FOLDERS)
     await measureDenials(rounds, daemons)
   } finally {
     agent.destroy()
