@@ -14,7 +14,10 @@ const root = fileURLToPath(new URL('../../..', import.meta.url))
 it('the archive runs a peer with its own Node.js and native modules, and the package has the same programs', async (context) => {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-release-'))
   const peers: Daemon[] = []
-  context.after(() => cleanUp(peers).finally(() => rm(folder, { recursive: true, force: true })))
+  context.after(async () => {
+    await cleanUp(peers)
+    await rm(folder, { recursive: true, force: true })
+  })
   const shell = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await run(['sh'], ['-c', `cd '${folder}' && ${line}`], { timeoutMs: 600_000 })
     assert.equal(code, 0, `${line}: ${stderr}`)
