@@ -38,6 +38,8 @@ export class MetricsExchange implements Startable {
   readonly #informed = new Set<PeerIdString>()
   /** Ends the wait of an informer early. */
   readonly #waiting = new Map<string, Wakeup>()
+  /** False after this peer could not store a metric of its own, because it did not know yet that it is a member. */
+  #hasOwnMetrics = true
 
   constructor(components: ExchangeComponents, id: PeerIdString) {
     this.#components = components
@@ -78,7 +80,7 @@ export class MetricsExchange implements Startable {
         const metrics = measured.map((metric) => ({ ...metric, ttlMs: informer.ttlMs }))
         for (const metric of metrics) {
           this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
-          this.#components.put(this.#id, metric)
+          if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
         }
         this.#pushToAll(metrics)
       } catch (error) {
@@ -93,12 +95,13 @@ export class MetricsExchange implements Startable {
     }
   }
 
-  /** Sends all current metrics to each member that connects or reconnects. */
+  /** Sends all current metrics to each member that connects or reconnects, and stores them here when this peer has joined. */
   async #newcomerLoop(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const here = this.#components.connected()
       for (const peer of this.#informed) if (!here.has(peer)) this.#informed.delete(peer)
       for (const peer of this.#components.servers()) if (here.has(peer)) this.#inform(peer)
+      this.#hasOwnMetrics ||= this.#current().every((metric) => this.#components.put(this.#id, metric))
       await pause(NEWCOMER_INTERVAL_MS, signal, { ref: false })
     }
   }

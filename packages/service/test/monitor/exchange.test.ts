@@ -59,6 +59,17 @@ describe('the metrics of a peer', () => {
     ])
   })
 
+  it('are stored here as soon as this peer knows that it has joined', async (context) => {
+    const { pushes, kept, peers } = await setUp(context, [informer('tags', 3_600_000, async () => [metric('tag')])], {
+      members: ['b'],
+      connected: ['b']
+    })
+    await until(() => pushes.length > 0)
+    assert.equal(kept.length, 0)
+    peers.members = ['a', 'b']
+    await until(() => kept.some((line) => line.startsWith('a tag ')))
+  })
+
   it('are measured again before they expire', async (context) => {
     let count = 0
     const { kept } = await setUp(context, [informer('i', 10, async () => [metric('m', String(++count))])])
