@@ -37,7 +37,8 @@ async function send(peer: Daemon, who: Who, method: string, request: string | Re
   let text = ''
   for await (const part of response.body ?? []) {
     text += Buffer.from(part).toString()
-    if (text.includes('event: state')) break
+    // A keep-alive comment may arrive in the same piece.
+    if (text.includes('event: state')) return `${response.status} ${text.replace(/^:\n\n/gm, '')}`
   }
   return `${response.status} ${text}`
 }
