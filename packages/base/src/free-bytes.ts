@@ -11,11 +11,11 @@ export function freeBytes({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= MIN_BYTES && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
 }
 
-/** V8 starts a full collection at 64 MiB of new buffers, which takes a hundred times as long as one of the young objects. */
+/** Well below the 64 MiB of new buffers at which V8 starts a full collection. */
 const YOUNG_BYTES = 4 * 1024 * 1024
 let youngBytes = 0
 
-/** For buffers that will be garbage in a moment, but whose last user is not known. Needs Node's option `--expose-gc`, and does nothing without it. */
+/** Counts the bytes of buffers that will soon be garbage, and collects the young generation after each 4 MiB. Needs Node's option `--expose-gc`, and does nothing without it. */
 export function noteShortLived(bytes: number): void {
   youngBytes += bytes
   if (youngBytes < YOUNG_BYTES) return

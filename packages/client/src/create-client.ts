@@ -25,7 +25,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number
   /** How long a request may wait and try again after status 429. Uploads and `pinMany` cannot be repeated. @default 0, it fails at once */
   readonly rateLimitWaitMs?: number
-  /** Called before each such wait. */
+  /** Called before each wait after status 429. */
   readonly onRateLimit?: () => void
   /** How long a request may try again while the peer is starting. Uploads and `pinMany` cannot be repeated. @default 0, it fails with `not-ready` */
   readonly startWaitMs?: number

@@ -339,7 +339,7 @@ export class BlockClient {
             continue
           }
           const isIntact = bytes !== undefined && verifyBlock(cid, bytes)
-          // Without a wait, the blocks that a message has ahead are here before they are wanted.
+          // Only a promise is awaited. After any wait, the walk would request the children of this block, which may follow in this message.
           const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
           source.owed.delete(key)

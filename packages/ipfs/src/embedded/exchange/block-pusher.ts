@@ -45,7 +45,7 @@ interface QueuedBlock {
 
 interface HeldBlock {
   readonly bytes: Uint8Array
-  /** Its memory is freed when all have sent it. Infinite if it belongs to the caller. */
+  /** The queues and calls that need the bytes, which are freed at 0. Infinite if the caller keeps them. */
   users: number
 }
 
@@ -98,7 +98,7 @@ export class BlockPusher {
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
-    leave(held)
+    release(held)
   }
 
   /** Slows the upload down to the speed of `count` nodes, so that their blocks need not be read from disk. */
@@ -166,8 +166,8 @@ export class BlockPusher {
         const { direct, rpc } = this.#components
         const sending = direct.put(target.node, parts)
         await (sending ?? rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
-        // libp2p still has the bytes if the node has answered without reading them.
-        if (sending !== undefined) for (const block of blocks) leave(block)
+        // Bytes that went over libp2p are not freed, because a node can answer while libp2p still holds them.
+        if (sending !== undefined) for (const block of blocks) release(block)
         this.#progressAtMs = performance.now()
         this.#changed.wake()
       }
@@ -217,7 +217,7 @@ export class BlockPusher {
   }
 }
 
-function leave(block: HeldBlock): void {
+function release(block: HeldBlock): void {
   if (--block.users === 0) freeBytes(block.bytes)
 }
 

@@ -88,7 +88,7 @@ export class PackReader {
     return this.#waitFor(() => this.#load(cid, signal), signal)
   }
 
-  /** Reads neighbours in one call. They share their memory. A block is undefined in every case of doubt. */
+  /** Reads neighbouring blocks in one call. They may share a buffer. A block is undefined if it cannot be read, or is damaged. */
   async readAll(places: readonly Place[]): Promise<ReadonlyMap<Place, Uint8Array | undefined>> {
     const found = new Map<Place, Uint8Array | undefined>()
     const read = async (blocks: readonly Place[]): Promise<void> => {
@@ -96,7 +96,12 @@ export class PackReader {
       const run = { ...first, bytes: last.offset + last.bytes - first.offset }
       const data = await this.#waitFor(() => this.#readInTurn(run, undefined), undefined)
       if (data !== undefined && blocks.length > 1) markShared(data)
-      for (const place of blocks) found.set(place, checked(data?.subarray(place.offset - run.offset), place))
+      // Otherwise another node could ask for tiny blocks, and keep the gaps between them in memory.
+      const isSparse = 2 * blocks.reduce((sum, { bytes }) => sum + bytes, 0) < run.bytes
+      for (const place of blocks) {
+        const block = checked(data?.subarray(place.offset - run.offset), place)
+        found.set(place, block !== undefined && isSparse ? new Uint8Array(block) : block)
+      }
     }
     await Promise.all(runsOf(places).map(read))
     return found

@@ -99,6 +99,18 @@ describe('reading packs on the main thread', () => {
     )
   })
 
+  it('keeps no gaps between tiny neighbours in memory', async () => {
+    writeFileSync(packPath(folder, 71), Buffer.alloc(100_000))
+    const checksum = crc32(Buffer.alloc(10))
+    const places = [0, 8000, 16_000].map((offset) => ({ pack: 71, offset, bytes: 10, checksum }))
+    const reader = new PackReader(folder)
+    const found = await reader.readAll(places).finally(() => reader.close())
+    assert.deepEqual(
+      Array.from(found.values(), (block) => block?.buffer.byteLength),
+      [10, 10, 10]
+    )
+  })
+
   it('waits for no read of a disk that hangs, and leaves the thread pool to others', async () => {
     const fifo = packPath(folder, 7)
     execFileSync('mkfifo', [fifo])
