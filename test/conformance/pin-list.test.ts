@@ -121,10 +121,9 @@ describe('a list of pins', () => {
       fc.asyncProperty(fc.array(name), fc.constantFrom(...forms), fc.nat(2), async (names, form, indent) => {
         const expected = names.map((name) => ({ cid: a, name }))
         assert.deepEqual(await pinsIn(JSON.stringify(form(names), null, indent)), expected)
-      }),
-      { seed: 35 }
+      })
     )
-    const names = fc.sample(name, { seed: 35, numRuns: 4000 })
+    const names = fc.sample(name, { numRuns: 4000 })
     let sent = 0
     async function* keys(): AsyncGenerator<Uint8Array> {
       const members = names.map((Name) => `"${a}":${JSON.stringify({ Type: 'direct', Name })}`)
@@ -225,7 +224,7 @@ describe('a list of pins', () => {
           assert.deepEqual(await pinsIn(encode(text.replaceAll('\n', end)), size), expected)
         }
       ),
-      { seed: 7, numRuns: 200 }
+      { numRuns: 200 }
     )
   })
 

@@ -122,7 +122,7 @@ describe("Kubo's add", { skip: withoutKubo }, () => {
       fc.pre(!(/^w\b/.test(query) && parts[0]!.path === '' && parts[0]!.type === 'x-directory'))
       await compare(query, parts)
     })
-    await fc.assert(property, { numRuns: RUNS, seed: 1, endOnFailure: true })
+    await fc.assert(property, { numRuns: RUNS, endOnFailure: true })
   })
 
   it('stores and pins nothing with only-hash', async () => {

@@ -66,7 +66,7 @@ describe('the files of a backup', () => {
       const findGap = graph.gapFinder()
       for (let node = 0; node < graph.size; node++) assert.ok(findGap(node) < graph.size)
     })
-    fc.assert(property, { seed: 1, numRuns: 500 })
+    fc.assert(property, { numRuns: 500 })
   })
 
   it('may contain a forged cycle', () => {

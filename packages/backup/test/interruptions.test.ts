@@ -126,5 +126,5 @@ it('loses nothing in random orders of two backups and two prunes, whose leases m
       else if ('backup' in result.value) assert.ok(complete.includes(result.value.backup.id))
     }
   })
-  await fc.assert(property, { seed: 36, numRuns: 15, endOnFailure: true })
+  await fc.assert(property, { numRuns: 15, endOnFailure: true })
 })

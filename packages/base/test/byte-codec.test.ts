@@ -27,7 +27,7 @@ it('reads what was written, and nothing shorter or longer', () => {
       assert.equal(readWhole(Uint8Array.of(...bytes, 0), read), undefined)
       for (let end = 0; end < bytes.length; end++) assert.equal(readWhole(bytes.subarray(0, end), read), undefined)
     }),
-    { seed: 1, numRuns: 100 }
+    { numRuns: 100 }
   )
 })
 

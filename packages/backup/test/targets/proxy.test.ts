@@ -61,7 +61,7 @@ describe('the choice of a proxy', () => {
     const hosts = fc.constantFrom('s3.test', '10.1.2.3', '[::1]')
     fc.assert(
       fc.property(hosts, entries, (host, NO_PROXY) => void hostOf(`http://${host}`, { HTTP_PROXY: 'p', NO_PROXY })),
-      { seed: 1, numRuns: 2000 }
+      { numRuns: 2000 }
     )
   })
 

@@ -29,7 +29,7 @@ describe('frames of blocks', () => {
     const property = fc.asyncProperty(frames, sizes, async (written, split) =>
       assert.deepEqual(await decode(await encode(written), split), written)
     )
-    await fc.assert(property, { seed: 36, numRuns: 60 })
+    await fc.assert(property, { numRuns: 60 })
   })
 
   it('stay whole if all memory is overwritten that was reported as unused', async () => {
@@ -39,7 +39,7 @@ describe('frames of blocks', () => {
       const read = await Array.fromAsync(decodeFrames(inChunks(Buffer.concat(parts), split), overwrite))
       assert.deepEqual(read.flat(), written)
     })
-    await fc.assert(property, { seed: 36, numRuns: 30 })
+    await fc.assert(property, { numRuns: 30 })
   })
 
   it('are refused if they are cut off anywhere', async () => {
@@ -57,6 +57,6 @@ describe('frames of blocks', () => {
       const read = await decode(bytes, split).catch((error: unknown) => assert.ok(error instanceof DecodeError))
       if (read !== undefined) assert.deepEqual(await encode(read), Buffer.from(bytes))
     })
-    await fc.assert(property, { seed: 36 })
+    await fc.assert(property)
   })
 })

@@ -170,7 +170,7 @@ describe('the tuned encoders of long lists', () => {
 
   function assertAgreement<T>(codec: Codec<T>, values: fc.Arbitrary<T>): void {
     const agrees = (value: T): void => assert.equal(codec.encodeLine?.(value), text(codec, value))
-    fc.assert(fc.property(values, agrees), { seed: 1 })
+    fc.assert(fc.property(values, agrees))
   }
 
   it('write a pin as its declaration does', () => {

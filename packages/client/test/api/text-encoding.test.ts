@@ -29,7 +29,7 @@ describe('text', () => {
           assert.deepEqual(read, lines)
         }
       ),
-      { seed: 35, numRuns: 300 }
+      { numRuns: 300 }
     )
   })
 

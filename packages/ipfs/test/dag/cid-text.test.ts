@@ -12,5 +12,5 @@ it('writes a CID of either version as the library does', () => {
     assert.deepEqual([cidText(cid), cidText(cid.toV1())], [cid.toString(), cid.toV1().toString()])
   }
   for (const byte of [0, 255]) check(new Uint8Array(32).fill(byte))
-  fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), check), { seed: 1 })
+  fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), check))
 })

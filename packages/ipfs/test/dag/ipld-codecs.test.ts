@@ -9,7 +9,7 @@ import { CBOR, DAG_CBOR, DAG_JSON, DAG_PB, JSON_CODEC, parseCid } from '../../sr
 import { decodeDocument, encodeDocument } from '../../src/dag/ipld-codecs.ts'
 import { IpfsRequestError } from '../../src/errors.ts'
 
-const RUNS = { seed: 1, numRuns: 300 }
+const RUNS = { numRuns: 300 }
 const LINK = parseCid('QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
 
 const convert = async (bytes: Uint8Array | string, from: number, to = from): Promise<Buffer> =>

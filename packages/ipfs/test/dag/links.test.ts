@@ -21,7 +21,7 @@ describe('the readers of links', () => {
       assert.deepEqual(links(encodeCbor([JSON.parse(text), { link }, bytes]), DAG_CBOR), [leaf.cid])
       assert.deepEqual(links(Buffer.from(`[${text},{"/":{"a":{"/":"${link}"}}},${text},]`), DAG_JSON), [leaf.cid])
     })
-    fc.assert(property, { seed: 1 })
+    fc.assert(property)
   })
 
   it('read a block that is nested as deeply as its size allows', () => {

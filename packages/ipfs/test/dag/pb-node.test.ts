@@ -47,6 +47,6 @@ it('reads and refuses the same blocks as the library, also with a changed byte o
     assert.deepEqual(node instanceof PbNode ? [node.data, linksOf(node)] : node, expected)
     outcomes.add(expected === 'malformed')
   }
-  fc.assert(fc.property(blocks, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { seed: 1, numRuns: 5000 })
+  fc.assert(fc.property(blocks, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 5000 })
   assert.equal(outcomes.size, 2)
 })

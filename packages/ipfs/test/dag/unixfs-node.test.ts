@@ -68,5 +68,5 @@ it('reads a leaf as the libraries do, also with a changed byte or a lost end', a
     const node = await readNode(source([leaf], 0), parseCid(leaf.cid))
     assert.deepEqual(node instanceof Uint8Array || node.type !== 'file' ? undefined : node, byLibraries(leaf.bytes))
   }
-  await fc.assert(fc.asyncProperty(contents, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { seed: 1, numRuns: 500 })
+  await fc.assert(fc.asyncProperty(contents, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 500 })
 })

@@ -11,7 +11,7 @@ import { DenyList, type NamedPath } from '../../src/deny/deny-list.ts'
 import { readDoubleHash } from '../../src/deny/double-hashes.ts'
 import { parseDenylist } from '../../src/deny/parse-denylist.ts'
 
-const RUNS = { seed: 383, numRuns: 200 }
+const RUNS = { numRuns: 200 }
 
 const cidOf = (text: string, codec = DAG_PB): CID =>
   CID.createV1(codec, Digest.create(SHA2_256, hash('sha256', text, 'buffer')))

@@ -49,7 +49,7 @@ describe('a core restored from a checkpoint', () => {
         }
       }
     )
-    fc.assert(property, { numRuns: 40, seed: 1 })
+    fc.assert(property, { numRuns: 40 })
     // The run must include these effects to prove anything.
     for (const type of ['install-snapshot', 'compact', 'read-ready', 'transferred', 'config-changed', 'proposed']) {
       assert.ok(seen.has(type), `no run has the effect ${type}`)

@@ -19,8 +19,7 @@ describe('a histogram', () => {
         assert.deepEqual(counts, expected)
         assert.equal(count, list.length)
         assert.ok(Math.abs(sum - list.reduce((total, value) => total + value, 0)) <= 1e-6 * sum)
-      }),
-      { seed: 1 }
+      })
     )
   })
 

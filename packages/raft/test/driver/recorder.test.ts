@@ -64,7 +64,7 @@ describe('a flight record', () => {
         }
       }
     )
-    await fc.assert(property, { numRuns: 30, seed: 1 })
+    await fc.assert(property, { numRuns: 30 })
   })
 
   it('contains everything until a generation is full, and then the last full one and the current one', () => {

@@ -46,7 +46,7 @@ it('any header gives an IP address, and a prefix that stays on the site', () => 
     assert.notEqual(isIP(address), 0)
     assert.equal(new URL(`${prefix}/pins`, 'http://own').host, 'own')
   }
-  fc.assert(fc.property(text, check), { seed: 1, numRuns: 2000 })
+  fc.assert(fc.property(text, check), { numRuns: 2000 })
 })
 
 const headers = {

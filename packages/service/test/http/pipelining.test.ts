@@ -69,6 +69,6 @@ describe('pipelined requests', () => {
         assert.deepEqual((await answers).match(/<.*?>/g), [...expected, '</last 0>'])
       }
     )
-    await fc.assert(property, { numRuns: 30, seed: Number(process.env.QUORATE_SEED ?? 1) })
+    await fc.assert(property, { numRuns: 30 })
   })
 })

@@ -53,7 +53,7 @@ describe('readAllPages', () => {
         if (counts) assert.equal(gaps.length, count < all.length ? 1 : 0)
       }
     )
-    await fc.assert(property, { seed: 35, numRuns: 300 })
+    await fc.assert(property, { numRuns: 300 })
   })
 
   it('searches by name if more pins share a time than a page holds', async () => {

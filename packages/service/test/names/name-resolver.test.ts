@@ -83,7 +83,7 @@ describe('IPNS', () => {
     const { name } = await newName()
     using peer = await setUp()
     const refuses = (bytes: Uint8Array) => assert.rejects(peer.names.put(name, bytes), { code: 'bad-request' })
-    await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), refuses), { seed: 37 })
+    await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), refuses))
   })
 
   it('gives the embedded node the current path at the end of a chain of names', async () => {

@@ -106,7 +106,7 @@ it('keys go out and in again in both formats, and others are refused', async (t)
     assert.rejects(peer.names.importKey('x', Uint8Array.of(8, type, 18, bytes.length, ...bytes)), {
       code: 'bad-request'
     })
-  await fc.assert(fc.asyncProperty(file, isRefused), { seed: 37 })
+  await fc.assert(fc.asyncProperty(file, isRefused))
 })
 
 it('a restore exceeds what was published after the backup, and an import what the network has', async (t) => {

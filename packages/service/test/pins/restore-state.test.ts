@@ -153,7 +153,7 @@ describe('a restore into a running cluster', () => {
       fc.jsonValue(),
       fc.jsonValue().map((series) => ({ ...saved, series }))
     )
-    await fc.assert(fc.asyncProperty(values, refuses), { seed: 47, numRuns: 100 })
+    await fc.assert(fc.asyncProperty(values, refuses), { numRuns: 100 })
     assert.equal(server.log.length, length)
   })
 })

@@ -16,7 +16,7 @@ import {
 } from '../../src/state/stored-denial.ts'
 import { commands, temporaryFolder, testCid } from './fixtures.ts'
 
-const SEEDED = { seed: 52, numRuns: 200 }
+const RUNS = { numRuns: 200 }
 
 /** The same block as raw, as dag-json, with a codec of three bytes, and in version 0. */
 function spellings(number: number): string[] {
@@ -68,7 +68,7 @@ describe('the encodings of denials', () => {
       const flipped = bytes.map((byte, position) => (position === at % bytes.length ? byte ^ 0xff : byte))
       assert.doesNotThrow(() => decodeOperation(flipped))
     }
-    fc.assert(fc.property(operations, fc.nat(), check), SEEDED)
+    fc.assert(fc.property(operations, fc.nat(), check), RUNS)
   })
 
   it('refuse texts beyond the limits', () => {
@@ -87,7 +87,7 @@ describe('the encodings of denials', () => {
         list
       )
     }
-    fc.assert(fc.property(denials, through), SEEDED)
+    fc.assert(fc.property(denials, through), RUNS)
     through(Array.from({ length: 100 }, (_, at) => denial(testCid(at), { path: '\0'.repeat(denialLimits.path) })))
   })
 })
@@ -114,7 +114,7 @@ describe('the list of denied content', () => {
   })
 
   it('is the same in any batches, after a snapshot, and after a restart', async (t) => {
-    const all = fc.sample(operations, SEEDED)
+    const all = fc.sample(operations, RUNS)
     const folder = await temporaryFolder(t)
     const [single, batched, restored] = [await open(t, folder), await open(t), await open(t)]
     for (const operation of all.slice(0, 100)) await apply(single, operation)

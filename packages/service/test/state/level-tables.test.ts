@@ -38,7 +38,7 @@ describe('the tables of LevelDB', () => {
         assert.ok(!isIntactTable(flipped) || at >= table.length - 48)
         assert.ok(!isIntactTable(table.subarray(0, at)))
       }),
-      { seed: 1, numRuns: 300 }
+      { numRuns: 300 }
     )
   })
 

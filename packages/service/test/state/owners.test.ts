@@ -150,7 +150,7 @@ describe('random commands of owners and the operators', () => {
       [decodeOwner, owners.map(encodeOwner)]
     ] as const) {
       for (const sample of samples) assert.throws(() => decode(sample.subarray(0, -1)), MalformedError)
-      for (const bytes of fc.sample(damaged(samples), { seed: 1, numRuns: 2000, unbiased: true })) {
+      for (const bytes of fc.sample(damaged(samples), { numRuns: 2000, unbiased: true })) {
         try {
           decode(bytes)
         } catch (error) {

@@ -131,7 +131,7 @@ describe('a pin that lacks fields', () => {
         const written = JSON.parse(writePinLine(pin)) as Record<string, unknown>
         for (const key of [...keys, 'mode', 'max_depth']) assert.deepEqual(written[key], whole[key], key)
       }),
-      { seed: 6, numRuns: 200 }
+      { numRuns: 200 }
     )
   })
 })

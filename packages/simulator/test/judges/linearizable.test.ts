@@ -125,7 +125,7 @@ describe('linearizability', () => {
         })
         assert.equal(isLinearizable(calls), hasOrder(calls))
       }),
-      { numRuns: 5000, seed: 1 }
+      { numRuns: 5000 }
     )
   })
 })

@@ -12,7 +12,7 @@ import { decode, encode } from '../../src/tls/der.ts'
 
 const identity = await generateKeyPair('Ed25519')
 const certificate = new X509Certificate((await createCredentials(identity)).cert)
-const seeded = { seed: 1, numRuns: 200 }
+const RUNS = { numRuns: 200 }
 
 describe('peerOfCertificate', () => {
   it('finds the identity for each type of key', async () => {
@@ -34,7 +34,7 @@ describe('peerOfCertificate', () => {
       bytes[at]! ^= bits
       await assert.rejects(async () => peerOfCertificate(new X509Certificate(bytes)))
     })
-    await fc.assert(refuses, seeded)
+    await fc.assert(refuses, RUNS)
   })
 })
 
@@ -49,7 +49,7 @@ describe('DER', () => {
         written.map((value) => ({ ...value }))
       )
     })
-    fc.assert(same, seeded)
+    fc.assert(same, RUNS)
   })
 
   it('reads any bytes, or refuses them with its own error', () => {
@@ -61,6 +61,6 @@ describe('DER', () => {
         assert.ok(error instanceof WireProtocolError)
       }
     })
-    fc.assert(survives, seeded)
+    fc.assert(survives, RUNS)
   })
 })

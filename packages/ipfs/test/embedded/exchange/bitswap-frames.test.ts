@@ -24,6 +24,6 @@ describe('the frames of bitswap', () => {
         types.map((type) => [cid.toString(), type !== 1])
       )
     })
-    fc.assert(property, { seed: 1, numRuns: 100 })
+    fc.assert(property, { numRuns: 100 })
   })
 })

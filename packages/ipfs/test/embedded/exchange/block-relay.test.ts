@@ -105,6 +105,6 @@ describe('a relay that passes blocks on', () => {
         }
       }
     })
-    fc.assert(property, { seed: 1, numRuns: 300 })
+    fc.assert(property, { numRuns: 300 })
   })
 })

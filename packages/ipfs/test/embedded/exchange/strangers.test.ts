@@ -304,6 +304,6 @@ describe('the blocks of a bitswap message', () => {
         }
       }
     })
-    fc.assert(property, { seed: 1, numRuns: 500 })
+    fc.assert(property, { numRuns: 500 })
   })
 })

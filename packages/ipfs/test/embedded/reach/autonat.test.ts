@@ -93,6 +93,6 @@ describe('the client of AutoNAT', { timeout: 60_000 }, () => {
         assert.ok(error instanceof MalformedError)
       }
     }
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 24 }), check), { seed: 1, numRuns: 1000 })
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 24 }), check), { numRuns: 1000 })
   })
 })

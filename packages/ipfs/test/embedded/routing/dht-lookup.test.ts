@@ -85,7 +85,7 @@ describe('a lookup', { timeout: 60_000 }, () => {
 })
 
 describe('a message of the DHT', () => {
-  const parameters = { seed: 1, numRuns: 500 }
+  const parameters = { numRuns: 500 }
   const peer = fc.record({ id: fc.uint8Array().map((id) => Buffer.from(id)), addresses: fc.array(fc.uint8Array()) })
 
   it('is read as it was written', () => {

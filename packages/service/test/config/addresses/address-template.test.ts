@@ -72,5 +72,5 @@ it('gives a text or a RangeError for any pipeline', () => {
       return error instanceof RangeError
     }
   }
-  fc.assert(fc.property(fc.array(word), isHandled), { seed: 1, numRuns: 300 })
+  fc.assert(fc.property(fc.array(word), isHandled), { numRuns: 300 })
 })

@@ -29,8 +29,7 @@ describe('a lookup', () => {
         )
         assert.ok(lookup.kind === 'aws')
         assert.deepEqual([lookup.tagKey, lookup.tagValue], [key, value])
-      }),
-      { seed: 1 }
+      })
     )
   })
 
@@ -73,7 +72,7 @@ describe('a lookup', () => {
         const text = words.flat().join('')
         assert.doesNotMatch(`${lookupLabel(text)} ${lookupFault(text)}`, /HIDDEN/)
       }),
-      { seed: 1, numRuns: 2_000 }
+      { numRuns: 2_000 }
     )
     assert.equal(lookupLabel(`${AWS} access_key_id=a secret_access_key=b`), `${AWS} …`)
     assert.throws(

@@ -68,7 +68,7 @@ describe('an edited JSON file', () => {
         for (const strict of [json, JSON.stringify(old, null, 4)])
           assert.deepEqual(JSON.parse(editJson(strict, wanted as JsonObject, '  ')), expected)
       }),
-      { seed: 35, numRuns: 300 }
+      { numRuns: 300 }
     )
   })
 

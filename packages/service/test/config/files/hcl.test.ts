@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { HclError, MAX_DEPTH, parseHcl } from '../../../src/config/files/hcl.ts'
 
 const read = (text: string) => parseHcl(text, new Set(['service'])).document
-const quick = { seed: 32, numRuns: 200 }
+const quick = { numRuns: 200 }
 
 it('reads texts, numbers, booleans, lists and all kinds of comments', () => {
   const text = `# one

@@ -24,8 +24,7 @@ describe('a configuration file', () => {
         const json = JSON.stringify(value, undefined, 2)
         const written = json.replace(/(?<!,)\n(?= *[}\]])/g, ',\n').replaceAll('\n', `${note}\n`)
         assert.deepEqual(JSON.parse(plainJson(written.replaceAll('\n', end))), JSON.parse(json))
-      }),
-      { seed: 8 }
+      })
     )
   })
 

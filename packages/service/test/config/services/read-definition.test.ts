@@ -70,5 +70,5 @@ it('any value of a key is read, or refused with a DefinitionError', () => {
       }
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  fc.assert(property, { numRuns: 200 })
 })

@@ -15,7 +15,7 @@ it('never lets a request lead a rule to another host, or a page out of the site'
       assert.equal(new URL(location, 'https://site.test/').host, 'site.test')
       if (to.startsWith('/')) for (const page of pagesOf(rule)) assert.ok(!page.split('/').includes('..'))
     }),
-    { seed: 1, numRuns: 500 }
+    { numRuns: 500 }
   )
 })
 

@@ -180,6 +180,6 @@ describe("the proxy's commands for files and links", () => {
       }
     }
     const tails = fc.uint8Array({ maxLength: 12, max: 0x42 }).map((tail) => Uint8Array.of(0x08, 2, ...tail))
-    fc.assert(fc.property(fc.oneof(fc.uint8Array(), tails), check), { seed: 1, numRuns: 500 })
+    fc.assert(fc.property(fc.oneof(fc.uint8Array(), tails), check), { numRuns: 500 })
   })
 })

@@ -76,6 +76,6 @@ describe('a call of the proxy', () => {
       void (await read(pairs.map((pair) => pair.join('=')).join('&')).catch((error) =>
         assert.equal(error.code, 'bad-request')
       ))
-    await fc.assert(fc.asyncProperty(queries, check), { seed: 1, numRuns: 500 })
+    await fc.assert(fc.asyncProperty(queries, check), { numRuns: 500 })
   })
 })

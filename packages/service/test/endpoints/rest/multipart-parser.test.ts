@@ -39,7 +39,7 @@ describe('the multipart parser', () => {
         )
         assert.deepEqual(parse(`${preamble}${texts.join('')}--b--\r\nrest`, chunkBytes), { parts, isComplete: true })
       }),
-      { seed: 1, numRuns: 300 }
+      { numRuns: 300 }
     )
   })
 

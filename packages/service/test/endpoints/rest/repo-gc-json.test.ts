@@ -32,5 +32,5 @@ it('writes the same JSON as the codec, however the keys arrive, and counts those
     assert.equal(text, encodeLine(globalRepoGcCodec, expected))
     assert.deepEqual(globalRepoGcCodec.decode(JSON.parse(text)), expected)
   })
-  await fc.assert(property, { seed: 38 })
+  await fc.assert(property)
 })

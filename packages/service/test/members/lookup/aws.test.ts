@@ -162,8 +162,7 @@ describe('the XML of EC2', () => {
         const xml = `<?xml version="1.0"?><r>${items.join('\n')}</r>`
         assert.deepEqual(xmlTexts(xml, 'r', ['a']), [texts.map((text) => text.trim()).filter(Boolean)])
         assert.equal(xmlTexts(xml.slice(0, cut % xml.length), 'r', ['a']), undefined)
-      }),
-      { seed: 1 }
+      })
     )
   })
 

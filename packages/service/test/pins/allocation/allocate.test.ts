@@ -261,7 +261,7 @@ describe('members that only store', () => {
       assert.equal(new Set(chosen).size, Math.min(min + more, peers.length))
       assert.equal(hasFull(chosen), hasFull(peers))
     })
-    fc.assert(property, { seed: 49, numRuns: 500 })
+    fc.assert(property, { numRuns: 500 })
   })
 
   it('do not displace a full member, and get all copies only if the user names them', () => {

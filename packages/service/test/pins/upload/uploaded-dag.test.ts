@@ -31,5 +31,5 @@ it('finds a missing block in any order of arrival, and reads nothing if the uplo
     assert.equal(missing === undefined, [...leaves, below, other, top].every(has))
     if (first.length === all.length - 1 && !first.includes(incomplete)) assert.equal(reads, 0)
   })
-  await fc.assert(property, { seed: 36, numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
