@@ -400,7 +400,7 @@ export class EmbeddedNode {
         signal
       )
       const fetch = this.#rebuild.before(
-        (block, fetchSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask),
+        (block, fetchSignal) => this.#fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask),
         { blocks: this.#blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )
       const bytes = await this.#fetcher.fetchAll(pin, fetch, signal, report)
@@ -615,24 +615,30 @@ export class EmbeddedNode {
         ? await this.#served.readAll([cid], signal)
         : [await this.#blocks.read(cid, signal)]
     if (found !== undefined) return found
-    const fetched = await this.#fetch(cid, signal, false, supply)
+    const fetched = await this.#fetch(cid, signal, 'read', supply)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
     const copy = new Uint8Array(fetched)
     returnPiece(fetched)
     return copy
   }
 
-  /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
-  async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: AskStrangers): Promise<Uint8Array> {
+  /** @param purpose - `repair`: the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
+  async #fetch(
+    cid: CID,
+    signal: AbortSignal,
+    purpose: 'read' | 'pin' | 'repair',
+    supply?: AskStrangers
+  ): Promise<Uint8Array> {
+    const isRepair = purpose === 'repair'
     this.#assertNotErased(cid)
     const ask = supply ?? this.#net.supplyOfReads
     const data = await this.#net.exchange.want(cid, signal, isRepair ? ask : this.#net.unlessDenied(ask))
-    await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
+    await (isRepair ? this.#put(cid, data, true) : this.#store(cid, data, purpose === 'pin'))
     return data
   }
 
   /** Stores a verified block. Resolves to false if it already existed. */
-  async #store(cid: CID, data: Uint8Array): Promise<boolean> {
+  async #store(cid: CID, data: Uint8Array, isCold = false): Promise<boolean> {
     this.#assertNotErased(cid)
     const exceeds = (part: number): boolean => {
       const { bytes } = this.#blocks
@@ -651,15 +657,15 @@ export class EmbeddedNode {
         'no-space'
       )
     }
-    return await this.#put(cid, data)
+    return await this.#put(cid, data, isCold)
   }
 
-  async #put(cid: CID, data: Uint8Array): Promise<boolean> {
+  async #put(cid: CID, data: Uint8Array, isCold: boolean): Promise<boolean> {
     this.#assertNotErased(cid)
     // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
     // parents.
     this.#garbage.touch(cid)
-    const isNew = await this.#blocks.put(cid, data)
+    const isNew = await this.#blocks.put(cid, data, isCold)
     this.#net.exchange.stored(cid, data)
     return isNew
   }
@@ -668,7 +674,7 @@ export class EmbeddedNode {
     this.#logger.warn({ cid: cid.toString() }, 'a pinned block is missing or damaged and is fetched again')
     const timeout = AbortSignal.timeout(this.#net.peers().length === 0 ? RESTORE_ALONE_TIMEOUT_MS : RESTORE_TIMEOUT_MS)
     try {
-      return await this.#fetch(cid, AbortSignal.any([signal, timeout]), true)
+      return await this.#fetch(cid, AbortSignal.any([signal, timeout]), 'repair')
     } catch (cause) {
       signal.throwIfAborted()
       throw new IpfsRequestError(`pinned block ${cid} is missing here, and no other node sends it`, 'corrupt', {

@@ -360,8 +360,9 @@ export class BlockClient {
           if (source.asked.has(key)) this.#holders.onSent(source)
           this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
           this.#missesInRow = 0
-          onBlock(cid, bytes)
+          // First, because `onBlock` aborts the signal of the want, and `ask` would then look for other sources.
           want.settle(true)
+          onBlock(cid, bytes)
         }
         source.blockedCalls++
         await room()

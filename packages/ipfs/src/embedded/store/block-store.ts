@@ -44,7 +44,7 @@ import type { WipeList } from './wipe-list.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
-/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. */
+/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. Cold blocks count half. */
 const GATHER_BYTES = 4 * 1024 * 1024
 const GATHER_MS = 100
 /** `put` waits while more bytes than this are not on disk. */
@@ -72,8 +72,8 @@ class Group {
   /** True once the size of a pack includes the blocks. Their locations are written after that. */
   isInPack = false
 
-  constructor(pool: SegmentPool) {
-    this.blocks = new PackBuffer(pool)
+  constructor(pool: SegmentPool, offset?: number) {
+    this.blocks = new PackBuffer(pool, offset)
   }
 
   get bytes(): number {
@@ -81,7 +81,7 @@ class Group {
   }
 
   get isDue(): boolean {
-    return this.commits.length > 0 || this.bytes >= GATHER_BYTES || this.isOld
+    return this.commits.length > 0 || this.bytes - this.blocks.coldBytes / 2 >= GATHER_BYTES || this.isOld
   }
 }
 
@@ -255,11 +255,14 @@ export class BlockStore {
   /**
    * Stores a copy of a block, whose bytes the caller has verified. The block can be read at once, and is durable
    * after the next `commit`. Waits while too many bytes are not on disk. Resolves to false if the block already existed.
+   *
+   * @param isCold - nobody is expected to read the block soon
    */
-  async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
+  async put(cid: CID, bytes: Uint8Array, isCold = false): Promise<boolean> {
     const key = blockKey(cid)
     this.pace.noteUse()
     if (this.sizeOf(cid, key) !== undefined) return false
+    if (isCold) this.#next.blocks.coldBytes += bytes.length
     this.#add(key, bytes, cid)
     await this.room()
     return true
@@ -511,7 +514,7 @@ export class BlockStore {
       clearTimeout(this.#timer)
       this.#timer = undefined
       const group = this.#next
-      this.#next = new Group(this.#pool)
+      this.#next = new Group(this.#pool, (this.#newest?.bytes ?? 0) + group.bytes)
       this.#writing = group
       // These commits relied on blocks that could not be written.
       for (const { since, reject } of group.commits) {

@@ -9,16 +9,25 @@ import { checksumOf } from './checksum.ts'
 import { encodeHeader, type Place } from './pack-format.ts'
 import { SEGMENT_BYTES, type SegmentPool } from './segment-pool.ts'
 
+/** A write that bypasses the page cache must begin and end at multiples of this, in the file and in memory. */
+export const PAGE_BYTES = 4096
+
 export class PackBuffer {
+  /** How many of the bytes nobody is expected to read soon. */
+  coldBytes = 0
   /** The location of each block by its `blockKey`. Offsets count from the start of this buffer. */
   readonly places = new Map<string, Omit<Place, 'pack'>>()
   readonly #pool: SegmentPool
   /** All but the last one are full. */
   readonly #segments: Uint8Array[] = []
+  /** The unused bytes before the content. */
+  #lead: number
   #bytes = 0
 
-  constructor(pool: SegmentPool) {
+  /** @param offset - where the content will probably be in its pack, so that `alignWith` has nothing to do */
+  constructor(pool: SegmentPool, offset = 0) {
     this.#pool = pool
+    this.#lead = offset % PAGE_BYTES
   }
 
   get bytes(): number {
@@ -42,24 +51,36 @@ export class PackBuffer {
   /** Returns views of the content, which are valid until `clear`. */
   parts(start = 0, end = this.#bytes): Uint8Array[] {
     const parts: Uint8Array[] = []
-    for (let at = start; at < end; at += parts.at(-1)!.length) {
+    for (let at = this.#lead + start; at < this.#lead + end; at += parts.at(-1)!.length) {
       const from = at % SEGMENT_BYTES
-      parts.push(this.#segments[Math.floor(at / SEGMENT_BYTES)]!.subarray(from, from + end - at))
+      parts.push(this.#segments[Math.floor(at / SEGMENT_BYTES)]!.subarray(from, from + this.#lead + end - at))
     }
     return parts
+  }
+
+  /** Moves the content, so that it begins as far into a page as this offset in a file does. No block may be added afterwards. */
+  alignWith(offset: number): void {
+    const shift = (PAGE_BYTES + ((offset - this.#lead) % PAGE_BYTES)) % PAGE_BYTES
+    const segments = this.#segments
+    this.#lead += shift
+    if (this.#lead + this.#bytes > segments.length * SEGMENT_BYTES) segments.push(this.#pool.take())
+    for (let at = segments.length - 1; at >= 0 && shift > 0; at--) {
+      segments[at]!.copyWithin(shift, 0, this.#lead + this.#bytes - at * SEGMENT_BYTES)
+      if (at > 0) segments[at]!.set(segments[at - 1]!.subarray(-shift))
+    }
   }
 
   /** Gives the memory back to the pool. No write may be using it. */
   clear(): void {
     this.#pool.giveBack(this.#segments.splice(0))
     this.places.clear()
-    this.#bytes = 0
+    this.#lead = this.#bytes = this.coldBytes = 0
   }
 
   #append(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length; ) {
-      const used = this.#bytes % SEGMENT_BYTES
-      if (used === 0) this.#segments.push(this.#pool.take())
+      const used = (this.#lead + this.#bytes) % SEGMENT_BYTES
+      if (used === 0 || this.#bytes === 0) this.#segments.push(this.#pool.take())
       const part = bytes.subarray(at, at + SEGMENT_BYTES - used)
       this.#segments.at(-1)!.set(part, used)
       this.#bytes += part.length

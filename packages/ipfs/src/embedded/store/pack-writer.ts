@@ -1,9 +1,14 @@
-/** Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`. */
+/**
+ * Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`.
+ *
+ * Large groups that nobody will read soon bypass the page cache, where the system allows it (decision 0070). The file gets the same bytes either way.
+ */
 
-import { fdatasync, type Stats, writeSync, writev } from 'node:fs'
+import { constants, fdatasync, type Stats, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
+import { errorCode, orUndefined } from '@quorate/base'
 import { DiskBusyError, type DiskIo, directIo } from './disk-io.ts'
-import type { PackBuffer } from './pack-buffer.ts'
+import { PAGE_BYTES, type PackBuffer } from './pack-buffer.ts'
 
 const syncData = promisify(fdatasync)
 const writeParts = promisify(writev)
@@ -15,6 +20,8 @@ export class PackWriter {
   readonly number: number
   readonly #file: number
   readonly #io: DiskIo
+  /** The same file, for writes that bypass the page cache. Undefined if the system has none. */
+  readonly #uncached: number | undefined
   #bytes = 0
   #isClosed = false
 
@@ -23,6 +30,8 @@ export class PackWriter {
     this.#io = io
     this.number = number
     this.#file = io.call<number>('openSync', path, 'wx')
+    const { O_DIRECT, O_WRONLY } = constants
+    this.#uncached = O_DIRECT && orUndefined(() => io.call<number>('openSync', path, O_WRONLY | O_DIRECT))
   }
 
   /** The synced size of the pack. */
@@ -59,13 +68,25 @@ export class PackWriter {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#io.close(this.#file)
+    if (this.#uncached !== undefined) this.#io.close(this.#uncached)
   }
 
   async #writeDurably(group: PackBuffer, start: number): Promise<void> {
-    if (group.bytes >= LARGE_BYTES || this.#io.isGuarded) {
-      for (let written = 0; written < group.bytes && !this.#isClosed; )
-        written += (await writeParts(this.#file, group.parts(written), start + written)).bytesWritten
-    } else this.#write(group.parts(), start)
+    let written = 0
+    const writeUpTo = async (end: number, file = this.#file): Promise<void> => {
+      while (written < end && !this.#isClosed)
+        written += (await writeParts(file, group.parts(written, end), start + written)).bytesWritten
+    }
+    if (group.coldBytes >= LARGE_BYTES && this.#uncached !== undefined) {
+      group.alignWith(start)
+      await writeUpTo(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
+      await writeUpTo(group.bytes - ((start + group.bytes) % PAGE_BYTES), this.#uncached).catch((error: unknown) => {
+        // The file system needs another alignment, so the rest goes through the cache.
+        if (errorCode(error) !== 'EINVAL') throw error
+      })
+    }
+    if (group.bytes >= LARGE_BYTES || this.#io.isGuarded) await writeUpTo(group.bytes)
+    else this.#write(group.parts(), start)
     await syncData(this.#file)
   }
 

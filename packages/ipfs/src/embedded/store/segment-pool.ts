@@ -1,7 +1,8 @@
 /**
  * Lends memory to `pack-buffer.ts`, so that blocks wait for the disk in the same memory again and again.
  *
- * The segments are parts of large slabs, which `malloc` gives back to the system whole. The unused part of a slab takes no memory.
+ * The segments are parts of large slabs. These are resizable buffers, whose pages V8 takes from the system and gives back whole. So a segment begins with
+ * a page, and the unused part of a slab takes no memory.
  */
 
 export const SEGMENT_BYTES = 1024 * 1024
@@ -39,9 +40,10 @@ export class SegmentPool {
   }
 
   #addSlab(): void {
-    const slab = Buffer.allocUnsafeSlow(SLAB_SEGMENTS * SEGMENT_BYTES)
+    const bytes = SLAB_SEGMENTS * SEGMENT_BYTES
+    const slab = new ArrayBuffer(bytes, { maxByteLength: bytes })
     this.#slabCount++
     for (let at = SLAB_SEGMENTS - 1; at >= 0; at--)
-      this.#spare.push(slab.subarray(at * SEGMENT_BYTES, (at + 1) * SEGMENT_BYTES))
+      this.#spare.push(new Uint8Array(slab, at * SEGMENT_BYTES, SEGMENT_BYTES))
   }
 }

@@ -2,11 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { closeSync, openSync, rmSync, statSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
+import fc from 'fast-check'
 import { checksumOf } from '../../../src/embedded/store/checksum.ts'
-import { PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
+import { PAGE_BYTES, PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
 import { encodeHeader, HEADER_BYTES, readBlock } from '../../../src/embedded/store/pack-format.ts'
 import { searchPack } from '../../../src/embedded/store/pack-search.ts'
 import { PackWriter } from '../../../src/embedded/store/pack-writer.ts'
@@ -60,6 +61,32 @@ async function assertReadable(recordSizes: readonly number[], before?: Uint8Arra
 describe('PackWriter', () => {
   it('mixes small and large groups', async () => {
     await assertReadable([100, SEGMENT_BYTES - 1, SEGMENT_BYTES, 2 * SEGMENT_BYTES + 1, 100])
+  })
+
+  it('writes the same bytes if a group bypasses the page cache, wherever it was expected to begin', async () => {
+    const near = (bytes: number) => fc.integer({ min: bytes - PAGE_BYTES, max: bytes + 1 })
+    const size = fc.oneof(fc.constantFrom(1, PAGE_BYTES, SEGMENT_BYTES), near(2 * SEGMENT_BYTES))
+    const groups = fc.array(fc.tuple(size, fc.option(fc.nat(PAGE_BYTES))), { minLength: 2, maxLength: 3 })
+    const content = randomBytes(2 * SEGMENT_BYTES + 1)
+    const write = async (sizes: [number, number | null][]) => {
+      const path = join(folder, 'pack')
+      const writer = new PackWriter(1, path)
+      const records: Uint8Array[] = []
+      for (const [bytes, guess] of sizes) {
+        const block = content.subarray(0, Math.max(0, bytes - HEADER_BYTES - 1))
+        const group = new PackBuffer(pool, guess ?? writer.bytes)
+        group.add('k', block)
+        group.coldBytes = group.bytes
+        await writer.append(group)
+        assert.ok(block.equals(group.get('k')!))
+        group.clear()
+        records.push(encodeHeader('k', block.length, checksumOf(block)), block)
+      }
+      writer.close()
+      assert.ok(readFileSync(path).equals(Buffer.concat(records)))
+      rmSync(path)
+    }
+    await fc.assert(fc.asyncProperty(groups, write), { numRuns: 20 })
   })
 
   it('finds the blocks between the padding of earlier releases', async () => {
