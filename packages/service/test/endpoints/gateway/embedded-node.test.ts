@@ -39,7 +39,14 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
   const blocks: { cid: string; bytes: Uint8Array }[] = []
   const store = { put: async (cid: CID, bytes: Uint8Array) => void blocks.push({ cid: String(cid), bytes }) }
   let root = ''
-  for await (const { cid } of importer([{ path: 'top/file', content }], store as never)) root = String(cid)
+  for await (const { cid } of importer(
+    [
+      { path: 'top/file', content },
+      { path: 'top/small', content: content.subarray(0, 100) }
+    ],
+    store as never
+  ))
+    root = String(cid)
   const upload = await connector.putBlocks(ReadableStream.from(blocks))
   await connector.pin(root, { mode: 'recursive' })
   upload.release()
@@ -60,7 +67,15 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
   )
   await check(paused, 0, content.length)
 
+  const small = url.replace(/file$/, 'small')
+  const headersOf = ({ headers }: Response) => [...headers].filter(([name]) => name !== 'date')
+  const [read, fromMemory] = [await fetch(small), await fetch(small)]
+  assert.deepEqual(headersOf(fromMemory), headersOf(read))
+  for (const answer of [read, fromMemory]) await check(answer, 0, 100)
+  await check(await fetch(small, { headers: { Range: 'bytes=5-9' } }), 5, 10)
+  assert.equal((await fetch(small, { headers: { 'If-None-Match': read.headers.get('etag')! } })).status, 304)
+
   await connector.unpin(root)
   for await (const _ of connector.repoGc());
-  assert.equal((await fetch(url)).status, 404)
+  for (const gone of [small, url]) assert.equal((await fetch(gone)).status, 404)
 })
