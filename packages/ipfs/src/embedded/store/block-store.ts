@@ -44,7 +44,7 @@ import type { WipeList } from './wipe-list.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
-/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. Cold blocks count half. */
+/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. */
 const GATHER_BYTES = 4 * 1024 * 1024
 const GATHER_MS = 100
 /** `put` waits while more bytes than this are not on disk. */
@@ -80,8 +80,13 @@ class Group {
     return this.blocks.bytes
   }
 
+  /** The bytes that count against the limits. Cold ones count half, because no cache absorbs their writes. */
+  get weight(): number {
+    return this.bytes - this.blocks.coldBytes / 2
+  }
+
   get isDue(): boolean {
-    return this.commits.length > 0 || this.bytes - this.blocks.coldBytes / 2 >= GATHER_BYTES || this.isOld
+    return this.commits.length > 0 || this.weight >= GATHER_BYTES || this.isOld
   }
 }
 
@@ -270,7 +275,7 @@ export class BlockStore {
 
   /** Resolves when the store can accept more blocks without using much memory. */
   async room(): Promise<void> {
-    while (this.#unwrittenBytes > UNWRITTEN_BYTES) {
+    while (this.#next.weight + (this.#writing?.weight ?? 0) > UNWRITTEN_BYTES) {
       await new Promise<void>((resolve) => this.#room.push(resolve))
     }
   }

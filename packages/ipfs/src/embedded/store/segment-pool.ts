@@ -7,7 +7,7 @@
 
 export const SEGMENT_BYTES = 1024 * 1024
 /** A little more than `BlockStore` usually keeps unwritten. */
-const SLAB_SEGMENTS = 23
+const SLAB_SEGMENTS = 39
 /** The slab is given up after this time without a write. */
 const IDLE_MS = 10_000
 
