@@ -1,9 +1,9 @@
-/** Upgrades a cluster of an earlier release under load, one peer at a time. The release is built from the git history. */
+/** Upgrades a cluster of each earlier release of the manual under load, one peer at a time where it allows that. The release is built from the git history. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { copyFileSync } from 'node:fs'
+import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,14 +13,26 @@ import { fileURLToPath } from 'node:url'
 import { createClient } from '@quorate/client'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
+import { Section } from './support/manual.ts'
 import { makeLeader } from './support/released-folders.ts'
 import { addSharded, collectAll, succeed } from './support/sharded.ts'
 import { tier } from './support/tier.ts'
 
-/** The latest release with a lower feature level is tested with each change. The last one without claims, and the oldest one that can share a cluster with this one, are tested before each release. */
-const LATEST = { commit: '6b8fab1f', version: '0.10.0' }
-const OLDEST = { commit: 'b79663d2', version: '0.1.0' }
-const RELEASES = tier === 'release' ? [{ commit: '14112792', version: '0.7.0' }, OLDEST] : [LATEST]
+interface Release {
+  readonly commit: string
+  /** 0 if the manual does not name it. */
+  readonly level: number
+}
+
+const RELEASES: readonly Release[] = Array.from(
+  new Section('docs/operate/upgrade.md', 'Releases').text.matchAll(/`([\da-f]{8})`(?: \| (\d+))?/g),
+  ([, commit, level = 0]) => ({ commit: commit!, level: Number(level) })
+)
+const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS] = [7, 9]
+/** It is tested with each change, and the others before each release. */
+const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS)!
+/** Its peers cannot connect to later ones. */
+const FIRST = RELEASES.at(-1)!
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -33,6 +45,14 @@ function buildRelease(folder: string, commit: string): Programs {
   // The root has only the tools of the tests.
   const options = ['--workspaces', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
   execFileSync('npm', ['ci', ...options, '--loglevel=error'], { cwd: folder })
+  if (!existsSync(join(folder, 'packages/quorate'))) {
+    const source = (name: string): string[] => [
+      process.execPath,
+      '--conditions=quorate-source',
+      join(folder, `packages/checkout/${name}.mjs`)
+    ]
+    return { service: source('service'), ctl: source('ctl') }
+  }
   const dist = join(folder, 'built/dist')
   execFileSync(process.execPath, ['--conditions=quorate-source', join(folder, 'packages/quorate/build.ts'), dist])
   copyFileSync(join(folder, 'packages/quorate/package.json'), join(folder, 'built/package.json'))
@@ -104,7 +124,7 @@ async function checkOwners(server: Daemon, old: Daemon, folder: string): Promise
   await succeed(server, 'backup', 'verify', target)
 }
 
-async function upgrade(t: TestContext, from: typeof LATEST): Promise<void> {
+async function upgrade(t: TestContext, from: Release): Promise<void> {
   await using parts = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
@@ -145,23 +165,32 @@ async function upgrade(t: TestContext, from: typeof LATEST): Promise<void> {
   const [first, second, third] = peers as [Daemon, Daemon, Daemon]
 
   await moreFiles()
-  const checkShared = from === OLDEST ? undefined : await shareContent(first, folder)
-  await restart(first, defaultPrograms)
-  const { version } = await first.client.id()
-  await until('`members` shows both versions', async () => {
-    const { stdout } = await first.ctl('members')
-    return stdout.includes(` ${from.version}`) && stdout.includes(` ${version}`) && version !== from.version
-  })
-  await restart(second, defaultPrograms)
+  const checkShared = from.level >= LEVEL_OF_NAMES ? await shareContent(first, folder) : undefined
+  if (from === FIRST) {
+    assert.deepEqual(await Promise.all(peers.map((peer) => peer.stop())), [0, 0, 0])
+    await Promise.all(peers.map((peer) => Object.assign(peer, { programs: defaultPrograms }).start().ready()))
+  } else {
+    await restart(first, defaultPrograms)
+    const { version } = await first.client.id()
+    const oldVersion = JSON.parse(readFileSync(join(folder, 'built/package.json'), 'utf8')).version
+    await until('`members` shows both versions', async () => {
+      const { stdout } = await first.ctl('members')
+      return stdout.includes(` ${oldVersion}`) && stdout.includes(` ${version}`) && version !== oldVersion
+    })
+    await restart(second, defaultPrograms)
+  }
   await makeLeader(first, peers)
   const large = randomBytes(1_500_000)
   const sharded = await addSharded(first, large)
   await moreFiles()
-  const refused = await first.ctl('owner', 'create', 'blog')
-  assert.match(refused.stdout + refused.stderr, /there are no owners yet: upgrade all servers/)
-  await restart(first, release)
-  await restart(first, defaultPrograms)
-  await restart(third, defaultPrograms)
+  if (from !== FIRST) {
+    const created = await first.ctl('owner', 'create', 'early')
+    if (from.level >= LEVEL_OF_OWNERS) assert.equal(created.code, 0, created.stderr)
+    else assert.match(created.stdout + created.stderr, /there are no owners yet: upgrade all servers/)
+    await restart(first, release)
+    await restart(first, defaultPrograms)
+    await restart(third, defaultPrograms)
+  }
   await stopLoad()
 
   await checkShared?.(peers)
@@ -181,12 +210,11 @@ async function upgrade(t: TestContext, from: typeof LATEST): Promise<void> {
       for (const [cid, content] of acknowledged) assert.deepEqual(await readContent(peer, cid), content)
     })
   }
-  if (from !== LATEST) return
+  if (from !== LAST_WITHOUT_OWNERS) return
   const old = await Daemon.init({ name: 'client', programs: release, env })
   parts.defer(() => old.remove())
   await checkOwners(second, old, folder)
 }
 
-for (const from of RELEASES)
-  it(`loses no acknowledged file while the peers of ${from.version} are upgraded, and one goes back in between`, (t) =>
-    upgrade(t, from))
+for (const from of RELEASES.filter((release) => (release === LAST_WITHOUT_OWNERS) !== (tier === 'release')))
+  it(`loses no acknowledged file while the peers of ${from.commit} are upgraded`, (t) => upgrade(t, from))
