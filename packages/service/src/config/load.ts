@@ -5,6 +5,7 @@
  * The configuration of an IPFS Cluster peer in raft mode works unchanged. One in crdt mode is rejected.
  */
 
+import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { errorCode } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
@@ -32,6 +33,8 @@ import {
 import { takeRegistrations } from './services/registrations.ts'
 
 export const configFileName = 'service.json'
+/** The home of the user that the Debian package creates. */
+const PACKAGE_HOME = '/var/lib/quorate'
 
 const crdtAdvice =
   'this is the folder of an IPFS Cluster peer in crdt mode. To take it over with its ID, its pins and its Kubo, run `quorate-service migrate` with the same ' +
@@ -54,7 +57,10 @@ const noConfig = (folder: string, options?: ErrorOptions): ConfigFolderError =>
   new ConfigFolderError(
     'NO_CONFIG',
     `there is no configuration in ${resolve(folder)}: create one with \`quorate-service --config ${resolve(folder)} init\`, ` +
-      'or select another folder with --config. A machine that has lost its folder needs an invitation instead: `quorate-ctl peers invite`',
+      'or select another folder with --config. A machine that has lost its folder needs an invitation instead: `quorate-ctl peers invite`' +
+      (existsSync(PACKAGE_HOME) && !resolve(folder).startsWith(PACKAGE_HOME)
+        ? '. For the peer of the Debian package, put `sudo -u quorate` before the command'
+        : ''),
     options
   )
 
