@@ -1,6 +1,6 @@
 /**
- * Runs the commands of the README, as they are written there: `npm start`, the installation from the last commit, and the start with Kubo. One more machine uses the
- * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines.
+ * Runs `npm start` as the README has it, and the manual's installation with npm from the last commit and its start with Kubo. One more machine uses the
+ * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines. Those of the Debian package need systemd, and are not run.
  *
  * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports. `git clone` has run before any test.
  */
@@ -17,9 +17,13 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { assertAccepted } from '../tools/accepted-size.ts'
 import { type Finished, freePort, READY, run, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
+import { tier } from './support/tier.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const INSTALL_TIMEOUT_MS = 300_000
+
+/** Besides the npm of this machine. */
+const NPM_VERSIONS = tier === 'release' ? ['10.9.11', '11.21.3', '12.2.3'] : []
 
 const readme = new Section('README.md')
 
@@ -59,6 +63,7 @@ class Machine {
 
   /** Starts a daemon, and waits until it is ready. */
   async start(line: string): Promise<void> {
+    this.log = ''
     const child = spawn('sh', this.#words(line), { env: this.env, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#daemon = child
     const keep = (part: Buffer): void => {
@@ -85,6 +90,8 @@ describe('the commands of the README', () => {
   let folder: string
   let fromGit: Machine
   let installed: string
+  let installFromGit: string
+  let tarball: string
   let withTarball: Machine
 
   before(async () => {
@@ -131,10 +138,10 @@ describe('the commands of the README', () => {
   })
 
   /** Runs `npm install -g` outside the checkout, and checks what it installs. */
-  async function install(line: string, prefix: string): Promise<void> {
+  async function install(line: string, prefix: string, npmFolder = ''): Promise<void> {
     const { code, stderr } = await run(['sh'], ['-c', `cd '${folder}' && ${line} --prefix '${join(folder, prefix)}'`], {
       env: {
-        PATH: `${dirname(process.execPath)}${delimiter}${process.env.PATH}`,
+        PATH: [npmFolder, dirname(process.execPath), process.env.PATH].filter(Boolean).join(delimiter),
         NODE_OPTIONS: '',
         npm_config_prefer_offline: 'true'
       },
@@ -157,7 +164,9 @@ describe('the commands of the README', () => {
   it('install both programs from the git repository', async () => {
     const head = (await run(['git'], ['-C', root, 'rev-parse', 'HEAD'])).stdout.trim()
     const url = `git+${pathToFileURL(resolve(root))}#${head}`
-    await install(readme.take('npm install -g').replace('<git URL of this repository>', `'${url}'`), 'prefix')
+    const line = new Section('docs/install/programs.md', 'With npm').take('npm install -g')
+    installFromGit = line.replace('<git URL of this repository>', `'${url}'`)
+    await install(installFromGit, 'prefix')
   })
 
   it('have a small tarball as an alternative, whose programs add and read a file', async () => {
@@ -165,7 +174,7 @@ describe('the commands of the README', () => {
       timeoutMs: INSTALL_TIMEOUT_MS
     })
     assert.equal(packed.code, 0, packed.stderr)
-    const tarball = (await readdir(folder)).find((name) => name.endsWith('.tgz')) ?? ''
+    tarball = (await readdir(folder)).find((name) => name.endsWith('.tgz')) ?? ''
     assertAccepted('tarballBytes', (await stat(join(folder, tarball))).size)
     await install(`npm install -g ./${tarball}`, 'tarball-prefix')
 
@@ -176,6 +185,20 @@ describe('the commands of the README', () => {
     assert.equal((await withTarball.run(`curl http://127.0.0.1:9094/ipfs/${added}`)).stdout, 'from the tarball\n')
     await withTarball.stop()
   })
+
+  for (const version of NPM_VERSIONS) {
+    it(`install from git and from the tarball with npm ${version}`, async () => {
+      const own = join(folder, `npm-${version}`)
+      await run(['npm'], ['install', '-g', `npm@${version}`, '--prefix', own], { timeoutMs: INSTALL_TIMEOUT_MS })
+      assert.equal((await run([join(own, 'bin/npm')], ['--version'])).stdout, `${version}\n`)
+      for (const [at, line] of [installFromGit, `npm install -g ./${tarball}`].entries()) {
+        await install(line, `${version}-${at}`, join(own, 'bin'))
+        const service = join(folder, `${version}-${at}/bin/quorate-service`)
+        await withTarball.start(`'${service}' daemon`)
+        await withTarball.stop()
+      }
+    })
+  }
 
   it('say which version of Node they need if this one is older', async () => {
     const older = `Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.1.0' } })`
@@ -191,12 +214,14 @@ describe('the commands of the README', () => {
   })
 
   it('use a Kubo daemon', async () => {
-    await fromGit.run(readme.take('quorate-service init --ipfs'))
+    await fromGit.run(new Section('config/kubo/README.md').take('quorate-service init --ipfs'))
     assert.match(await readFile(join(fromGit.home, '.quorate', 'service.json'), 'utf8'), /tcp\/5001/)
     await fromGit.start('quorate-service daemon')
   })
 
-  it('are all run, here or on three machines', () => {
+  it('are all run, here or on three machines, except those of the Debian package', () => {
+    const fromOneFile = new Section('docs/install/programs.md', 'From one file')
+    for (const line of ['sudo apt', 'sudo systemctl']) assert.equal(readme.take(line), fromOneFile.take(line))
     const { left } = new Section('README.md', 'Three machines in five minutes')
     assert.deepEqual(readme.left, left)
   })

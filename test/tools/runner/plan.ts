@@ -90,6 +90,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/install/container.e2e.ts': ['long', 'release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],
   'test/e2e/ui.e2e.ts': ['release'],
+  'test/e2e/readme.e2e.ts': ['long', 'release'],
   'test/e2e/restart.e2e.ts': ['release'],
   'test/e2e/scheduled-backups.e2e.ts': ['release'],
   'test/e2e/total-loss.e2e.ts': ['release'],
