@@ -21,6 +21,22 @@ const SEED = Number(process.env.QUORATE_SEED ?? 1)
 /** For each command, times its weight. */
 const CASES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 300 : 15))
 const ONLY = process.env.QUORATE_CASE
+/** Cases that have failed with other seeds. They run with every series. */
+const KEPT: Readonly<Record<number, readonly string[]>> = {
+  415180785: ['dag/put:4', 'pin/ls:2', 'files/ls:24', 'files/ls:59'],
+  679112295: [
+    'add:36',
+    'dag/put:18',
+    'dag/import:2',
+    'pin/rm:8',
+    'pin/update:4',
+    'pin/ls:44',
+    'pin/ls:84',
+    'files/stat:18',
+    'files/stat:48',
+    'files/ls:2'
+  ]
+}
 /** The commands that the cluster answers, or whose pins it takes over, also with Kubo as the connector. */
 const OF_CLUSTER = ['add', 'block/put', 'dag/put', 'dag/import', 'pin/add', 'pin/rm', 'pin/update', 'pin/ls']
 
@@ -46,11 +62,11 @@ function agree(kubo: Outcome, proxy: Outcome): boolean {
   return PHRASES.every((phrase) => !kubo.error!.includes(phrase) || proxy.error!.includes(phrase))
 }
 
-function report(name: string, { before, call }: Case, kubo: Outcome, proxy: Outcome): string {
+function report(seed: number, name: string, { before, call }: Case, kubo: Outcome, proxy: Outcome): string {
   const shown = (value: unknown): string =>
     inspect(value, { depth: 8, breakLength: Number.POSITIVE_INFINITY, compact: true })
   return [
-    `QUORATE_SEED=${SEED} QUORATE_CASE=${name} npm test -- kubo/commands`,
+    `QUORATE_SEED=${seed} QUORATE_CASE=${name} npm test -- kubo/commands`,
     ...before.map((step) => `  after ${urlOf(step)}`),
     `  POST  ${urlOf(call)} ${inspect(call.parts ?? '', { maxStringLength: 200, breakLength: 9999, compact: true })}`,
     `  Kubo  ${shown(kubo)}`,
@@ -95,17 +111,20 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
   async function compare(command: string, proxy: number, count: number): Promise<void> {
     const names = ONLY === undefined ? Array.from({ length: count }, (_, at) => `${command}:${at}`) : [ONLY]
     const reports: string[] = []
-    for (const name of names) {
-      const generated = generate(command, new Random(crc32(`${SEED} ${name}`)), content)
+    const cases = names.map((name) => ({ seed: SEED, name }))
+    for (const [seed, kept] of ONLY === undefined ? Object.entries(KEPT) : [])
+      for (const name of kept) if (name.startsWith(`${command}:`)) cases.push({ seed: Number(seed), name })
+    for (const { seed, name } of cases) {
+      const generated = generate(command, new Random(crc32(`${seed} ${name}`)), content)
       const [theirs, ours] = await Promise.all([
         outcomeOf(kubo, generated, generated.callOfKubo ?? generated.call),
         outcomeOf(proxy, generated, generated.call)
       ])
       if (agree(theirs, ours)) continue
       const expected = DIFFERENCES.reduce((outcome, each) => each.expect(generated, outcome, ours) ?? outcome, theirs)
-      if (!agree(expected, ours)) reports.push(report(name, generated, theirs, ours))
+      if (!agree(expected, ours)) reports.push(report(seed, name, generated, theirs, ours))
     }
-    if (reports.length > 0) assert.fail(`${reports.length} of ${names.length} cases differ:\n${reports.join('\n')}`)
+    if (reports.length > 0) assert.fail(`${reports.length} of ${cases.length} cases differ:\n${reports.join('\n')}`)
   }
 
   for (const [command, { weight = 1 }] of Object.entries(COMMANDS)) {

@@ -1,6 +1,6 @@
 /** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md links to this list. */
 
-import type { Case } from './generate.ts'
+import { type Case, CUT_DOCUMENT } from './generate.ts'
 import type { Call, Json } from './rpc.ts'
 
 /** What a node did with a command. */
@@ -50,6 +50,22 @@ function changeListed(outcome: Outcome, change: (entries: Json[]) => Json[]): Ou
   const entries = change(Object.entries(lines[0]!.Keys ?? {}).map(([Cid, entry]) => ({ Cid, ...entry })))
   return { ...outcome, result: [{ Keys: Object.fromEntries(entries.map(({ Cid, ...entry }) => [Cid, entry])) }] }
 }
+
+/** The generated options that change no answer. */
+const WITHOUT_EFFECT: Readonly<Record<string, readonly string[]>> = {
+  add: ['quieter'],
+  'dag/export': ['progress'],
+  'dag/import': ['silent'],
+  'pin/add': ['progress'],
+  'pin/ls': ['quiet'],
+  ls: ['headers', 'long'],
+  'files/stat': ['hash', 'size']
+}
+
+/** The only line of an answer. */
+const lineOf = ({ result }: Outcome): Json | undefined => (result as Json[] | undefined)?.[0]
+const isEqualWithout = (pattern: RegExp, ...outcomes: Outcome[]): boolean =>
+  new Set(outcomes.map((outcome) => JSON.stringify(outcome).replace(pattern, ''))).size === 1
 
 export const DIFFERENCES: readonly Difference[] = [
   {
@@ -121,5 +137,78 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'files/stat accepts --hash together with --size. They only select what the client prints.',
     expect: ({ call }, kubo, proxy) =>
       call.command === 'files/stat' && kubo.error?.includes('format was set by multiple options') ? proxy : undefined
+  },
+  {
+    reason: 'The value of an option that changes no answer is not checked.',
+    expect: ({ call }, kubo, proxy) =>
+      WITHOUT_EFFECT[call.command]?.some((name) => kubo.error?.includes(`(for option "-${name}")`)) ? proxy : undefined
+  },
+  {
+    reason: 'dag/put refuses a document that is cut off. Kubo drops it and the later ones without an error.',
+    expect: ({ call }, kubo, proxy) => {
+      if (!call.parts?.some(({ content }) => content === CUT_DOCUMENT)) return undefined
+      // Behind the proxy, Kubo drops it too. What it has reported is pinned.
+      return proxy.error === 'unexpected EOF' ? proxy : { ...kubo, pins: isOn(call, 'pin') ? proxy.pins : kubo.pins }
+    }
+  },
+  {
+    reason: 'pin/rm accepts a pin twice among its arguments. Kubo removes it, and then fails.',
+    expect: ({ call }, kubo, proxy) => {
+      const removed = lineOf(proxy)?.Pins as string[] | undefined
+      const isRepeated = call.command === 'pin/rm' && removed !== undefined && new Set(removed).size < removed.length
+      return isRepeated && kubo.error?.includes('not pinned') ? proxy : undefined
+    }
+  },
+  {
+    reason: 'pin/update also replaces the options of a pin that exists, as in IPFS Cluster. So it can be repeated.',
+    expect: (_generated, kubo, proxy) => (kubo.error === "'to' cid was already recursively pinned" ? proxy : undefined)
+  },
+  {
+    reason: 'pin/ls may name another of the pins that contain a block.',
+    expect: (_generated, kubo, proxy) => (isEqualWithout(/(?<=indirect through )\w+/g, kubo, proxy) ? proxy : undefined)
+  },
+  {
+    reason: 'pin/ls finds a block that a pin contains under the other version of its CID.',
+    expect: ({ call }, kubo, proxy) => {
+      if (call.command !== 'pin/ls' || !kubo.error?.includes('not pinned')) return undefined
+      const isOtherVersion = ({ Cid, Type }: Json): boolean =>
+        `${Type}`.startsWith('indirect through ') && `${Cid}`.startsWith('Qm') !== `${Type}`.includes(' Qm')
+      const found = changeListed(proxy, (entries) => entries.filter(isOtherVersion))
+      return JSON.stringify(found?.result ?? '').includes('indirect') ? proxy : undefined
+    }
+  },
+  {
+    reason: 'files/ls needs a path, because there is no mutable file system. It obeys --cid-base also for a folder.',
+    expect: ({ call }, kubo, proxy) => {
+      if (call.command !== 'files/ls') return undefined
+      const isInBase = optionOf(call, 'cid-base|upgrade-cidv0-in-output') !== undefined
+      const isSame = isInBase && isEqualWithout(/"Hash":"\w+"/g, kubo, proxy)
+      return isSame || (call.args === undefined && proxy.error?.includes('no mutable file system')) ? proxy : undefined
+    }
+  },
+  {
+    reason: 'pin/ls --names gives each of several arguments its own type and name. Kubo can exchange them.',
+    expect: ({ call }, kubo, proxy) => {
+      if (call.command !== 'pin/ls' || !isOn(call, 'names') || (call.args?.length ?? 0) < 2) return undefined
+      const parts = (outcome: Outcome): string => {
+        const found: string[] = []
+        changeListed(outcome, (entries) =>
+          entries.filter(({ Cid, ...rest }) => found.push(`${Cid}`, JSON.stringify(rest)))
+        )
+        return [...new Set(found)].sort().join()
+      }
+      return kubo.error === undefined && parts(kubo) === parts(proxy) ? { ...proxy, pins: kubo.pins } : undefined
+    }
+  },
+  {
+    reason:
+      'files/ls gives an empty list for an empty folder, and files/stat a local size of 0. Kubo has no value there.',
+    expect: ({ call }, kubo) => {
+      const line = lineOf(kubo)
+      if (line?.Entries === null) return { ...kubo, result: [{ Entries: [] }] }
+      return call.command === 'files/stat' && line?.WithLocality
+        ? { ...kubo, result: [{ SizeLocal: 0, ...line }] }
+        : undefined
+    }
   }
 ]

@@ -21,6 +21,7 @@ const WRONG_VALUES = ['nonsense', '-1', '1.5']
 const WRONG_PATHS = ['nonsense', '/ipfs/', '/ipfs/Qm', '/other/x', 'bafy']
 /** No node has this block. */
 const ABSENT = 'bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'
+export const CUT_DOCUMENT = '{"cut": '
 const HASHES = ['sha2-256', 'sha2-512', 'sha3-256', 'blake2b-256', 'blake3']
 
 const GLOBAL: Choices = {
@@ -110,7 +111,7 @@ class Draw {
       { '/': { bytes: Buffer.from(this.text(6)).toString('base64') } },
       this.text(5)
     ]
-    return this.chance(0.05) ? '{"cut": ' : JSON.stringify(this.pick(values))
+    return this.chance(0.05) ? CUT_DOCUMENT : JSON.stringify(this.pick(values))
   }
 }
 
