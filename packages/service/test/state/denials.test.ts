@@ -114,7 +114,8 @@ describe('the list of denied content', () => {
   })
 
   it('is the same in any batches, after a snapshot, and after a restart', async (t) => {
-    const all = fc.sample(operations, RUNS)
+    // The snapshot must not be empty.
+    const all = fc.sample(operations, RUNS).with(99, { kind: 'deny-add', denial: denial(testCid(1)) })
     const folder = await temporaryFolder(t)
     const [single, batched, restored] = [await open(t, folder), await open(t), await open(t)]
     for (const operation of all.slice(0, 100)) await apply(single, operation)
