@@ -17,7 +17,11 @@ function encodingOf(start: Uint8Array): string {
   const lineEnd = head.findIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN)
   const pairs = Math.min(head.length, lineEnd < 0 ? head.length : lineEnd + 2) >> 1
   let balance = 0
-  for (let at = 0; at < 2 * pairs; at += 2) balance += Number(start[at + 1] === 0) - Number(start[at] === 0)
+  for (let at = 0; at < 2 * pairs; at += 2) {
+    // Half of an emoji can have a zero byte too, at the other place.
+    const isSurrogate = (start[at]! | start[at + 1]!) >> 3 === 0xd8 >> 3
+    if (!isSurrogate) balance += Number(start[at + 1] === 0) - Number(start[at] === 0)
+  }
   if (Math.abs(balance) <= pairs / 8) balance = Number(second === 0) - Number(first === 0)
   return balance === 0 || pairs === 0 ? 'utf-8' : balance > 0 ? 'utf-16le' : 'utf-16be'
 }

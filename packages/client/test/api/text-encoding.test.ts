@@ -33,9 +33,11 @@ describe('text', () => {
     )
   })
 
-  it('may be UTF-16 without a mark that begins with a bullet', () => {
-    assert.equal(decodeText(Buffer.from('• one', 'utf16le')), '• one')
-    assert.equal(decodeText(Buffer.from('• one', 'utf16le').swap16()), '• one')
+  it('may be UTF-16 without a mark that begins with a bullet, or has many emoji', () => {
+    for (const text of ['• one', '#😀😀']) {
+      assert.equal(decodeText(Buffer.from(text, 'utf16le')), text)
+      assert.equal(decodeText(Buffer.from(text, 'utf16le').swap16()), text)
+    }
   })
 
   it('is Windows-1252, and not Latin-1, in the lines that are not UTF-8', () => {
