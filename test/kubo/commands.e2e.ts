@@ -23,6 +23,7 @@ const CASES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 300 : 15
 const ONLY = process.env.QUORATE_CASE
 /** Cases that have failed with other seeds. They run with every series. */
 const KEPT: Readonly<Record<number, readonly string[]>> = {
+  1: ['add:658', 'dag/stat:62'],
   415180785: ['dag/put:4', 'pin/ls:2', 'files/ls:24', 'files/ls:59'],
   679112295: [
     'add:36',

@@ -1,6 +1,6 @@
 /** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md links to this list. */
 
-import { type Case, CUT_DOCUMENT } from './generate.ts'
+import { type Case, CUT_DOCUMENT, WRONG_VALUES } from './generate.ts'
 import type { Call, Json } from './rpc.ts'
 
 /** What a node did with a command. */
@@ -150,6 +150,17 @@ export const DIFFERENCES: readonly Difference[] = [
       // Behind the proxy, Kubo drops it too. What it has reported is pinned.
       return proxy.error === 'unexpected EOF' ? proxy : { ...kubo, pins: isOn(call, 'pin') ? proxy.pins : kubo.pins }
     }
+  },
+  {
+    reason: 'add refuses an unknown chunker also if it gets only folders.',
+    expect: ({ call }, _kubo, proxy) =>
+      proxy.error?.includes('unrecognized chunker') && WRONG_VALUES.includes(optionOf(call, 'chunker|s') ?? '')
+        ? proxy
+        : undefined
+  },
+  {
+    reason: 'dag/stat answers for a DAG without bytes. Kubo divides by zero.',
+    expect: (_generated, kubo, proxy) => (kubo.error === 'json: unsupported value: NaN' ? proxy : undefined)
   },
   {
     reason: 'pin/rm accepts a pin twice among its arguments. Kubo removes it, and then fails.',

@@ -17,7 +17,7 @@ type Choices = Readonly<Record<string, readonly (string | number)[]>>
 
 /** Go and JavaScript send the first two, Python the next two, and people with curl the others. */
 const FLAG = ['true', 'false', 'True', 'False', 'true', 'false', '1', '0', '']
-const WRONG_VALUES = ['nonsense', '-1', '1.5']
+export const WRONG_VALUES = ['nonsense', '-1', '1.5']
 const WRONG_PATHS = ['nonsense', '/ipfs/', '/ipfs/Qm', '/other/x', 'bafy']
 /** No node has this block. */
 const ABSENT = 'bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'
