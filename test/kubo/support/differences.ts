@@ -152,6 +152,16 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
+    reason: 'dag/put --pin pins each document before it reports it, so those before a wrong one stay pinned.',
+    expect: ({ call }, kubo, proxy) =>
+      call.command === 'dag/put' &&
+      isOn(call, 'pin') &&
+      kubo.error !== undefined &&
+      proxy.pins.length < (call.parts?.length ?? 0)
+        ? { ...kubo, pins: proxy.pins }
+        : undefined
+  },
+  {
     reason: 'add refuses an unknown chunker also if it gets only folders.',
     expect: ({ call }, _kubo, proxy) =>
       proxy.error?.includes('unrecognized chunker') && WRONG_VALUES.includes(optionOf(call, 'chunker|s') ?? '')
@@ -200,7 +210,8 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     reason: 'pin/ls --names gives each of several arguments its own type and name. Kubo can exchange them.',
     expect: ({ call }, kubo, proxy) => {
-      if (call.command !== 'pin/ls' || !isOn(call, 'names') || (call.args?.length ?? 0) < 2) return undefined
+      const hasNames = isOn(call, 'names') || optionOf(call, 'name|n') !== undefined
+      if (call.command !== 'pin/ls' || !hasNames || (call.args?.length ?? 0) < 2) return undefined
       const parts = (outcome: Outcome): string => {
         const found: string[] = []
         changeListed(outcome, (entries) =>
