@@ -72,11 +72,11 @@ const DIFFERENCES: Readonly<Record<string, (it: Case) => Answer | false | Promis
     'range' in asked.headers &&
     ours.status === 200 &&
     ours.body === '' &&
-    ours.type === UTF8_TEXT &&
+    [UTF8_TEXT, 'application/vnd.ipld.raw'].includes(ours.type!) &&
     askKubo(withoutRange(asked)),
   'A range of more last bytes than the file has is the whole file (RFC 9110)': ({ asked, theirs, askKubo }) =>
     asked.headers.range === 'bytes=-3' &&
-    theirs.status === 500 &&
+    (theirs.status === 500 || theirs.body?.includes('negative start bigger') === true) &&
     askKubo({ headers: { ...asked.headers, range: 'bytes=0-' } }),
   'The host of a site serves other blocks under `/ipfs/`': ({ asked: { via, path, search, headers } }) =>
     via === 'dnslink' &&
@@ -130,6 +130,10 @@ async function ask(port: string, host: string, path: string, { method, headers }
 describe('sites', { skip: withoutKubo }, () => {
   const random = randomOf(SEED)
   const generated = Array.from({ length: SITES }, () => generateSite(random, REQUESTS))
+  generated.push({
+    site: new Map([['empty', '']]),
+    requests: [{ via: 'path', method: 'GET', path: '/empty', search: '?format=raw', headers: { range: 'bytes=-3' } }]
+  })
   const sites = [...generated.map(({ site }) => site), ALL_TYPES]
   /** By the path below the folder of all sites. */
   const cids = new Map<string, string>()
@@ -209,8 +213,8 @@ describe('sites', { skip: withoutKubo }, () => {
     const faults: string[] = []
     const plain = { via: 'path', method: 'GET', search: '', headers: {} } as const
     for (const name of ALL_TYPES.keys()) {
-      faults.push(...(await compare(String(SITES), { ...plain, path: `/${name}` })))
-      if (!name.includes('.')) faults.push(...(await compare(`${SITES}/${name}`, { ...plain, path: '' })))
+      faults.push(...(await compare(String(generated.length), { ...plain, path: `/${name}` })))
+      if (!name.includes('.')) faults.push(...(await compare(`${generated.length}/${name}`, { ...plain, path: '' })))
     }
     assert.equal(faults.length, 0, faults.join('\n'))
   })

@@ -23,7 +23,7 @@ const CASES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 300 : 15
 const ONLY = process.env.QUORATE_CASE
 /** Cases that have failed with other seeds. They run with every series. */
 const KEPT: Readonly<Record<number, readonly string[]>> = {
-  1: ['add:658', 'dag/stat:62'],
+  1: ['add:658', 'dag/stat:62', 'refs:579', 'files/ls:77'],
   899243468: ['dag/put:4'],
   1009325102: ['pin/ls:8'],
   415180785: ['dag/put:4', 'pin/ls:2', 'files/ls:24', 'files/ls:59'],
@@ -46,7 +46,8 @@ const OF_CLUSTER = ['add', 'block/put', 'dag/put', 'dag/import', 'pin/add', 'pin
 const portOf = (multiaddress: string): number => Number(multiaddress.split('/').at(-1))
 
 async function unpin(port: number, pins: readonly string[]): Promise<void> {
-  if (pins.length > 0) await must(port, { command: 'pin/rm', args: pins.map((pin) => pin.split(' ')[0]!) })
+  if (pins.length > 0)
+    await must(port, { command: 'pin/rm', args: [...new Set(pins.map((pin) => pin.split(' ')[0]!))] })
 }
 
 /** Leaves no pin behind, so that each case can be repeated alone. */

@@ -1,5 +1,6 @@
 /** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md links to this list. */
 
+import { CID } from 'multiformats/cid'
 import { type Case, CUT_DOCUMENT, WRONG_VALUES } from './generate.ts'
 import type { Call, Json } from './rpc.ts'
 
@@ -199,12 +200,46 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    reason: 'files/ls needs a path, because there is no mutable file system. It obeys --cid-base also for a folder.',
+    reason: 'files/ls needs a path, because there is no mutable file system.',
+    expect: ({ call }, _kubo, proxy) =>
+      call.command === 'files/ls' && call.args === undefined && proxy.error?.includes('no mutable file system')
+        ? proxy
+        : undefined
+  },
+  {
+    reason: 'files/ls obeys --cid-base also for a folder, and has the order of the blocks. `ipfs` sorts by itself.',
     expect: ({ call }, kubo, proxy) => {
-      if (call.command !== 'files/ls') return undefined
       const isInBase = optionOf(call, 'cid-base|upgrade-cidv0-in-output') !== undefined
-      const isSame = isInBase && isEqualWithout(/"Hash":"\w+"/g, kubo, proxy)
-      return isSame || (call.args === undefined && proxy.error?.includes('no mutable file system')) ? proxy : undefined
+      const [theirs, ours] = [kubo, proxy].map((outcome) =>
+        (lineOf(outcome)?.Entries as Json[] | undefined)
+          ?.map((entry) => JSON.stringify(isInBase ? { ...entry, Hash: '' } : entry))
+          .sort()
+          .join()
+      )
+      return theirs !== undefined && theirs === ours ? proxy : undefined
+    }
+  },
+  {
+    reason: 'refs --unique takes both versions of a CID as the same block.',
+    expect: ({ call }, kubo) => {
+      if (call.command !== 'refs' || !isOn(call, 'unique|u') || kubo.result === undefined) return undefined
+      const seen = new Set<string>()
+      const isNew = ({ Ref }: Json): boolean => {
+        const last = `${Ref}`.split(' ').at(-1)!
+        const key = last.startsWith('Qm') ? String(CID.parse(last).toV1()) : last
+        return key === '' || seen.size < seen.add(key).size
+      }
+      return { ...kubo, result: (kubo.result as Json[]).filter(isNew) }
+    }
+  },
+  {
+    reason: 'pin/update makes a direct pin recursive. Kubo keeps both.',
+    expect: ({ call }, kubo) => {
+      const isAlsoRecursive = (pin: string): boolean =>
+        pin.includes(' direct') && kubo.pins.some((other) => other.startsWith(`${pin.split(' ')[0]} recursive`))
+      return call.command === 'pin/update'
+        ? { ...kubo, pins: kubo.pins.filter((pin) => !isAlsoRecursive(pin)) }
+        : undefined
     }
   },
   {
@@ -214,9 +249,7 @@ export const DIFFERENCES: readonly Difference[] = [
       if (call.command !== 'pin/ls' || !hasNames || (call.args?.length ?? 0) < 2) return undefined
       const parts = (outcome: Outcome): string => {
         const found: string[] = []
-        changeListed(outcome, (entries) =>
-          entries.filter(({ Cid, ...rest }) => found.push(`${Cid}`, JSON.stringify(rest)))
-        )
+        changeListed(outcome, (entries) => entries.filter(({ Cid, Type }) => found.push(`${Cid}`, `${Type}`)))
         return [...new Set(found)].sort().join()
       }
       return kubo.error === undefined && parts(kubo) === parts(proxy) ? { ...proxy, pins: kubo.pins } : undefined
