@@ -90,8 +90,8 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       inboundConnectionThreshold: 100,
       reconnectRetries: 0
     },
-    // A node under load may answer a ping late, which must not interrupt a transfer.
-    connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 30_000 } },
+    // A node under load may answer a ping late, which must not interrupt a transfer. All members are connected, so pings are most of an idle node's work.
+    connectionMonitor: { pingInterval: 30_000, pingTimeout: { minTimeout: 30_000 } },
     connectionGater: { ...limits.gater, ...(!isPublic && { denyDialMultiaddr: (address) => !init.isSource(address) }) },
     peerStore: { maxAddressAge: PEER_AGE_MS, maxPeerAge: PEER_AGE_MS },
     // Each service declares the libp2p components that it needs, which the type of the map cannot express.

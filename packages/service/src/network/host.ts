@@ -155,7 +155,8 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         maxParallelDials: 100
       },
       peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
-      connectionMonitor: { pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
+      // This only closes connections to peers that are gone. `stale-connections.ts` asks more often.
+      connectionMonitor: { pingInterval: PING_TIMEOUT_MS, pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
       services: {
         announceListenAddresses,
         listening: ({ transportManager }: { readonly transportManager: { getAddrs(): Multiaddr[] } }) => {

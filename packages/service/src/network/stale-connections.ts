@@ -3,9 +3,10 @@
  * packet. Without this, peers that can reach each other would stay apart for that time. Created by `network.ts`.
  *
  * A peer may also be silent because it is busy. Its connections stay: they are closed only if a new connection works and the old one still does not.
+ * One that has answered slowly gets more time, because a handshake from each of its peers would make it busier.
  */
 
-import type { PeerId } from '@libp2p/interface'
+import type { Connection, PeerId } from '@libp2p/interface'
 import { pause } from '@quorate/base'
 import type { ClusterHost } from './host.ts'
 
@@ -13,9 +14,11 @@ const times = {
   /** Pause between two checks of a peer. */
   pauseMs: 3000,
   /** Another pause for each connected peer, so that a large group is not busy with checks. */
-  pausePerPeerMs: 100,
+  pausePerPeerMs: 200,
   /** A peer that does not answer in this time is dialled. */
   patienceMs: 1000,
+  /** The same for a peer that has answered slowly. */
+  maxPatienceMs: 10_000,
   dialMs: 2000
 }
 
@@ -26,6 +29,8 @@ export class StaleConnections {
   readonly #times: typeof times
   readonly #stopping = new AbortController()
   readonly #checking = new Set<string>()
+  /** More patience, so that an answer may take three times as long as the last one. Each quick answer halves it. */
+  readonly #extraMs = new WeakMap<Connection, number>()
 
   constructor(libp2p: ClusterHost, changedTimes: Partial<typeof times> = {}) {
     this.#libp2p = libp2p
@@ -54,19 +59,26 @@ export class StaleConnections {
   }
 
   async #check(peer: PeerId): Promise<void> {
-    const { patienceMs, dialMs } = this.#times
+    const { patienceMs, maxPatienceMs, dialMs } = this.#times
     const old = this.#libp2p.getConnections(peer)
+    const extraMs = Math.max(0, ...old.map((connection) => this.#extraMs.get(connection) ?? 0))
     // Aborts when the peer has answered over an old connection, or when that has been closed.
     const ended = new AbortController()
     const { signal } = ended
     const end = () => ended.abort()
-    this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(end, end)
+    const beganMs = performance.now()
+    this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(() => {
+      const wantedMs = Math.min(maxPatienceMs, 3 * (performance.now() - beganMs)) - patienceMs
+      for (const connection of old) this.#extraMs.set(connection, Math.floor(Math.max(extraMs / 2, wantedMs)))
+      end()
+    }, end)
     await pause(patienceMs, signal, { ref: false })
     if (!signal.aborted) this.silent.add(peer.toString())
+    await pause(extraMs, signal, { ref: false })
     while (!signal.aborted) {
-      const dialling = AbortSignal.any([signal, AbortSignal.timeout(dialMs)])
+      const dialling = AbortSignal.any([signal, AbortSignal.timeout(dialMs + extraMs)])
       const fresh = await this.#libp2p.dial(peer, { force: true, signal: dialling }).catch(() => undefined)
-      await pause(patienceMs, signal, { ref: false })
+      await pause(patienceMs + extraMs, signal, { ref: false })
       if (fresh === undefined) continue
       for (const connection of signal.aborted ? [fresh] : old)
         connection.abort(new Error('the connection was replaced by one that answers'))

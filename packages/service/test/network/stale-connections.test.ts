@@ -9,13 +9,15 @@ import { openHost, type TestHost } from '../rpc/hosts.ts'
 
 const times = { pauseMs: 50, pausePerPeerMs: 0, patienceMs: 500, dialMs: 5000 }
 
-/** A network to a host. `freeze` keeps back the data of all connections, but lets new ones through. */
-async function network({ address, id }: TestHost) {
+/** A network to a host. `freeze` keeps back the data of all connections, but lets new ones through. Answers take `delayMs`. */
+async function network({ address, id }: TestHost, delayMs: number) {
   const sockets = new Set<Socket>()
   const server = createServer((near) => {
     const far = connect(Number(/tcp\/(\d+)/.exec(address)![1]), '127.0.0.1')
     near.pipe(far).on('error', () => near.destroy())
-    far.pipe(near).on('error', () => far.destroy())
+    far.on('data', (bytes) => setTimeout(() => near.write(bytes), delayMs))
+    far.on('end', () => setTimeout(() => near.end(), delayMs))
+    near.on('error', () => far.destroy())
     sockets.add(near).add(far)
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -36,11 +38,11 @@ async function network({ address, id }: TestHost) {
 }
 
 /** Two hosts with a connection that works. */
-async function connectedPair() {
+async function connectedPair(delayMs = 0) {
   await using parts = new AsyncDisposableStack()
   const near = parts.use(await openHost())
   const far = parts.use(await openHost())
-  const path = parts.use(await network(far))
+  const path = parts.use(await network(far, delayMs))
   const old = await near.libp2p.dial(path.address)
   await near.libp2p.services.ping.ping(old.remotePeer)
   const open = parts.move()
@@ -69,6 +71,23 @@ describe('a connection that carries no data any more', () => {
     thaw()
     await until(() => connections().length === 1)
     assert.deepEqual(connections(), [old])
+  })
+
+  it('is told from a slow one, whose peer is dialled only once', async () => {
+    await using pair = await connectedPair(400)
+    const { near, far, path, old } = pair
+    let dialCount = 0
+    near.libp2p.addEventListener('connection:open', () => dialCount++)
+    // A ping takes two round trips.
+    const checks = new StaleConnections(near.libp2p, { ...times, patienceMs: 700, maxPatienceMs: 1500 })
+    using _checks = disposable(checks)
+    for (let round = 0; round < 3; round++) {
+      await until(() => checks.silent.has(far.id))
+      await until(() => !checks.silent.has(far.id))
+    }
+    assert.ok(dialCount <= 1, `${dialCount} dials`)
+    path.freeze()
+    await until(() => old.status !== 'open')
   })
 })
 
