@@ -91,7 +91,7 @@ export function readWaitTimeout(args: Arguments): number {
   const ms = args.parsed('wait-timeout', parseDuration)
   if (ms < 0 || ms > 2 ** 31 - 1)
     throw new CtlError(`option --wait-timeout must be from 0s to 596h, not ${args.text('wait-timeout')}`)
-  return ms
+  return Math.ceil(ms)
 }
 
 /**

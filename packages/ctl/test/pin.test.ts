@@ -84,7 +84,7 @@ describe('pin add', () => {
       [`POST /pins/ipfs/${cid}`]: json(pinText()),
       [`GET /pins/${cid}`]: json(statusText('pinned', 'pinning'))
     })
-    const { code, err } = await run(peer, ['pin', 'add', '--wait', '--wait-timeout', '20ms', cid])
+    const { code, err } = await run(peer, ['pin', 'add', '--wait', '--wait-timeout', '19.5ms', cid])
     assert.equal(code, 62)
     assert.match(err, /^error waiting for pin status: .* within 20 ms: context deadline exceeded\n$/)
   })

@@ -55,7 +55,8 @@ export function duration(
     let reason: string | undefined
     try {
       const value = parseDuration(text)
-      if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(value, longestMs)
+      // `AbortSignal.timeout` throws for a fraction.
+      if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(Math.ceil(value), longestMs)
     } catch (error) {
       reason = errorMessage(error)
     }

@@ -128,6 +128,7 @@ describe('defaults', () => {
   it('limit durations to what the timers of Node can take', () => {
     const { cluster } = read(changed(['cluster'], { state_sync_interval: '720h', dial_peer_timeout: '1000000h' }))
     assert.deepEqual([cluster.stateSyncIntervalMs, cluster.dialPeerTimeoutMs], [2_073_600_000, 2_073_600_000])
+    assert.equal(read(changed(['cluster'], { dial_peer_timeout: '2.0005s' })).cluster.dialPeerTimeoutMs, 2001)
   })
 
   it('open the port for other datacenters only if the configuration mentions them, or for an agent', () => {
