@@ -243,16 +243,20 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    reason: 'pin/ls --names gives each of several arguments its own type and name. Kubo can exchange them.',
+    reason:
+      'pin/ls --names gives each of several arguments its own type and name. Kubo can exchange them, and lose one if another is repeated.',
     expect: ({ call }, kubo, proxy) => {
       const hasNames = isOn(call, 'names') || optionOf(call, 'name|n') !== undefined
       if (call.command !== 'pin/ls' || !hasNames || (call.args?.length ?? 0) < 2) return undefined
-      const parts = (outcome: Outcome): string => {
-        const found: string[] = []
-        changeListed(outcome, (entries) => entries.filter(({ Cid, Type }) => found.push(`${Cid}`, `${Type}`)))
-        return [...new Set(found)].sort().join()
+      const parts = (outcome: Outcome): Set<unknown> => {
+        const found = new Set()
+        changeListed(outcome, (entries) => entries.filter(({ Cid, Type }) => found.add(Cid).add(Type)))
+        return found
       }
-      return kubo.error === undefined && parts(kubo) === parts(proxy) ? { ...proxy, pins: kubo.pins } : undefined
+      const [theirs, ours] = [parts(kubo), parts(proxy)]
+      const isRepeated = new Set(call.args!.map((arg) => arg.replace(/^\/ip(fs|ld)\//, ''))).size < call.args!.length
+      const isSame = theirs.isSubsetOf(ours) && (isRepeated || theirs.size === ours.size)
+      return kubo.error === undefined && isSame ? { ...proxy, pins: kubo.pins } : undefined
     }
   },
   {
