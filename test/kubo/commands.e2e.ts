@@ -25,6 +25,7 @@ const ONLY = process.env.QUORATE_CASE
 const KEPT: Readonly<Record<number, readonly string[]>> = {
   1: ['add:658', 'dag/stat:62', 'refs:579', 'files/ls:77'],
   349180461: ['pin/ls:8'],
+  489059764: ['pin/ls:6'],
   899243468: ['dag/put:4'],
   1009325102: ['pin/ls:8'],
   415180785: ['dag/put:4', 'pin/ls:2', 'files/ls:24', 'files/ls:59'],

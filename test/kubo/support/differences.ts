@@ -193,8 +193,10 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'pin/ls finds a block that a pin contains under the other version of its CID.',
     expect: ({ call }, kubo, proxy) => {
       if (call.command !== 'pin/ls' || !kubo.error?.includes('not pinned')) return undefined
+      // The document in DAG-CBOR links to the tree of version 0.
       const isOtherVersion = ({ Cid, Type }: Json): boolean =>
-        `${Type}`.startsWith('indirect through ') && `${Cid}`.startsWith('Qm') !== `${Type}`.includes(' Qm')
+        `${Type}`.startsWith('indirect through ') &&
+        (`${Cid}`.startsWith('Qm') !== `${Type}`.includes(' Qm') || /^bafybei.* bafyrei/.test(`${Cid} ${Type}`))
       const found = changeListed(proxy, (entries) => entries.filter(isOtherVersion))
       return JSON.stringify(found?.result ?? '').includes('indirect') ? proxy : undefined
     }
