@@ -18,7 +18,7 @@ function encodingOf(start: Uint8Array): string {
   const pairs = Math.min(head.length, lineEnd < 0 ? head.length : lineEnd + 2) >> 1
   let balance = 0
   for (let at = 0; at < 2 * pairs; at += 2) {
-    // Half of an emoji can have a zero byte too, at the other place.
+    // Surrogates (0xd800 to 0xdfff) are skipped, because a zero in their low byte would suggest the wrong byte order.
     const isSurrogate = (start[at]! | start[at + 1]!) >> 3 === 0xd8 >> 3
     if (!isSurrogate) balance += Number(start[at + 1] === 0) - Number(start[at] === 0)
   }

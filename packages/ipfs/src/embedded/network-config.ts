@@ -90,7 +90,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       inboundConnectionThreshold: 100,
       reconnectRetries: 0
     },
-    // A node under load may answer a ping late, which must not interrupt a transfer. All members are connected, so pings are most of an idle node's work.
+    // A node under load may answer a ping late, which must not interrupt a transfer. Pings are rare, because each member pings all others.
     connectionMonitor: { pingInterval: 30_000, pingTimeout: { minTimeout: 30_000 } },
     connectionGater: { ...limits.gater, ...(!isPublic && { denyDialMultiaddr: (address) => !init.isSource(address) }) },
     peerStore: { maxAddressAge: PEER_AGE_MS, maxPeerAge: PEER_AGE_MS },

@@ -21,7 +21,7 @@ const MAX_DATACENTERS = 16
 /** Each node checks so many of the nodes that follow it in the list, besides the servers and the node that asks. */
 const NEIGHBOURS = 4
 const LINKS_TIMEOUT_MS = 3_000
-/** A connection whose packets are dropped is replaced within this time (`network/stale-connections.ts`). */
+/** A connection whose packets are dropped is replaced within this time, if the group is small and the peer is not slow (`network/stale-connections.ts`). */
 const RECONNECT_MS = 7_000
 const CHECK_TIMEOUT_MS = 9_000
 /** For the whole run. `doctor` must finish within 30 s, and has more to ask. */

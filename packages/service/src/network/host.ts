@@ -155,7 +155,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         maxParallelDials: 100
       },
       peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
-      // This only closes connections to peers that are gone. `stale-connections.ts` asks more often.
+      // The monitor closes connections to peers that are gone. Its pings can be rare, because `stale-connections.ts` replaces broken connections.
       connectionMonitor: { pingInterval: PING_TIMEOUT_MS, pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
       services: {
         announceListenAddresses,

@@ -3,7 +3,7 @@
  * packet. Without this, peers that can reach each other would stay apart for that time. Created by `network.ts`.
  *
  * A peer may also be silent because it is busy. Its connections stay: they are closed only if a new connection works and the old one still does not.
- * One that has answered slowly gets more time, because a handshake from each of its peers would make it busier.
+ * A peer whose last answer was slow is dialled later, because the handshakes would add to its load.
  */
 
 import type { Connection, PeerId } from '@libp2p/interface'
@@ -17,7 +17,7 @@ const times = {
   pausePerPeerMs: 200,
   /** A peer that does not answer in this time is dialled. */
   patienceMs: 1000,
-  /** The same for a peer that has answered slowly. */
+  /** The limit of `patienceMs` together with the extra time of a slow peer. */
   maxPatienceMs: 10_000,
   dialMs: 2000
 }
@@ -29,7 +29,7 @@ export class StaleConnections {
   readonly #times: typeof times
   readonly #stopping = new AbortController()
   readonly #checking = new Set<string>()
-  /** More patience, so that an answer may take three times as long as the last one. Each quick answer halves it. */
+  /** Added to each timeout, so that an answer may take three times as long as the last one. Each quick answer halves it. */
   readonly #extraMs = new WeakMap<Connection, number>()
 
   constructor(libp2p: ClusterHost, changedTimes: Partial<typeof times> = {}) {

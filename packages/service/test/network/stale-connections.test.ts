@@ -73,7 +73,7 @@ describe('a connection that carries no data any more', () => {
     assert.deepEqual(connections(), [old])
   })
 
-  it('is told from a slow one, whose peer is dialled only once', async () => {
+  it('is replaced also if the peer is slow, but slow answers cause at most one dial', async () => {
     await using pair = await connectedPair(400)
     const { near, far, path, old } = pair
     let dialCount = 0

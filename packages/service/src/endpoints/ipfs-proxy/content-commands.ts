@@ -95,7 +95,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
             if (size === undefined) locality.Local = undefined
             else locality.SizeLocal += size
           }
-        // The walk meets a repeated block once, and `ipfs` shows this size as a share of the cumulative one.
+        // The walk counts a repeated block only once. Without this line, `ipfs` would show complete content as less than 100 % local.
         if (locality.Local) locality.SizeLocal = Math.max(locality.SizeLocal, stat.cumulativeSize)
         const mode = goMode(stat) || (stat.type === 'symlink' ? GO_SYMLINK + 0o777 : 0)
         return {
