@@ -257,8 +257,11 @@ for (const [at, kind] of ['server', 'client'].entries()) {
         if (event.type === 'copy' && event.status === 'pinned') break
       }
       await alice.pin(shared, { name: 'mine', replicationFactorMin: 1, replicationFactorMax: 1 })
-      await settled('alice', peers[at])
-      const { allocations, peerMap, metadata } = await alice.status(shared)
+      // The holder may get the change later, and then confirms its copy again. So a second status could differ.
+      const { allocations, peerMap, metadata } = await until('the copy is made', async () => {
+        const info = await alice.status(shared)
+        return Object.values(info.peerMap).every(({ status }) => status === 'pinned' || status === 'remote') && info
+      })
       const statuses = Object.values(peerMap).map(({ status }) => status)
       assert.deepEqual([allocations.length, statuses.sort(), metadata], [1, ['pinned', 'remote'], {}])
       assert.deepEqual((await alice.allocation(shared)).pin.allocations, allocations)
