@@ -11,7 +11,7 @@ import { after, before, describe, it } from 'node:test'
 import { Cluster } from '@nftstorage/ipfs-cluster'
 import { create as createKuboClient } from 'kubo-rpc-client'
 import { ctlFlags, missingFlags } from '../conformance/compatibility-data.ts'
-import { absentCid } from './support/content.ts'
+import { absentCid, untilStatus } from './support/content.ts'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 import { outsideProgram } from './support/outside-programs.ts'
@@ -78,6 +78,7 @@ describe('@nftstorage/ipfs-cluster', () => {
     })
     assert.deepEqual([named.name, named.metadata, named.allocations], ['two', { c: 'd' }, [daemon.id]])
     assert.equal((await cluster.pin(`/ipfs/${files.at(-1)!.cid}/x/2.txt`)).cid, files[1]!.cid)
+    for (const pinned of [cid, files[1]!.cid]) await untilStatus([daemon], pinned, 'pinned')
     assert.equal((await cluster.status(cid)).peerMap[daemon.id]?.status, 'pinned')
     assert.deepEqual(
       (await cluster.statusAll({ cids: [cid] })).map((status) => status.cid),
