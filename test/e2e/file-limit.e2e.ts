@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { readContent, untilStatus } from './support/content.ts'
+import { readContent } from './support/content.ts'
 import { Daemon, defaultPrograms, READY, until } from './support/daemon.ts'
 
 const SERVICES = '{"services":[],"checks":[]}'
@@ -46,7 +46,7 @@ describe('a peer with too few file descriptors', () => {
     await peer.start().ready()
     assert.doesNotMatch(peer.log, /damaged|differ/)
     assert.equal(`${await readContent(peer, cid)}`, 'content')
-    await untilStatus([peer], cid, 'pinned')
+    assert.match((await peer.ctl('status', cid)).stdout, /PINNED/)
     assert.equal(await readFile(join(peer.folder, 'services.json'), 'utf8'), SERVICES)
     const names = await readdir(peer.folder, { recursive: true })
     assert.deepEqual(
