@@ -1,7 +1,7 @@
 /** The rows that read through the gateway of the first peer. They share a cluster: each is measured cold, and then each again. */
 
 import { statSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { pinnedEverywhere } from '../cluster/measures.ts'
 import type { Peers } from '../cluster/peers.ts'
 import { makeFile, makeFolder, scattered, withContentOf } from './inputs.ts'
@@ -72,6 +72,32 @@ export function readsWithoutCopy(options: Options): Scenario {
   }
 }
 
+/** As `readsWithoutCopy`, for a file that is asked for by its own CID, while only its folder is a pin. */
+export function innerReadWithoutCopy(options: Options): Scenario {
+  const [read] = readsOf(['gateway-whole'], options) as [Read]
+  return {
+    rows: [
+      { what: `no-copy-inner, ${read.what}`, unit: read.unit },
+      { what: 'no-copy-inner, the same file from its holder', unit: read.unit }
+    ],
+    measure: async (peers) => {
+      const { id } = (await (await fetch(`${peers.apis[0]}/id`)).json()) as { id: string }
+      const folder = await add(peers, read.input, options, [...onlyAtFlags(id), '--wrap-with-directory'])
+      await pinnedEverywhere(peers.apis.slice(0, 1), [folder], PATIENCE_MS)
+      const url = `${peers.gateways[0]}/ipfs/${folder}/${encodeURIComponent(basename(read.input))}`
+      const file = (await fetch(url, { method: 'HEAD' })).headers.get('x-ipfs-roots')?.split(',').at(-1)
+      const values: number[] = []
+      for (const at of [2, 0]) {
+        await settle(peers)
+        values.push(await read.measure(peers.gateways[at]!, `/ipfs/${file}`))
+      }
+      return values
+    }
+  }
+}
+
+const onlyAtFlags = (id: string): string[] => ['--replication-min', '1', '--replication-max', '1', '--allocations', id]
+
 /** @param onlyAt - the ID of the first peer, if the others are to get no copy. @returns for each input, its path at a gateway */
 export async function addInputs(
   peers: Peers,
@@ -79,8 +105,7 @@ export async function addInputs(
   options: Options,
   onlyAt?: string
 ): Promise<ReadonlyMap<string, string>> {
-  const flags =
-    onlyAt === undefined ? [] : ['--replication-min', '1', '--replication-max', '1', '--allocations', onlyAt]
+  const flags = onlyAt === undefined ? [] : onlyAtFlags(onlyAt)
   const cids = new Map<string, string>()
   for (const { input } of chosen) if (!cids.has(input)) cids.set(input, await add(peers, input, options, flags))
   await pinnedEverywhere(onlyAt === undefined ? peers.apis : peers.apis.slice(0, 1), [...cids.values()], PATIENCE_MS)

@@ -14,7 +14,7 @@ import { peakResidentMb } from '../support/process.ts'
 import { pinsBesideReads } from './beside-reads.ts'
 import { copies } from './copies.ts'
 import { farInputs, measureFar } from './far.ts'
-import { readNames, reads, readsWithoutCopy } from './reads.ts'
+import { innerReadWithoutCopy, readNames, reads, readsWithoutCopy } from './reads.ts'
 import type { Options, Scenario } from './scenario.ts'
 import { wrkReads } from './wrk.ts'
 
@@ -23,6 +23,7 @@ const MEMORY_GOAL_MB = 512
 const ownCluster = {
   'gateway-wrk': wrkReads,
   'no-copy': readsWithoutCopy,
+  'no-copy-inner': innerReadWithoutCopy,
   'pins-beside-reads': pinsBesideReads,
   ...copies
 }
