@@ -6,6 +6,8 @@
 
 import { freeBytes } from '@quorate/base'
 
+/** A download that reads such a block probably reads many more. */
+export const LARGE_BLOCK_BYTES = 128 * 1024
 /** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
 const STEP_BYTES = 32 * 1024
 const MAX_SPARE_BYTES = 16 * 1024 * 1024
@@ -52,6 +54,9 @@ export function adoptBlock(block: Uint8Array): Uint8Array {
 export function markOnlyUse(piece: Uint8Array): void {
   if (taken.has(piece.buffer)) onlyUses.add(piece)
 }
+
+/** Whether the buffer of this piece may move to another thread. */
+export const isOnlyUse = (piece: Uint8Array): boolean => onlyUses.has(piece) && taken.has(piece.buffer)
 
 /** Declares that several pieces refer to this block, so that its buffer is never used again. */
 export function markShared(block: Uint8Array): void {

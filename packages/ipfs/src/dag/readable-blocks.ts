@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../connector.ts'
 import type { ReadGuard } from '../deny/read-guard.ts'
 import { type Allowance, BLOCK_WORK, unlimited } from './allowance.ts'
+import { LARGE_BLOCK_BYTES } from './block-buffers.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { cidText } from './cid-text.ts'
 import { DAG_PB, inlineBytes, RAW } from './cids.ts'
@@ -12,6 +13,8 @@ import type { UnixFsNode } from './unixfs-node.ts'
 
 /** The work of decoding a byte of a block that may have links. */
 const DECODING_WORK = 4
+/** If a large block is not on disk, so many further ones go straight to `getBlock`, which saves a call to the other thread for each. */
+const SKIPS_AFTER_MISS = 32
 
 /** Decoded directories and indexes of files. */
 export type NodeCache = ByteCache<UnixFsNode>
@@ -33,13 +36,19 @@ export function readableBlocks(
   allowance = unlimited,
   guard?: ReadGuard
 ): ReadableBlocks {
+  let skipCount = 0
+  const load = async (cid: CID): Promise<Uint8Array> => {
+    const isSkipped = skipCount-- > 0
+    const stored = isSkipped ? undefined : await connector.embedded?.readStored(cid, { signal })
+    if (stored !== undefined) return stored
+    const bytes = await connector.getBlock(cidText(cid), { signal })
+    if (!isSkipped && bytes.length >= LARGE_BLOCK_BYTES) skipCount = SKIPS_AFTER_MISS
+    return bytes
+  }
   const read = async (cid: CID): Promise<Uint8Array> => {
     guard?.check(cid)
     const list = guard?.list()
-    const bytes =
-      inlineBytes(cid) ??
-      (await connector.embedded?.readStored(cid, { signal })) ??
-      (await connector.getBlock(cidText(cid), { signal }))
+    const bytes = inlineBytes(cid) ?? (await load(cid))
     // Decoding a large directory takes 10 ms, and the blocks for many clients can arrive together.
     const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
     await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)

@@ -27,7 +27,7 @@ import type {
   SwarmRoles,
   WipeResult
 } from '../connector.ts'
-import { returnPiece } from '../dag/block-buffers.ts'
+import { isOnlyUse, LARGE_BLOCK_BYTES } from '../dag/block-buffers.ts'
 import { assertHashKnown, inlineBytes, parseCid, rawCidOf, unpackCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
@@ -616,10 +616,8 @@ export class EmbeddedNode {
         : [await this.#blocks.read(cid, signal)]
     if (found !== undefined) return found
     const fetched = await this.#fetch(cid, signal, 'read', supply)
-    // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
-    const copy = new Uint8Array(fetched)
-    returnPiece(fetched)
-    return copy
+    // The result may move to the main thread. It is copied if others have waited for it too, or if its memory has more blocks.
+    return isOnlyUse(fetched) ? fetched : new Uint8Array(fetched)
   }
 
   /** @param purpose - `repair`: the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
@@ -633,7 +631,8 @@ export class EmbeddedNode {
     this.#assertNotErased(cid)
     const ask = supply ?? this.#net.supplyOfReads
     const data = await this.#net.exchange.want(cid, signal, isRepair ? ask : this.#net.unlessDenied(ask))
-    await (isRepair ? this.#put(cid, data, true) : this.#store(cid, data, purpose === 'pin'))
+    const isCold = purpose === 'pin' || data.length >= LARGE_BLOCK_BYTES
+    await (isRepair ? this.#put(cid, data, true) : this.#store(cid, data, isCold))
     return data
   }
 

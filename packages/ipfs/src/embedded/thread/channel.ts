@@ -9,6 +9,7 @@
 
 import { type AbortOptions, Wakeup } from '@quorate/base'
 import type { IpfsBlock } from '../../connector.ts'
+import { isOnlyUse } from '../../dag/block-buffers.ts'
 import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
 
 /** The maximum number of bytes of a stream that were sent but not consumed yet, and of all streams in one direction. */
@@ -22,6 +23,9 @@ const CHUNK_ITEMS = 512
 const SMALL_BLOCK_BYTES = 32 * 1024
 /** The estimated size of an item without its bytes. */
 const ITEM_BYTES = 128
+
+/** Created once, because creating an error takes longer than most calls. */
+const CALL_ENDED = new Error('the call has ended')
 
 /** The window of each of several streams. */
 const windowBytes = (streams: number): number =>
@@ -135,14 +139,14 @@ class StreamSender {
 
 /**
  * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view twice, so the bytes are copied to a new buffer, which is
- * transferred. A complete buffer needs no copy, but only if the caller owns it, because it becomes unusable in this thread.
+ * transferred. A complete buffer, or one with a single block, needs no copy, but only if the caller owns it, because it becomes unusable in this thread.
  */
 function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   const bytes = item instanceof Uint8Array ? item : (item as { bytes?: unknown } | null)?.bytes
   if (!(bytes instanceof Uint8Array)) return item
   const whole = bytes.byteLength === bytes.buffer.byteLength && bytes.buffer instanceof ArrayBuffer
-  const packed =
-    whole && (owned || (item as Partial<IpfsBlock>).isTransferable === true) ? bytes : new Uint8Array(bytes)
+  const mayMove = owned ? whole || isOnlyUse(bytes) : whole && (item as Partial<IpfsBlock>).isTransferable === true
+  const packed = mayMove ? bytes : new Uint8Array(bytes)
   transfer.push(packed.buffer as ArrayBuffer)
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
 }
@@ -476,7 +480,7 @@ export class Answerer {
       this.#port.postMessage({ type: 'error', id, error: toWireError(error) } satisfies Message)
     } finally {
       this.#running.delete(id)
-      upload.end(new Error('the call has ended'))
+      upload.end(CALL_ENDED)
     }
   }
 }
