@@ -159,7 +159,7 @@ export class Network {
     this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper, (node) => this.#direct.prepare(node))
-    this.#reader = new RemoteReader(this.#rpc)
+    this.#reader = new RemoteReader(this.#rpc, this.#direct)
     this.#client = new BlockClient({
       rpc: this.#rpc,
       direct: this.#direct,

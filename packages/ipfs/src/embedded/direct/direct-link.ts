@@ -15,6 +15,9 @@ const MAX_UNREAD_BYTES = 4 * 1024 * 1024
 /** What an item takes besides its bytes. */
 const ITEM_BYTES = 512
 const MAX_ERROR_LENGTH = 1000
+/** An optional call fails when this much waits for its caller, or when the link brings nothing for this time. */
+const MAX_OPTIONAL_BYTES = 12 * 1024 * 1024
+const OPTIONAL_SILENCE_MS = 1000
 
 export type Parts = readonly Uint8Array[]
 /** The parts of an item are written when the next one is asked for, so their memory can then be used again. */
@@ -23,6 +26,8 @@ export type Answer = (request: Buffer, signal: AbortSignal) => AsyncIterable<Par
 interface Call {
   /** Undefined when the caller has left. */
   items: Buffer[] | undefined
+  /** Counts the bytes of `items`: for the whole link, or for an optional call alone. */
+  readonly unread: { bytes: number }
   readonly news: Wakeup
   end: { readonly error?: Error } | undefined
 }
@@ -33,11 +38,12 @@ export class DirectLink {
   readonly #reader: FrameReader
   readonly #calls = new Map<number, Call>()
   readonly #closed = new AbortController()
+  readonly #unread = { bytes: 0 }
   #lastId = 0
   #answering = 0
   /** The answers whose last frame is not written yet. */
   #ending = 0
-  #unreadBytes = 0
+  #readCount = 0
 
   /** @param maxBytes - of a frame from the other end */
   constructor(socket: Socket, maxBytes: number, answer: Answer) {
@@ -59,12 +65,13 @@ export class DirectLink {
 
   /** @returns false if the socket should pause. This resumes it */
   read(chunk: Buffer, length?: number): boolean {
+    this.#readCount++
     try {
       if (!this.#closed.signal.aborted) this.#reader.read(chunk, length)
     } catch (error) {
       this.close(asError(error))
     }
-    return this.#unreadBytes < MAX_UNREAD_BYTES
+    return this.#unread.bytes < MAX_UNREAD_BYTES
   }
 
   close(error: Error): void {
@@ -75,37 +82,48 @@ export class DirectLink {
     for (const call of this.#calls.values()) finish(call, error)
   }
 
-  /** Sends the request at once, which needs `hasRoom`. Its parts must not change before the answer has ended. */
-  call(request: Parts): AsyncGenerator<Buffer> {
-    const call: Call = { items: [], news: new Wakeup(), end: undefined }
+  /**
+   * Sends the request at once, which needs `hasRoom`. Its parts must not change before the answer has ended.
+   *
+   * @param optional - for a caller that has another way to ask. If it or the link is slow, the call fails, and no other call waits for it
+   */
+  call(request: Parts, optional?: AbortSignal): AsyncGenerator<Buffer> {
+    const call: Call = { items: [], unread: optional ? { bytes: 0 } : this.#unread, news: new Wakeup(), end: undefined }
     this.#lastId = (this.#lastId + 1) >>> 0
     this.#calls.set(this.#lastId, call)
-    return this.#itemsOf(call, this.#write(FRAME.call, this.#lastId, request))
+    return this.#itemsOf(call, this.#write(FRAME.call, this.#lastId, request), optional)
   }
 
-  async *#itemsOf(call: Call, written: Promise<void>): AsyncGenerator<Buffer> {
+  async *#itemsOf(call: Call, written: Promise<void>, optional?: AbortSignal): AsyncGenerator<Buffer> {
     const items = call.items!
     try {
       for (;;) {
         const item = items.shift()
         if (item !== undefined) {
-          this.#noteRead(item)
+          this.#noteRead(call, item)
           yield item
-        } else if (call.end === undefined) await call.news.wait()
+        } else if (call.end === undefined) await (optional ? this.#briefly(call.news, optional) : call.news.wait())
         // The other end may have answered without reading the request.
         else if (call.end.error === undefined) return await written
         else throw call.end.error
       }
     } finally {
       call.items = undefined
-      for (const item of items) this.#noteRead(item)
+      for (const item of items) this.#noteRead(call, item)
     }
   }
 
-  #noteRead({ length }: Buffer): void {
-    const wasFull = this.#unreadBytes >= MAX_UNREAD_BYTES
-    this.#unreadBytes -= length + ITEM_BYTES
-    if (wasFull && this.#unreadBytes < MAX_UNREAD_BYTES) this.#socket.resume()
+  async #briefly(news: Wakeup, signal: AbortSignal): Promise<void> {
+    const readCount = this.#readCount
+    await news.wait(OPTIONAL_SILENCE_MS, signal)
+    signal.throwIfAborted()
+    if (this.#readCount === readCount) throw new IpfsRequestError('the direct connection is silent')
+  }
+
+  #noteRead({ unread }: Call, { length }: Buffer): void {
+    const wasFull = this.#unread.bytes >= MAX_UNREAD_BYTES
+    unread.bytes -= length + ITEM_BYTES
+    if (wasFull && this.#unread.bytes < MAX_UNREAD_BYTES) this.#socket.resume()
   }
 
   #onFrame({ type, id, bytes }: Frame): void {
@@ -120,9 +138,11 @@ export class DirectLink {
       this.#calls.delete(id)
       const text = bytes.toString('utf8', 0, MAX_ERROR_LENGTH)
       finish(call, type === FRAME.failure ? new IpfsRequestError(text) : undefined)
-    } else if (call.items !== undefined) {
-      this.#unreadBytes += bytes.length + ITEM_BYTES
+    } else if (call.items !== undefined && call.end === undefined) {
+      call.unread.bytes += bytes.length + ITEM_BYTES
       call.items.push(bytes)
+      if (call.unread !== this.#unread && call.unread.bytes > MAX_OPTIONAL_BYTES)
+        finish(call, new IpfsRequestError('the answer is taken too slowly'))
       call.news.wake()
     }
   }

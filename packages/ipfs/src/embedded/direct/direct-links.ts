@@ -68,10 +68,10 @@ export class DirectLinks {
     })
   }
 
-  /** The answer of a source to a list of CIDs. Undefined if it must be asked over libp2p. */
-  get(node: string, request: Uint8Array): AsyncIterable<Uint8Array> | undefined {
+  /** The answer of a source to a list of CIDs. Undefined if it must be asked over libp2p. @param optional - see `DirectLink.call` */
+  get(node: string, request: Uint8Array, optional?: AbortSignal): AsyncIterable<Uint8Array> | undefined {
     const link = this.#dialled.get(node)
-    return link?.hasRoom === true ? link.call([request]) : undefined
+    return link?.hasRoom === true ? link.call([request], optional) : undefined
   }
 
   /** Sends blocks of an upload. Undefined if they must go over libp2p. */

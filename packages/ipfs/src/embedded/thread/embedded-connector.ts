@@ -103,7 +103,10 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     },
     hasStored: (cid, options) => thread.packs.has(packCid(cid), options?.signal),
     readStored: (cid, options) => thread.packs.read(packCid(cid), options?.signal),
-    readFrom: (node, cids, options) => thread.read('readFrom', [node, cids.map(packCid)], options),
+    async *readFrom(node, cids, options) {
+      for await (const { at, bytes } of thread.read('readFrom', [node, cids.map(packCid)], options))
+        yield { at, bytes: adoptBlock(bytes) }
+    },
     cat: (cid, options) => thread.read('cat', [cid], options),
     repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),

@@ -15,11 +15,16 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
+import { CID } from 'multiformats/cid'
+import { isOnlyUse, takeBlockBuffer } from '../../../src/dag/block-buffers.ts'
+import { parseCid } from '../../../src/dag/cids.ts'
 import { Bandwidth } from '../../../src/embedded/bandwidth.ts'
 import { type Answer, DirectLink } from '../../../src/embedded/direct/direct-link.ts'
 import { DirectLinks } from '../../../src/embedded/direct/direct-links.ts'
 import { encodeHeader, FRAME, FrameReader } from '../../../src/embedded/direct/frame-reader.ts'
 import { SharedPort } from '../../../src/embedded/direct/shared-port.ts'
+import { decodeCids, encodeRecord } from '../../../src/embedded/exchange/block-frames.ts'
+import { RemoteReader } from '../../../src/embedded/exchange/remote-reader.ts'
 import { node, randomBlock, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from '../store/churn.ts'
@@ -207,6 +212,68 @@ it('stops reading while its caller takes no items', async (t) => {
   await until(() => socket.isPaused())
   assert.ok(socket.bytesRead < 5_000_000, `it has read ${socket.bytesRead} bytes`)
   assert.equal((await Array.fromAsync(items)).length, 400)
+})
+
+it('keeps reading while the caller of an optional call takes no items, and fails that call', async (t) => {
+  const { link, other } = await startLink(t)
+  const [slow, next] = [link.call([], never), link.call([])]
+  other.write(
+    Buffer.concat([...Array(400).fill(frame(FRAME.item, 1, 100_000)), frame(FRAME.end, 1), frame(FRAME.end, 2)])
+  )
+  await Array.fromAsync(next)
+  let count = 0
+  await assert.rejects(
+    Array.fromAsync(slow, () => count++),
+    /taken too slowly/
+  )
+  assert.ok(count < 130, `it has kept ${count} items`)
+})
+
+it('ends an optional call when its signal aborts, and when the link is silent', async (t) => {
+  const { link } = await startLink(t)
+  const controller = new AbortController()
+  const aborted = link.call([], controller.signal).next()
+  controller.abort(new Error('it has left'))
+  await assert.rejects(aborted, /it has left/)
+  await assert.rejects(link.call([], never).next(), /is silent/)
+})
+
+it('reads over libp2p what a direct connection has not brought, and all of a long list', async () => {
+  const cids = Array.from({ length: 33 }, () => parseCid(randomBlock(10).cid))
+  const recordOf = (cid: CID) => Buffer.concat(encodeRecord({ cid, bytes: cid.bytes }))
+  const overLibp2p: number[] = []
+  async function* stream(_node: string, _method: string, request: Uint8Array) {
+    overLibp2p.push(decodeCids(request).length)
+    yield* decodeCids(request).map(recordOf)
+  }
+  async function* get(_node: string, request: Uint8Array) {
+    yield recordOf(decodeCids(request)[0]!)
+    throw new Error('it is closed')
+  }
+  const reader = new RemoteReader({ stream } as never, { get, prepare() {} })
+  for (const asked of [cids.slice(0, 1), [cids[0]!, ...cids.slice(0, 3)], cids]) {
+    const read = await Array.fromAsync(reader.read('node', asked, never), ({ at, bytes }) => [at, CID.decode(bytes)])
+    assert.deepEqual(read.join(), [...asked.entries()].join())
+  }
+  assert.deepEqual(overLibp2p, [2, 33])
+})
+
+it('lets the memory of a message leave the thread only with its single block', async () => {
+  const [a, b] = [0, 1].map(() => parseCid(randomBlock(10).cid)) as [CID, CID]
+  async function* get(_node: string, request: Uint8Array) {
+    const records = Buffer.concat(
+      decodeCids(request).flatMap((cid) => encodeRecord({ cid, bytes: randomBytes(50_000) }))
+    )
+    yield takeBlockBuffer(records.length).fill(records)
+  }
+  const reader = new RemoteReader({} as never, { get, prepare() {} })
+  const mayLeave = (cids: CID[]) => Array.fromAsync(reader.read('node', cids, never), ({ bytes }) => isOnlyUse(bytes))
+  assert.deepEqual(await mayLeave([a]), [true])
+  for (const cids of [
+    [a, b],
+    [a, a]
+  ])
+    assert.deepEqual(await mayLeave(cids), [false, false])
 })
 
 it('reads the same frames however the bytes are cut', () => {

@@ -80,8 +80,14 @@ function fromMembers(
 ): BlockSource {
   const { connector } = parts
   let isRootPinned = false
+  /** After one block from the members, they are asked first. Their answer includes the blocks of this node. */
+  let isNear = false
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
-    if (first !== undefined && CID.parse(text).equals(root)) return first
+    const cid = CID.parse(text)
+    if (first !== undefined && cid.equals(root)) return first
+    const asked = isNear && !isRootPinned ? near.get(cid, signal) : undefined
+    const sent = await asked
+    if (sent !== undefined) return sent
     if (!isRootPinned) {
       try {
         return await connector.getBlock(text, { signal, isLocal: true })
@@ -91,9 +97,9 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    const cid = CID.parse(text)
-    const bytes = await near.get(cid, signal)
+    const bytes = await (asked ?? near.get(cid, signal))
     if (bytes === undefined) throw notHeld(cid)
+    isNear = true
     return bytes
   }
   const { embedded } = connector

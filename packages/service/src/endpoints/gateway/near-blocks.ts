@@ -5,7 +5,7 @@
 
 import { pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { matchesCid } from '@quorate/ipfs/dag'
+import { markShared, matchesCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 import type { BackupApi } from '../../ports.ts'
@@ -21,6 +21,8 @@ const ROUND_TIMEOUT_MS = 3000
 
 interface Wish extends PromiseWithResolvers<Uint8Array | undefined> {
   readonly cid: CID
+  /** Whether several requests wait for it. None of them may then free the memory of the block. */
+  isShared?: true
 }
 
 export class NearBlocks {
@@ -46,7 +48,7 @@ export class NearBlocks {
       wish = { cid, ...Promise.withResolvers<Uint8Array | undefined>() }
       this.#waiting.set(key, wish)
       if (this.#roundCount < MAX_ROUNDS) void this.#work()
-    }
+    } else wish.isShared = true
     return await wish.promise
   }
 
@@ -72,8 +74,11 @@ export class NearBlocks {
       const cids = [...wishes.values()].map(({ cid }) => cid)
       for await (const { cid, bytes } of this.#read(cids, timeout.signal)) {
         if (bytes === undefined || !matchesCid(cid, bytes)) continue
-        wishes.get(cid.toString())?.resolve(bytes)
-        wishes.delete(cid.toString())
+        const key = cid.toString()
+        const wish = wishes.get(key)
+        if (wish?.isShared) markShared(bytes)
+        wish?.resolve(bytes)
+        wishes.delete(key)
         timer.refresh()
       }
     } catch (error) {
