@@ -76,7 +76,7 @@ export async function* contentOf(
       if (ahead.length > 0) allAheadCount--
       const { pieces, first } = ahead.shift() ?? begin()
       // The limit grows, because many readers leave early. Ranges begin together, so that their blocks share messages.
-      const limit = ahead.length > MAX_AHEAD / 2 ? 0 : Math.min(count, MAX_AHEAD)
+      const limit = ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
       while (ahead.length < limit && allAheadCount < MAX_ALL_AHEAD && start < offset + length) {
         ahead.push(begin())
         allAheadCount++

@@ -8,24 +8,22 @@ import type { Message, Port } from './channel.ts'
 export class GatheringPort implements Port {
   readonly #port: Port
   #messages: unknown[] = []
-  readonly #transfer: ArrayBuffer[] = []
 
   constructor(port: Port) {
     this.#port = port
   }
 
-  /** The message must not be changed afterwards. A chunk with buffers is sent at once, together with the earlier messages. */
+  /** The message must not be changed afterwards. One with buffers is sent at once, together with the earlier ones. */
   postMessage(message: Message, transfer: readonly ArrayBuffer[] = []): void {
     this.#messages.push(message)
-    this.#transfer.push(...transfer)
     // An abort ends its list, so that the aborted call can end before the next one begins, such as a garbage collection.
-    if ((transfer.length > 0 && message.type === 'chunk') || message.type === 'abort') this.#send()
-    else if (this.#messages.length === 1) setImmediate(() => this.#send())
+    if (transfer.length > 0 || message.type === 'abort') this.#send(transfer)
+    else if (this.#messages.length === 1) setImmediate(() => this.#send([]))
   }
 
-  #send(): void {
+  #send(transfer: readonly ArrayBuffer[]): void {
     const messages = this.#messages
     this.#messages = []
-    if (messages.length > 0) this.#port.postMessage(messages, this.#transfer.splice(0))
+    if (messages.length > 0) this.#port.postMessage(messages, transfer)
   }
 }
