@@ -19,7 +19,7 @@ import { blockKey } from '../../dag/cids.ts'
 import { inBatches, type Question } from '../batches.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
-import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, MAX_CIDS, RECORD_HEAD_BYTES } from './block-frames.ts'
+import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, isAlone, MAX_CIDS } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
 import { Holders } from './holders.ts'
 import { verifyBlock } from './verify-block.ts'
@@ -330,8 +330,7 @@ export class BlockClient {
         source.heardAtMs = performance.now()
         if (source.relay === undefined && message.length >= BULK_BYTES) direct.prepare(source.id)
         for (const { cid, bytes } of decodeRecords(message)) {
-          // The receiver of a block may use its memory again, unless the message has more.
-          if (cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) < message.length) markShared(message)
+          if (!isAlone({ cid, bytes }, message)) markShared(message)
           const key = blockKey(cid)
           const want = wants.get(key)
           if (want === undefined) {

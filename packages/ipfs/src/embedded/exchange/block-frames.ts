@@ -15,7 +15,7 @@ export const MAX_CIDS = 256
 /** A message of this size shows that a direct connection is worth its handshake. */
 export const BULK_BYTES = 64 * 1024
 /** The two lengths in a record. */
-export const RECORD_HEAD_BYTES = 5
+const RECORD_HEAD_BYTES = 5
 
 export interface BlockRecord {
   readonly cid: CID
@@ -83,6 +83,10 @@ export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
     yield { cid, bytes: length === 0 ? undefined : message.subarray(start, at) }
   }
 }
+
+/** Whether the record is all of its message. Only then may the receiver of the block use its memory again. */
+export const isAlone = ({ cid, bytes }: BlockRecord, message: Uint8Array): boolean =>
+  cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) === message.length
 
 function readCid(bytes: Uint8Array, start: number, end: number): CID {
   if (end > bytes.length) throw malformed('a CID that is longer than its message')

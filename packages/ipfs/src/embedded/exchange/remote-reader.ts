@@ -7,7 +7,7 @@ import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
-import { BULK_BYTES, decodeRecords, encodeCids, MAX_CIDS } from './block-frames.ts'
+import { BULK_BYTES, decodeRecords, encodeCids, isAlone, MAX_CIDS } from './block-frames.ts'
 
 /** Leaves most of the calls that a node allows to pins and uploads. */
 const CONCURRENT_CALLS = 4
@@ -41,6 +41,7 @@ export class RemoteReader {
           if (isShort)
             for await (const message of this.#direct.get(node, request(), signal) ?? []) yield* take(open, message)
         } catch {
+          // The rest is asked for below.
           signal.throwIfAborted()
         }
         if (open.size === 0) continue
@@ -57,14 +58,13 @@ export class RemoteReader {
 }
 
 function* take(open: Open, message: Uint8Array): Generator<{ at: number; bytes: Uint8Array }> {
-  const records = [...decodeRecords(message)]
-  for (const { cid, bytes } of records) {
+  for (const { cid, bytes } of decodeRecords(message)) {
     // The answer also has blocks that were not asked for.
     const key = packCid(cid)
     const positions = open.get(key) ?? []
     open.delete(key)
     if (bytes === undefined) continue
-    if (records.length === 1 && positions.length === 1) markOnlyUse(bytes)
+    if (positions.length === 1 && isAlone({ cid, bytes }, message)) markOnlyUse(bytes)
     for (const at of positions) yield { at, bytes }
   }
 }
