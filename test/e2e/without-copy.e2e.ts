@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { it } from 'node:test'
-import { untilStatus } from './support/content.ts'
+import { untilStatus, whileFrozen } from './support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
 
 it('sends the right bytes to many readers at once, by a pin and by a CID inside of it', async (context) => {
@@ -39,5 +39,32 @@ it('sends the right bytes to many readers at once, by a pin and by a CID inside 
         `${path} with ${JSON.stringify(options)}`
       )
     }
+  }
+})
+
+it('continues a download by an inner CID from another holder when the one that sends hangs', async (context) => {
+  const [env, port] = [{ CLUSTER_SECRET: secret() }, await freePort()]
+  const gateway = { CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+  const [one, two, other] = await Promise.all([
+    Daemon.init({ name: 'one', env }),
+    Daemon.init({ name: 'two', env }),
+    Daemon.init({ name: 'other', env: { ...env, ...gateway } })
+  ])
+  context.after(() => cleanUp([one, two, other]))
+  await one.start().ready()
+  for (const peer of [two, other]) await peer.start(['--bootstrap', one.address]).ready()
+  // More than the buffers on the way hold.
+  const content = randomBytes(40_000_000)
+  const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2, userAllocations: [one.id, two.id] }
+  const adding = one.client.add([{ path: 'file', content }], { ...twoCopies, wrapWithDirectory: true })
+  const [file, folder] = (await Array.fromAsync(adding)).map(({ cid }) => cid!)
+  await untilStatus([one, two], folder!, 'pinned')
+  // Whichever sends first, the second one to hang is the one that has sent last.
+  for (const frozen of [one, two]) {
+    await until('all are alive', async () =>
+      (await Array.fromAsync(other.client.members())).every(({ status }) => status === 'alive')
+    )
+    const answer = await fetch(`http://127.0.0.1:${port}/ipfs/${file}`)
+    assert.ok(Buffer.from(await whileFrozen([frozen], () => answer.arrayBuffer())).equals(content), frozen.name)
   }
 })

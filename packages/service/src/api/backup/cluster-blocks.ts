@@ -61,6 +61,8 @@ export class ClusterBlocks {
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that has sent the last block. It probably has the next ones too. */
   #lastSender: PeerIdString | undefined
+  /** The member that a request was waiting for when it gave up. It may hang, so it is asked after the others until it answers. */
+  #lastAwaited: PeerIdString | undefined
 
   constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
     this.#parts = components
@@ -113,9 +115,11 @@ export class ClusterBlocks {
     try {
       yield* take(wanted, (asked) => this.#ask(member, asked, signal))
       this.#absences.delete(member.id)
+      if (member.id === this.#lastAwaited) this.#lastAwaited = undefined
       if (wanted.size < askedCount && member.id !== this.#self) this.#lastSender = member.id
       return false
     } catch (error) {
+      if (signal.aborted && member.id !== this.#self) this.#lastAwaited = member.id
       signal.throwIfAborted()
       if (wanted.size < askedCount) this.#absences.delete(member.id)
       return this.#isAwaited(member, error)
@@ -125,8 +129,11 @@ export class ClusterBlocks {
   /** Members that have failed come last. The embedded node was asked already, and may have overlooked only a few blocks. */
   #order(): readonly Member[] {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
-    const rank = ({ id, status }: Member): number =>
-      id === this.#self ? ownRank : this.#absences.has(id) || status !== 'alive' ? 3 : id === this.#lastSender ? 1 : 2
+    const rank = ({ id, status }: Member): number => {
+      if (id === this.#self) return ownRank
+      if (this.#absences.has(id) || status !== 'alive' || id === this.#lastAwaited) return 3
+      return id === this.#lastSender ? 1 : 2
+    }
     const members = this.#parts.members.list()
     for (const byPeer of [this.#absences, this.#indirectUntilMs])
       for (const id of byPeer.keys()) if (!members.some((member) => member.id === id)) byPeer.delete(id)

@@ -81,12 +81,11 @@ function fromMembers(
   const { connector } = parts
   let isRootPinned = false
   /** After one block from the members, they are asked first. Their answer includes the blocks of this node. */
-  let isNear = false
+  let isNear = first !== undefined
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
     const cid = CID.parse(text)
     if (first !== undefined && cid.equals(root)) return first
-    const asked = isNear && !isRootPinned ? near.get(cid, signal) : undefined
-    const sent = await asked
+    const sent = isNear && !isRootPinned ? await near.get(cid, signal) : undefined
     if (sent !== undefined) return sent
     if (!isRootPinned) {
       try {
@@ -97,7 +96,8 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    const bytes = await (asked ?? near.get(cid, signal))
+    // If they were asked above, the member that was sending may hang. Another one is first now.
+    const bytes = await near.get(cid, signal)
     if (bytes === undefined) throw notHeld(cid)
     isNear = true
     return bytes
