@@ -10,7 +10,7 @@ import { gunzipSync } from 'node:zlib'
 import { type AddOptions, createClient, type QuorateClient } from '@quorate/client'
 import { generateIdentity } from '../../../packages/backup/test/support/identity.ts'
 import { absentCid, readContent } from '../support/content.ts'
-import { cleanUp, Daemon, run, secret } from '../support/daemon.ts'
+import { cleanUp, Daemon, run, secret, until } from '../support/daemon.ts'
 import { succeed } from '../support/sharded.ts'
 
 let [source, server, client]: Daemon[] = []
@@ -150,6 +150,9 @@ it('restores all of the owners through a client, also above their limits, and on
   const first = await backup(client!, 'restore', 'all', '--include', 'all')
   assert.deepEqual([first.restored_count, first.present_count], [8, 1])
   assert.doesNotMatch(first.notes.join('\n'), /left out|lacks|ordinary/)
+  // Restored tokens reach a client in the stream from its server.
+  for (const owner of ['blog', 'shop'] as const)
+    await until(`the client knows the token of ${owner}`, () => Array.fromAsync(as(client!, owner).allocations()))
   assert.deepEqual(await describeOwners(client!), saved)
   for (const [cid, content] of contents) assert.deepEqual(await readContent(server!, cid), content)
 
