@@ -13,7 +13,7 @@ import type { UnixFsNode } from './unixfs-node.ts'
 
 /** The work of decoding a byte of a block that may have links. */
 const DECODING_WORK = 4
-/** If a large block is not on disk, so many further ones go straight to `getBlock`, which saves a call to the other thread for each. */
+/** The number of blocks that skip `readStored` after a large block was not on disk. They are probably missing too, and each lookup is a call to the IPFS thread. */
 const SKIPS_AFTER_MISS = 32
 
 /** Decoded directories and indexes of files. */

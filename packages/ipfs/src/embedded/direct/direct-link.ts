@@ -85,7 +85,7 @@ export class DirectLink {
   /**
    * Sends the request at once, which needs `hasRoom`. Its parts must not change before the answer has ended.
    *
-   * @param optional - for a caller that has another way to ask. If it or the link is slow, the call fails, and no other call waits for it
+   * @param optional - the signal of a caller that can also ask over libp2p. Such a call never pauses the link. It fails if the caller is slow or the link is silent
    */
   call(request: Parts, optional?: AbortSignal): AsyncGenerator<Buffer> {
     const call: Call = { items: [], unread: optional ? { bytes: 0 } : this.#unread, news: new Wakeup(), end: undefined }

@@ -61,7 +61,7 @@ export class ClusterBlocks {
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that has sent the last block. It probably has the next ones too. */
   #lastSender: PeerIdString | undefined
-  /** The member that a request was waiting for when it gave up. It may hang, so it is asked after the others until it answers. */
+  /** The member that a request was waiting for when it gave up. It may hang, so it is asked after the other live members until it answers. */
   #lastAwaited: PeerIdString | undefined
 
   constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
@@ -131,7 +131,8 @@ export class ClusterBlocks {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
     const rank = ({ id, status }: Member): number => {
       if (id === this.#self) return ownRank
-      if (this.#absences.has(id) || status !== 'alive' || id === this.#lastAwaited) return 3
+      if (this.#absences.has(id) || status !== 'alive') return 4
+      if (id === this.#lastAwaited) return 3
       return id === this.#lastSender ? 1 : 2
     }
     const members = this.#parts.members.list()

@@ -80,7 +80,7 @@ function fromMembers(
 ): BlockSource {
   const { connector } = parts
   let isRootPinned = false
-  /** After one block from the members, they are asked first. Their answer includes the blocks of this node. */
+  /** Once another member has sent a block, `near` is asked first. It also finds the blocks of this node. */
   let isNear = first !== undefined
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
     const cid = CID.parse(text)
@@ -96,7 +96,7 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    // If they were asked above, the member that was sending may hang. Another one is first now.
+    // This may be the second try. If the first one timed out because a member hangs, `near` now asks another one first.
     const bytes = await near.get(cid, signal)
     if (bytes === undefined) throw notHeld(cid)
     isNear = true
