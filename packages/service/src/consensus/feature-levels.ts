@@ -13,7 +13,9 @@ export const FEATURE_LEVELS = {
   names: 7,
   claims: 8,
   owners: 9,
-  denials: 9
+  denials: 9,
+  supersededClaims: 10,
+  foundingId: 10
 } as const
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
@@ -21,4 +23,4 @@ export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest level that this version knows. */
-export const SUPPORTED_LEVEL = 9
+export const SUPPORTED_LEVEL = 10
