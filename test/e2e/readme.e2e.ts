@@ -1,8 +1,9 @@
 /**
  * Runs `npm start` as the README has it, and the manual's installation with npm from the last commit and its start with Kubo. One more machine uses the
- * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines. Those of the Debian package need systemd, and are not run.
+ * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines. `install/release.e2e.ts` builds the Debian package and
+ * checks its file name. Installing the package needs systemd, so no test does that.
  *
- * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports. `git clone` has run before any test.
+ * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports.
  */
 
 import assert from 'node:assert/strict'
@@ -111,7 +112,6 @@ describe('the commands of the README', () => {
   })
 
   it('start three peers in a checkout', async () => {
-    readme.take('git clone')
     const env = { ...process.env, QUORATE_DEMO_PATH: join(folder, 'demo') }
     const child = spawn('sh', ['-c', `exec ${readme.take('npm start')}`], { cwd: root, env, detached: true })
     let output = ''
@@ -219,9 +219,11 @@ describe('the commands of the README', () => {
     await fromGit.start('quorate-service daemon')
   })
 
-  it('are all run, here or on three machines, except those of the Debian package', () => {
+  it('are all run, here or on three machines, except `npm test` and those of the Debian package', () => {
     const fromOneFile = new Section('docs/install/programs.md', 'From one file')
-    for (const line of ['sudo apt', 'sudo systemctl']) assert.equal(readme.take(line), fromOneFile.take(line))
+    for (const line of ['npm run release', 'sudo apt', 'sudo systemctl'])
+      assert.equal(readme.take(line), fromOneFile.take(line))
+    readme.take('npm test')
     const { left } = new Section('README.md', 'Three machines in five minutes')
     assert.deepEqual(readme.left, left)
   })

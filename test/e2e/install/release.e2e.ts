@@ -3,11 +3,12 @@
 import assert from 'node:assert/strict'
 import { mkdtemp, readdir, readFile, readlink, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { readContent } from '../support/content.ts'
 import { cleanUp, Daemon, run } from '../support/daemon.ts'
+import { Section } from '../support/manual.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -45,6 +46,6 @@ it('the archive runs a peer with its own Node.js and native modules, and the pac
   const files = (await readdir(own, { recursive: true })).join('\n')
   for (const license of [/^lib\/node\/LICENSE$/m, /leveldb-[\d.]+\/LICENSE$/m, /snappy\/COPYING$/m])
     assert.match(files, license)
-  await shell(`dpkg-deb --extract quorate_*_$(dpkg --print-architecture).deb root`)
+  await shell(`dpkg-deb --extract ${basename(new Section('README.md').take('sudo apt install'))} root`)
   await shell(`diff -r root/usr/lib/quorate/lib 'un packed/lib' && root/usr/bin/quorate-ctl --version`)
 })
