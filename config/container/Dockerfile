@@ -1,4 +1,4 @@
-# In the root of the repository: docker build -f config/container/Dockerfile -t quorate .
+# In the root of the repository: docker build --pull -f config/container/Dockerfile -t quorate .
 
 # The bundle is JavaScript, so one build serves all platforms.
 FROM --platform=$BUILDPLATFORM node:24-trixie-slim AS pack

@@ -1,6 +1,6 @@
 /**
  * `npm run release [FOLDER]`: builds the npm tarball, an archive and a Debian package for each architecture, and their checksums. It needs Linux, `tar`
- * and `dpkg-deb`. Native modules have the versions of the lock file, and Node.js has that of the tests.
+ * and `dpkg-deb`. Native modules have the versions of the lock file, and Node.js has that of the tests. It warns if there is a newer Node.js.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -19,9 +19,11 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { checkNode } from './newer-node.ts'
 
 /** By Node's name, with Debian's. */
 const ARCHITECTURES = { x64: 'amd64', arm64: 'arm64' } as const
+const REGISTRY_TIMEOUT_MS = 20_000
 const PROGRAMS = ['quorate-service', 'quorate-ctl']
 const COMPLETIONS = {
   bash: 'bash-completion/completions/quorate-ctl',
@@ -85,18 +87,18 @@ function copyModule(name: string, modules: string, architecture: string): void {
     if (packages[`node_modules/${name}/node_modules/${needed}`] === undefined) copyModule(needed, modules, architecture)
 }
 
-/** Makes the folder of the archive: `bin`, `lib` and `share`. */
-function assemble(folder: string, tarball: string, architecture: string): void {
+/** Makes the folder of the archive: `bin`, `lib` and `share`. @param npmOptions - for the downloads */
+function assemble(folder: string, tarball: string, architecture: string, npmOptions: readonly string[]): void {
   const [lib, scratch] = [join(folder, 'lib'), dirname(folder)]
   unpack(tarball, lib)
   for (const name of ['classic-level', '@node-rs/crc32']) copyModule(name, join(lib, 'node_modules'), architecture)
   const crc = `@node-rs/crc32-linux-${architecture}-gnu`
-  const fetched = pack(scratch, `${crc}@${locked(crc).version}`)
+  const fetched = pack(scratch, `${crc}@${locked(crc).version}`, ...npmOptions)
   if (`sha512-${hash('sha512', readFileSync(fetched), 'base64')}` !== locked(crc).integrity)
     throw new Error(`${crc} does not have the checksum of package-lock.json`)
   unpack(fetched, join(lib, 'node_modules', crc))
   unpack(
-    pack(scratch, `node-linux-${architecture}@${locked('node').version}`),
+    pack(scratch, `node-linux-${architecture}@${locked('node').version}`, ...npmOptions),
     join(lib, 'node'),
     'bin/node',
     'LICENSE'
@@ -163,17 +165,22 @@ if (readdirSync(out).length > 0) {
   console.error(`${out} is not empty. Remove it, or name another folder`)
   process.exit(1)
 }
+const nodePackages = Object.keys(ARCHITECTURES).map((architecture) => `node-linux-${architecture}`)
+const nodeCheck = await checkNode(locked('node').version, nodePackages, AbortSignal.timeout(REGISTRY_TIMEOUT_MS))
+// Otherwise npm would wait minutes for a registry that does not answer, even for a package that is in its cache.
+const npmOptions = nodeCheck.isComplete ? [] : ['--prefer-offline']
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-release-'))
 try {
   const tarball = pack(out, '--workspace', 'packages/quorate')
   for (const [architecture, inDebian] of Object.entries(ARCHITECTURES)) {
     const name = `quorate-${version}-linux-${architecture}`
-    assemble(join(scratch, name), tarball, architecture)
+    assemble(join(scratch, name), tarball, architecture, npmOptions)
     run('tar', '-czf', join(out, `${name}.tar.gz`), '--owner=0', '--group=0', '--sort=name', '-C', scratch, name)
     buildDebian(join(scratch, name), inDebian, out)
   }
 } finally {
   rmSync(scratch, { recursive: true, force: true })
+  for (const warning of nodeCheck.warnings) console.error(`Warning: ${warning}`)
 }
 const sums = readdirSync(out).map((name) => `${hash('sha256', readFileSync(join(out, name)))}  ${name}\n`)
 write(join(out, 'SHA256SUMS'), sums.join(''))
