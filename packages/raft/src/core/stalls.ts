@@ -31,8 +31,10 @@ export function restartTimeoutAfterPause(s: CoreState): void {
  */
 export function restartQuorumWaitAfterPause(s: CoreState, leading: Leading, forMs: number): void {
   if (forMs === 0) return
-  // During the pause the disk could not report that a write was done.
-  if (leading.diskBehind !== undefined) leading.diskBehind.sinceMs += forMs
+  // During the pause the disk could not report that a write was done, so that time does not count against it. But messages may be read between the
+  // pause and this tick, and the disk may have fallen behind only then. Adding the whole pause would move the start of its delay into the future.
+  const { diskBehind } = leading
+  if (diskBehind !== undefined) diskBehind.sinceMs = Math.min(diskBehind.sinceMs + forMs, s.nowMs)
   if (leading.toleratedPauses >= MAX_TOLERATED_PAUSES) return
   leading.toleratedPauses++
   leading.quorumFloorMs = s.nowMs

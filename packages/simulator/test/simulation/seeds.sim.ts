@@ -57,3 +57,9 @@ it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {
   assert(seen.reads > 100 * SEEDS, `${seen.reads} reads were served`)
   assert(seen.terms > 10 * SEEDS, `there were ${seen.terms} terms with a leader`)
 })
+
+// A change of the simulator changes what a seed does, so the transcript `slow-disk-after-a-pause.txt` has this case too.
+it('lets a leader whose disk hangs right after a pause step down in time', () => {
+  const found = findViolation(592_308_952, 1, { nodes: 5 })
+  assert(found === undefined, found && describeViolation(found))
+})
