@@ -16,6 +16,7 @@ import { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { nameIn } from '../../data-folder/group-file.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
+import { followsSource } from '../../datacenters/mirrors/plan.ts'
 import { sharedSecretProblem } from '../../datacenters/shared-secret.ts'
 import { Admissions, rightsInState } from '../../members/admissions.ts'
 import { answerStrangers } from '../../members/introductions.ts'
@@ -294,7 +295,18 @@ function createSweepers(
   const shared = { consensus, commonTime: servers.commonTime.bind(servers), logger: logger('cluster') }
   const follow = changes.follow.bind(changes)
   return {
-    expiry: new Expiry({ ...shared, raft, pinset: state, shards, follow, pausedFor }, stateSyncIntervalMs),
+    expiry: new Expiry(
+      {
+        ...shared,
+        raft,
+        pinset: state,
+        shards,
+        follow,
+        pausedFor,
+        followsSource: (claim) => followsSource(claim, config.cluster.mirrors)
+      },
+      stateSyncIntervalMs
+    ),
     oldEntries: new OldEntries(
       { ...shared, state, isLeader: () => raft.status().role === 'leader' },
       stateSyncIntervalMs

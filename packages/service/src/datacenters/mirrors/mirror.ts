@@ -12,7 +12,7 @@ import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
 import { MIRRORED_FROM } from '../../state/marks.ts'
-import { copyOf, joinPins, type MirrorSource, planSteps } from './plan.ts'
+import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
 const GROUP_PINS = 500
@@ -255,7 +255,10 @@ export class Mirror {
   }
 
   #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
-    return planSteps(cid, source, their && copyOf(their, source, this.#rules, Date.now()), our)
+    const wanted = their && copyOf(their, source, this.#rules, Date.now())
+    // The rule of this copy was removed or narrowed. The copy stays, whatever happens to the pin there.
+    if (wanted === undefined && our !== undefined && !isSelected(our, this.#rules)) return []
+    return planSteps(cid, source, wanted, our)
   }
 
   async #copy(
@@ -270,7 +273,7 @@ export class Mirror {
     const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
     const refusals = [
       ...(await Promise.all(removed.map(({ cid }) => this.#remove(held.get(cid)!, signal)))),
-      ...(requests.length === 0 ? [] : await ours.pinMany(requests, { signal }))
+      ...(await this.#pin(requests, signal))
     ]
     const refused = [...removed, ...requests].flatMap(({ cid }, at) => {
       const refusal = refusals[at]
@@ -282,6 +285,19 @@ export class Mirror {
     for (const cid of changes.keys()) this.#refused.delete(cid)
     for (const { cid } of refused) if (this.#refused.size < MAX_WAITING) this.#refused.add(cid)
     if (refused[0] !== undefined) this.#parts.onError?.(`cannot copy ${refused[0].cid}: ${refused[0].reason}`)
+  }
+
+  /** @returns why each request was refused. A copy whose expiry has passed by the clock of this cluster is made without an expiry */
+  async #pin(requests: readonly PinRequest[], signal: AbortSignal): Promise<readonly (Error | undefined)[]> {
+    if (requests.length === 0) return []
+    const refusals = await this.#parts.ours.pinMany(requests, { signal })
+    const isLate = (at: number): boolean =>
+      requests[at]!.options.expireAtMs !== undefined && errorCode(refusals[at]) === 'invalid-pin'
+    const lasting = requests.flatMap(({ cid, options }, at) =>
+      isLate(at) ? [{ cid, options: { ...options, expireAtMs: undefined } }] : []
+    )
+    const second = [...(await this.#pin(lasting, signal))]
+    return refusals.map((refusal, at) => (isLate(at) ? second.shift() : refusal))
   }
 
   /** @returns why this datacenter keeps the copy */

@@ -8,7 +8,9 @@
 
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../state/marks.ts'
+import type { Claim } from '../../ports.ts'
+import { idIn } from '../../state/claims.ts'
+import { MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../state/marks.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
@@ -25,7 +27,7 @@ export type Step =
  * Returns the options of the copy of a pin.
  *
  * @param rules - those for `source`
- * @returns undefined if the pin is not copied: no rule matches, it has expired, or it is a copy or an internal part of a sharded DAG itself
+ * @returns undefined if the pin is not copied: no rule matches, or it is a copy or an internal part of a sharded DAG itself
  */
 export function copyOf(
   pin: Pin,
@@ -35,9 +37,9 @@ export function copyOf(
 ): PinOptions | undefined {
   if (pin.type !== 'pin' && pin.type !== 'meta-pin') return undefined
   if (pin.metadata[MIRRORED_FROM] !== undefined) return undefined
-  if (pin.expireAtMs !== undefined && pin.expireAtMs <= nowMs) return undefined
-  if (!rules.some(({ name, metadata }) => pin.name.startsWith(name) && contains(pin.metadata, metadata)))
-    return undefined
+  if (!rules.some((rule) => matches(pin, rule))) return undefined
+  // The source keeps a protected pin past its expiry. It may also keep another pin for longer, because its clock differs or its expiry is paused.
+  const showsExpiry = pin.protected !== true && (pin.expireAtMs ?? 0) > nowMs
   return {
     // Each datacenter has its own number of copies.
     replicationFactorMin: 0,
@@ -46,11 +48,32 @@ export function copyOf(
     mode: pin.mode,
     shardSizeBytes: 0,
     userAllocations: [],
-    expireAtMs: pin.expireAtMs,
+    expireAtMs: showsExpiry ? pin.expireAtMs : undefined,
     metadata: { ...unmanaged(pin.metadata), [MIRRORED_FROM]: source.name, [MIRRORED_CLUSTER]: source.clusterId },
     pinUpdate: undefined,
     origins: pin.origins
   }
+}
+
+const matches = (pin: Pin, { name, metadata }: Omit<MirrorRule, 'from'>): boolean =>
+  pin.name.startsWith(name) && contains(pin.metadata, metadata)
+
+/**
+ * Whether a rule still selects a copy. The copy has the name and the metadata with which its pin matched a rule, so it fails this test only after
+ * the rules have changed.
+ *
+ * @param rules - those for the source of the copy
+ */
+export const isSelected = (copy: Pin, rules: readonly MirrorRule[]): boolean =>
+  // A copy lacks the mark of a version or a follow, which a rule may ask for.
+  rules.some(({ name, metadata: { [MANAGED_BY]: _mark, ...metadata } }) => matches(copy, { name, metadata }))
+
+/** Whether a claim is a copy that ends when its source removes the pin. Such a claim must not expire by the clock of this datacenter. */
+export function followsSource({ holder, pin }: Claim, allRules: readonly MirrorRule[]): boolean {
+  const source = idIn(holder, 'mirror')
+  if (source === undefined) return false
+  const rules = allRules.filter(({ from }) => from === source)
+  return isSelected(pin, rules)
 }
 
 /**

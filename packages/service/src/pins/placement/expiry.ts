@@ -35,6 +35,8 @@ export interface ExpiryComponents {
   readonly commonTime: (options: AbortOptions) => Promise<number>
   /** Why no pin may be removed at the moment. @default never */
   readonly pausedFor?: () => string | undefined
+  /** Whether a claim is the copy of a mirror that ends when the other datacenter removes its pin. @default none is */
+  readonly followsSource?: (claim: Claim) => boolean
   readonly logger: Logger
   /** Milliseconds since the Unix epoch. @default Date.now */
   readonly now?: () => number
@@ -173,6 +175,8 @@ export class Expiry extends LoopWorker {
 
   async #reasonToEnd({ holder, pin }: Claim, nowMs: number, needs: Needs | undefined): Promise<string | undefined> {
     if (pin.protected === true && !isOfOwner({ holder })) return undefined
+    // The other datacenter may have protected the pin or extended its expiry, and the mirror may not know it yet.
+    if (this.#parts.followsSource?.({ holder, pin }) === true) return undefined
     // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
     const isGiven = isPart(pin) && holder === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined

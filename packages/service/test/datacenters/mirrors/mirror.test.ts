@@ -21,6 +21,8 @@ class Datacenter {
   isCut = false
   hasLeader = true
   listings = 0
+  /** How far the clock of this cluster is ahead of the machine's. */
+  aheadMs = 0
   /** Ends the stream that a mirror reads. */
   followed: AbortSignal | undefined
   readonly refuses = new Set<string>()
@@ -113,8 +115,12 @@ class Datacenter {
         this.beforeWrite()
         return requests.map(({ cid, options }) => {
           if (this.refuses.has(cid)) return new Error('no room')
-          this.set(preparePin(cid, options, this.pins.get(cid), defaults, Date.now()))
-          return undefined
+          try {
+            this.set(preparePin(cid, options, this.pins.get(cid), defaults, Date.now() + this.aheadMs))
+            return undefined
+          } catch (error) {
+            return error as Error
+          }
         })
       },
       follow: (listener, after) => this.feed.follow(listener, after)
@@ -126,8 +132,8 @@ async function* sorted(pins: ReadonlyMap<string, Pin>): AsyncGenerator<Pin> {
   yield* [...pins.values()].sort((a, b) => compareCids(a.cid, b.cid))
 }
 
-function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: MirrorPosition): Mirror {
-  const rules = [{ from: 'dc1', name: '', metadata: {} }]
+function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: MirrorPosition, names = ['']): Mirror {
+  const rules = names.map((name) => ({ from: 'dc1', name, metadata: {} }))
   const { unpinUnchanged } = ours
   const parts = { theirs: theirs.theirs(), ours: ours.ours(), unpinUnchanged, logger: silent }
   const mirror = new Mirror(parts, rules, position)
@@ -284,6 +290,47 @@ describe('a running mirror', () => {
     theirs.set(testPin(2))
     await until(() => copies(ours).length === 2)
     assert.deepEqual([mirror.status().state, mirror.status().refused], ['following', 1])
+  })
+
+  it('keeps a pin for as long as the source does, whatever its expiry is', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    const hourMs = 3_600_000
+    const expiryOf = (number: number) => ours.pins.get(testCid(number))?.expireAtMs
+    const expireAtMs = Date.now() + 3 * hourMs
+    ours.aheadMs = 2 * hourMs
+    theirs.set(testPin(1, { expireAtMs }))
+    theirs.set(testPin(2, { expireAtMs: 1_000, protected: true }))
+    theirs.set(testPin(3, { expireAtMs: 1_000 }))
+    theirs.set(testPin(4, { expireAtMs: Date.now() + hourMs }))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 4 && mirror.status().state === 'following')
+    assert.deepEqual([1, 2, 3, 4].map(expiryOf), [expireAtMs, undefined, undefined, undefined])
+    assert.equal(mirror.status().refused, 0)
+    theirs.set(testPin(1, { expireAtMs, protected: true }))
+    await until(() => expiryOf(1) === undefined)
+    theirs.set(testPin(1, { expireAtMs }))
+    await until(() => expiryOf(1) === expireAtMs)
+    theirs.delete(testCid(3))
+    await until(() => copies(ours).length === 3)
+  })
+
+  it('keeps the copies of a rule that was removed, and drops a pin that is renamed out of the rules', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    const marks = { [MIRRORED_FROM]: 'dc1', 'mirrored-cluster': 'c1' }
+    for (const [number, name] of ['videos/a', 'videos/b', 'videos/c', 'photos/a', 'photos/b'].entries()) {
+      theirs.set(testPin(number, { name }))
+      ours.set(testPin(number, { name, metadata: marks }))
+    }
+    const mirror = start(t, theirs, ours, undefined, ['photos/'])
+    await until(() => mirror.status().state === 'following')
+    assert.equal(copies(ours).length, 5)
+    theirs.delete(testCid(1))
+    theirs.set(testPin(2, { name: 'photos/c' }))
+    theirs.set(testPin(3, { name: 'other' }))
+    await until(() => mirror.position?.index === theirs.index)
+    assert.deepEqual(copies(ours), [0, 1, 2, 4].map(testCid))
+    theirs.delete(testCid(2))
+    await until(() => !ours.pins.has(testCid(2)))
   })
 
   it('keeps the pin that somebody has made here while the copy was on its way', async (t) => {

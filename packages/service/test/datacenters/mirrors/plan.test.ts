@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import type { Pin, PinOptions } from '@quorate/client/api'
 import fc from 'fast-check'
 import type { MirrorRule } from '../../../src/config/sections/mirror-rules.ts'
-import { copyOf, joinPins, type MirrorSource, planSteps } from '../../../src/datacenters/mirrors/plan.ts'
+import { copyOf, followsSource, joinPins, type MirrorSource, planSteps } from '../../../src/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import { compareCids } from '../../../src/state/cid-order.ts'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../src/state/marks.ts'
@@ -68,11 +68,26 @@ describe('a mirror', () => {
     assert.equal(copyOf({ ...pin, metadata: { tier: 'silver' } }, dc1, rules, nowMs), undefined)
   })
 
-  it('copies neither expired pins, nor the parts of a sharded DAG, nor the copies of another mirror', () => {
-    assert.equal(copyOf(testPin(1, { expireAtMs: nowMs }), dc1, [everything], nowMs), undefined)
+  it('copies neither the parts of a sharded DAG, nor the copies of another mirror', () => {
     assert.equal(copyOf(testPin(1, { type: 'shard-pin' }), dc1, [everything], nowMs), undefined)
     assert.equal(copyOf(testPin(1, { metadata: { [MIRRORED_FROM]: 'dc3' } }), dc1, [everything], nowMs), undefined)
     assert.equal(copyOf(testPin(1, { type: 'meta-pin' }), dc1, [everything], nowMs)?.metadata[MIRRORED_FROM], 'dc1')
+  })
+
+  it('gives a copy the expiry of its pin, unless the pin is protected or the expiry has passed', () => {
+    const expiryOfCopy = (more: Partial<Pin>) => copyOf(testPin(1, more), dc1, [everything], nowMs)!.expireAtMs
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs + 1 }), nowMs + 1)
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs + 1, protected: true }), undefined)
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs }), undefined)
+  })
+
+  it('leaves the expiry of a copy to its source, as long as a rule selects the copy', () => {
+    const claim = { holder: 'mirror:dc1', pin: testPin(1, { name: 'photos/a' }) } as const
+    assert.equal(followsSource(claim, [{ ...everything, name: 'photos/' }]), true)
+    assert.equal(followsSource(claim, [{ ...everything, metadata: { 'managed-by-quorate': 'x' } }]), true)
+    assert.equal(followsSource(claim, [{ ...everything, name: 'videos/' }]), false)
+    assert.equal(followsSource(claim, [{ ...everything, from: 'dc3' }]), false)
+    assert.equal(followsSource({ ...claim, holder: 'operators' }, [everything]), false)
   })
 
   it('adopts the copies of a datacenter that was set up again, and removes none that are missing there', () => {

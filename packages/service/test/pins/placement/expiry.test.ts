@@ -49,6 +49,7 @@ class Leader {
       follow: (listener) => this.#changes.follow(listener),
       commonTime: async () => this.nowMs,
       pausedFor: () => this.pause,
+      followsSource: ({ pin }) => pin.name === 'copy',
       logger: silent,
       now: () => this.nowMs + this.aheadMs
     },
@@ -79,6 +80,16 @@ describe('expired pins', () => {
     leader.pause = undefined
     await until(() => leader.unpinned.length === 1)
     await leader.expiry.stop()
+  })
+
+  it('stay if they are copies that a mirror removes together with their source', async () => {
+    const leader = new Leader()
+    leader.pin(1, { expireAtMs: 500, name: 'copy' })
+    leader.pin(2, { expireAtMs: 500 })
+    leader.expiry.start()
+    await until(() => leader.unpinned.includes(testCid(2)))
+    await leader.expiry.stop()
+    assert.deepEqual(leader.unpinned, [testCid(2)])
   })
 
   it('are unpinned, and the pinset is read only when a pin can have expired', async () => {
