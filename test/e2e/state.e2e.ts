@@ -4,10 +4,14 @@
  */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { createClient } from '@quorate/client'
 import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, type Finished, run, until } from './support/daemon.ts'
 import { ipfsClusterFolder } from './support/ipfs-cluster-folder.ts'
@@ -34,6 +38,51 @@ async function exported(daemon: Daemon): Promise<Set<string>> {
 
 const pinLine = (cid: string, name = ''): string =>
   `${JSON.stringify({ replication_factor_min: -1, replication_factor_max: -1, name, mode: 'recursive', cid, type: 'pin', max_depth: -1 })}\n`
+
+it('commands find a peer whose API --client-addr has moved, and never take another peer for it', async (t) => {
+  const moved = await Daemon.init({ name: 'moved' })
+  const configured = `/ip4/127.0.0.1/tcp/${moved.apiPort}`
+  const other = await Daemon.init({ name: 'other', env: { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: configured } })
+  const service = createServer((request, response) => {
+    const pin = {
+      requestid: '1',
+      status: 'pinned',
+      created: '2026-01-01T00:00:00Z',
+      pin: { cid: migrated },
+      delegates: []
+    }
+    const results = request.url!.includes('before=') ? [] : [pin]
+    response.setHeader('content-type', 'application/json').end(JSON.stringify({ count: results.length, results }))
+  })
+  t.after(() => cleanUp([moved, other]))
+  t.after(() => service.close())
+  const [own, migrated] = [absentCid(), absentCid()]
+  await once(service.listen(0, '127.0.0.1'), 'listening')
+  await Promise.all([moved.start(['--client-addr', '127.0.0.2']).ready(), other.start().ready()])
+  const address = `/ip4/127.0.0.2/tcp/${moved.apiPort}`
+  await createClient({ multiaddr: address }).pin(own)
+  assert.deepEqual(await exported(moved), new Set([own]))
+
+  const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}`
+  const command = (words: string, env = {}): Promise<Finished> =>
+    run(moved.programs.service, ['--config', moved.folder, ...words.split(' ')], { env: { QUORATE_HOST: '', ...env } })
+  const migrate = `migrate pinning-service ${url} --yes --wait 0s`
+  const { stderr } = await command(migrate)
+  assert.deepEqual(await exported(moved), new Set([own, migrated]), stderr)
+  for (const words of ['state export', migrate])
+    assert.match((await command(`${words} --client-addr 127.0.0.1`)).stderr, /^Unknown argument.*client-addr/)
+
+  // A daemon of an earlier release does not record its address.
+  await rm(join(moved.folder, 'last-start.json'))
+  for (const words of ['state export', migrate]) {
+    const refused = await command(words)
+    assert.deepEqual([refused.code, refused.stdout], [1, ''])
+    assert.match(refused.stderr, new RegExp(`${configured} is the API of another peer, ${other.id}`))
+  }
+  const named = await command('state export', { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: address })
+  assert.deepEqual(cidsIn(named.stdout), new Set([own, migrated]))
+  assert.deepEqual(await exported(other), new Set())
+})
 
 describe('a backup', () => {
   let daemons: readonly Daemon[] = []

@@ -85,7 +85,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await prepareDataFolder(config, log, stopping.signal)
     await closeStores(options.folder, config.consensus.raft.dataFolder, log)
     // A node must also start on a full disk.
-    await saveLastStart(config, options.flags).catch((error: unknown) =>
+    await saveLastStart(config, options.flags, identity.peerId.toString()).catch((error: unknown) =>
       log.warn(`cannot write last-start.json: ${errorMessage(error)}`)
     )
     await using _reserve = keepReserve(options.folder, log, stopping.signal)

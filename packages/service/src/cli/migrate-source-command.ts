@@ -14,6 +14,7 @@ import { kuboSource } from '../move-in/kubo.ts'
 import type { PinSource } from '../move-in/pin-source.ts'
 import { pinningServiceSource } from '../move-in/pinning-service.ts'
 import { type CommandIo, Questions } from './io.ts'
+import { findRunningPeer } from './running-peer.ts'
 import { last, UsageError } from './values.ts'
 
 type Parsed = Readonly<Record<string, unknown>>
@@ -52,8 +53,9 @@ async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promis
   const waitMs = readWait(last(parsed.wait)!)
   const token = io.env.QUORATE_TOKEN?.trim()
   const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim()
-  const address = await clusterAddress(parsed, io, Boolean(token || basicAuth))
-  const client = createClient({ ...address, ...(token && { token }), ...(basicAuth && { basicAuth }) })
+  const client = createClient(
+    await clientOptions(parsed, io, { ...(token && { token }), ...(basicAuth && { basicAuth }) })
+  )
   using questions = new Questions(io)
   try {
     const outcome = await copyPins(source, client, {
@@ -87,19 +89,21 @@ function readWait(text: string): number {
 
 const ON_THIS_MACHINE = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/
 
-/** @param hasSecret - as in `quorate-ctl`, credentials go to another machine over HTTPS, unless its URL says otherwise */
-async function clusterAddress(parsed: Parsed, { env }: CommandIo, hasSecret: boolean): Promise<ClientOptions> {
+/** As in `quorate-ctl`, credentials go to another machine over HTTPS, unless its URL says otherwise. */
+async function clientOptions(
+  parsed: Parsed,
+  { env }: CommandIo,
+  credentials: Pick<ClientOptions, 'token' | 'basicAuth'>
+): Promise<ClientOptions> {
   const hosts = (last(parsed.host) || env.QUORATE_HOST)?.split(',').map((host) => host.trim())
   if (hosts !== undefined && hosts[0] !== '') {
-    if (!hosts[0]!.startsWith('/')) return { baseUrl: hosts }
-    return { multiaddr: hosts, https: hasSecret && !hosts.every((host) => ON_THIS_MACHINE.test(host)) }
+    if (!hosts[0]!.startsWith('/')) return { ...credentials, baseUrl: hosts }
+    const hasSecret = Boolean(credentials.token || credentials.basicAuth)
+    return { ...credentials, multiaddr: hosts, https: hasSecret && !hosts.every((host) => ON_THIS_MACHINE.test(host)) }
   }
   const folder = configFolder(last(parsed.config), env)
-  const restapi = (await exists(folderLayout(folder).config)) ? (await loadConfig(folder, env)).api.restapi : undefined
-  const listen = restapi?.httpListenMultiaddress[0]
-  if (listen === undefined)
-    throw new UsageError(`${folder} has no configuration with a REST API. Name a running peer with --host`)
-  const multiaddr = listen.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
-  // The peer is on this machine, and its certificate has its public name.
-  return { multiaddr, https: restapi?.sslCertFile !== undefined, verifyCertificate: false }
+  const advice = 'Name a running peer with --host'
+  if (!(await exists(folderLayout(folder).config)))
+    throw new UsageError(`${folder} has no configuration with a REST API. ${advice}`)
+  return await findRunningPeer(await loadConfig(folder, env), env, credentials, advice)
 }

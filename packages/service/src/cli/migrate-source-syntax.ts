@@ -8,7 +8,7 @@ const withSharedOptions = (command: Argv): Argv =>
   command
     .option(
       'host',
-      textOption('multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or that of the configuration]')
+      textOption('multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or the peer of --config]')
     )
     .option('wait', {
       ...textOption('stop waiting for content when no pin has become complete for this time'),

@@ -39,29 +39,22 @@ type WritePins = (pins: AsyncIterable<Pin>) => Promise<number>
 
 /** Reads the pinset from the running daemon, including all changes that the cluster has acknowledged. */
 async function exportRunning(
-  { api }: ServiceConfig,
+  config: ServiceConfig,
   io: CommandIo,
   write: WritePins,
   withoutOwners: boolean
 ): Promise<number> {
   const { ApiError, createClient, denialsOfLine, isDenialsLine } = await import('@quorate/client')
-  const address = api.restapi?.httpListenMultiaddress[0]
-  if (address === undefined) {
-    throw new Error(
-      'Cannot export the pins of a running peer that has no REST API: stop the peer, or configure api.restapi.http_listen_multiaddress'
-    )
-  }
-  const [credentials] = Object.entries(api.restapi?.basicAuthCredentials ?? {})
-  const client = createClient({
-    // Some systems cannot connect to the wildcard address.
-    multiaddr: address.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/'),
-    https: api.restapi?.sslCertFile !== undefined,
-    // The certificate contains the name of the peer and not the loopback address.
-    verifyCertificate: false,
+  const { findRunningPeer } = await import('./running-peer.ts')
+  const [user] = Object.entries(config.api.restapi?.basicAuthCredentials ?? {})
+  const credentials = {
     ...(io.env.QUORATE_TOKEN === undefined ? {} : { token: io.env.QUORATE_TOKEN }),
-    ...(credentials === undefined ? {} : { basicAuth: { user: credentials[0], password: credentials[1] } })
-  })
-  io.err(`The peer is running: asking it at ${address}\n`)
+    ...(user === undefined ? {} : { basicAuth: { user: user[0], password: user[1] } })
+  }
+  const advice = 'Stop the peer, or put the address of its REST API into CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS'
+  const options = await findRunningPeer(config, io.env, credentials, advice)
+  const client = createClient(options)
+  io.err(`The peer is running: asking it at ${options.multiaddr}\n`)
   // A daemon of an older release has no names.
   noteNames((await client.names.list().catch(() => [])).length, io)
   const ifKnown = <T>(rows: Promise<T[]>): Promise<T[]> =>

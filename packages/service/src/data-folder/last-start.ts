@@ -1,6 +1,7 @@
 /**
- * `last-start.json` says under which name, in which datacenter and on which port a node last started. Options and files outside the folder may set
- * these, so nothing else in the folder knows them. `consul-settings.ts` reads the file, and `agent/run.ts` writes it.
+ * `last-start.json` says under which name, in which datacenter and on which port a node last started, and where its REST API listens. Options and files
+ * outside the folder may set these, so nothing else in the folder knows them. `consul-settings.ts` and `cli/running-peer.ts` read the file, and
+ * `agent/run.ts` writes it.
  *
  * A member without this file last ran without Consul's keys. A damaged file counts as missing.
  */
@@ -25,7 +26,10 @@ const schema = z.object({
   /** Whether the secret was ever derived from a gossip key. */
   usedEncrypt: z.boolean(),
   /** Refused keys that the node had already when a release ignored them. They do not stop it. */
-  tolerated: z.array(z.string())
+  tolerated: z.array(z.string()),
+  /** Releases before 0.13.0 write neither the ID nor the API. */
+  peerId: z.string().optional(),
+  restApi: z.object({ address: z.string(), https: z.boolean() }).optional()
 })
 
 type LastStart = z.infer<typeof schema>
@@ -34,7 +38,11 @@ export const readLastStart = (folder: string): Promise<LastStart | undefined> =>
   readChecked(join(folder, FILE), schema).catch(() => undefined)
 
 /** Writes the file if it has changed. The caller must hold the lock of the folder. */
-export async function saveLastStart(config: ServiceConfig, flags: readonly ConfigFlag[]): Promise<void> {
+export async function saveLastStart(
+  config: ServiceConfig,
+  flags: readonly ConfigFlag[],
+  peerId?: string
+): Promise<void> {
   const last = await readLastStart(config.folder)
   const inUse = keptValues(config)
   const followed = { ...last?.followed }
@@ -43,8 +51,23 @@ export async function saveLastStart(config: ServiceConfig, flags: readonly Confi
     if (isSame(value, inUse[option])) followed[option] = inUse[option]
   }
   const usedEncrypt = last?.usedEncrypt === true || flags.some(({ variable }) => variable === 'CLUSTER_SECRET')
-  const record: LastStart = { inUse, followed, usedEncrypt, tolerated: [...(config.consulKeys?.tolerated ?? [])] }
+  const tolerated = [...(config.consulKeys?.tolerated ?? [])]
+  const restApi = restApiOf(config)
+  const record: LastStart = {
+    inUse,
+    followed,
+    usedEncrypt,
+    tolerated,
+    ...(peerId && { peerId }),
+    ...(restApi && { restApi })
+  }
   if (!isDeepStrictEqual(record, last)) await writeChecked(config.folder, FILE, record)
+}
+
+/** The first address of the REST API. Undefined if it has none. */
+export function restApiOf({ api: { restapi } }: ServiceConfig): LastStart['restApi'] {
+  const address = restapi?.httpListenMultiaddress[0]
+  return address === undefined ? undefined : { address, https: restapi?.sslCertFile !== undefined }
 }
 
 export const keptValues = ({ cluster }: ServiceConfig): LastStart['inUse'] => ({
