@@ -209,6 +209,6 @@ export function writeAddOptions(options: AddOptions): URLSearchParams {
 }
 
 export const addOptionsQuery: QueryCodec<AddOptions> = {
-  read: (query) => readAddOptions(query),
+  read: readAddOptions,
   write: writeAddOptions
 }

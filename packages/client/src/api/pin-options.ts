@@ -142,6 +142,6 @@ export function writePinOptions(options: PinOptions): URLSearchParams {
 }
 
 export const pinOptionsQuery: QueryCodec<PinOptions> = {
-  read: (query) => readPinOptions(query),
+  read: readPinOptions,
   write: writePinOptions
 }

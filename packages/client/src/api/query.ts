@@ -11,7 +11,8 @@ import { BadRequestError } from './errors.ts'
 
 /** Reads options from a query, and writes them to one. `read` throws {@link BadRequestError}. */
 export interface QueryCodec<T> {
-  read(query: URLSearchParams): T
+  /** @param nowMs - the time from which a parameter such as `expire-in` is counted. @default Date.now() */
+  read(query: URLSearchParams, nowMs?: number): T
   write(value: T): URLSearchParams
 }
 

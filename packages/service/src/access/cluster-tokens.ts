@@ -5,6 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import type { AccessTokens, StoredToken } from '../ports.ts'
 import { createToken, idOfToken, isTokenOf } from '../state/access-token.ts'
 import type { TokenTable } from '../state/token-table.ts'
@@ -45,7 +46,7 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
     list: () =>
       [...records().values()].filter(({ upload }) => upload === undefined).sort((a, b) => a.createdMs - b.createdMs),
     async create(request, options = {}) {
-      const { text, record } = createToken(request, Date.now())
+      const { text, record } = createToken(request, clusterClock.now())
       await store.create(record, options)
       return { ...record, token: text }
     },
@@ -87,7 +88,7 @@ export async function spendOnServer(
   // Another server may just have created it.
   if (!tokens().has(id)) await consensus.readBarrier(options)
   const record = tokens().get(id)
-  if (record?.upload === undefined || !isTokenOf(text, record) || (record.expireAtMs ?? 0) <= Date.now())
+  if (record?.upload === undefined || !isTokenOf(text, record) || (record.expireAtMs ?? 0) <= clusterClock.now())
     return undefined
   return (await consensus.spendUpload(id, options)) ? record : undefined
 }

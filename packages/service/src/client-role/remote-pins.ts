@@ -18,6 +18,7 @@ import {
   pinClaimsCodec
 } from '@quorate/client/api'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
+import { clusterClock } from '../cluster-clock.ts'
 import type { WriteSession } from '../consensus/write-session.ts'
 import type {
   ClaimOptions,
@@ -160,7 +161,15 @@ export class RemotePins implements Pins {
   async plan(options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
     const { link, seen } = this.#parts
     const planned = await link.call('plan a pin', methods.plan, () => ({ options, after: seen.index }), call)
-    return { ...options, ...planned, cid: '', type: 'pin', maxDepth: -1, reference: undefined, timestampMs: Date.now() }
+    return {
+      ...options,
+      ...planned,
+      cid: '',
+      type: 'pin',
+      maxDepth: -1,
+      reference: undefined,
+      timestampMs: clusterClock.now()
+    }
   }
 
   async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {

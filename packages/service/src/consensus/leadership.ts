@@ -16,11 +16,13 @@ import {
   type RaftVoice
 } from '@quorate/client/api'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
+import { clusterClock } from '../cluster-clock.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { AdmissionRequest, OwnRaftState, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
+import { CLOCK_NOTE } from './clock-watch.ts'
 import { peersOf } from './member-names.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
@@ -97,15 +99,10 @@ export class Leadership implements Servers {
     yield* await Promise.all(this.#parts.consensus.peers().map((peer) => this.#statusOf(peer, options)))
   }
 
-  /** The median of the clocks of the members that answer, which a single wrong clock does not change. In milliseconds since the Unix epoch. */
-  async commonTime(options: AbortOptions = {}): Promise<number> {
-    const clocks: number[] = []
-    for await (const { notes } of this.status(options)) {
-      const clock = notes.find((note) => note.startsWith(CLOCK_NOTE))
-      if (clock !== undefined) clocks.push(Date.parse(clock.slice(CLOCK_NOTE.length)))
-    }
-    // Of two, the earlier one.
-    return clocks.filter(Number.isFinite).sort((a, b) => a - b)[(clocks.length - 1) >> 1]!
+  /** The time that the cluster's clock has certainly reached, in milliseconds since the Unix epoch. Waits until it is known. */
+  async commonTime({ signal }: AbortOptions = {}): Promise<number> {
+    await clusterClock.whenKnown(signal)
+    return clusterClock.earliest()
   }
 
   async #statusOf(peer: PeerIdString, options: AbortOptions): Promise<RaftPeer> {
@@ -268,14 +265,12 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
   }
 }
 
-const CLOCK_NOTE = 'clock: '
-
 /** Further details for operators. Normal values are left out. */
 function notesOf({ level, supportedLevel, health, priority }: CoreStatus): string[] {
   const notes = [`feature level: ${level}${supportedLevel === level ? '' : `; its version knows ${supportedLevel}`}`]
   if (health !== 'good') notes.push(`health: ${health}`)
   if (priority !== 0) notes.push(`priority: ${priority}`)
-  // `quorate-ctl doctor` compares the clocks.
+  // `clock-watch.ts` and `quorate-ctl doctor` compare the clocks.
   notes.push(`${CLOCK_NOTE}${new Date().toISOString()}`)
   return notes
 }

@@ -44,7 +44,7 @@ import {
 } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
-import { checkCommand } from '../state/read-op.ts'
+import { checkCommand, decodeOperation } from '../state/read-op.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
 import { holderOf, type SeriesWrite } from '../state/series.ts'
 import { classifyFailure, LeaderReplacedError, SessionEndedError } from './failures.ts'
@@ -55,6 +55,7 @@ import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
 import { errorOfOwner } from './owner-errors.ts'
 import { describeQuorum } from './quorum-report.ts'
+import { onClusterTime, removalNow } from './removal-time.ts'
 import { WriteSession } from './write-session.ts'
 
 /** The pause between attempts doubles from the first to the longest, while there is no leader or it does not answer. */
@@ -275,9 +276,7 @@ export class RaftConsensus {
       this.#hasWarnedOfTrash = true
       return undefined
     }
-    const removedAtMs = Date.now()
-    const keptUntilMs = keepRemovedMs === 0 ? undefined : removedAtMs + Math.ceil(keepRemovedMs)
-    return { removedAtMs, keptUntilMs, by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
+    return removalNow(by.slice(0, MAX_BY_LENGTH).toWellFormed(), Math.ceil(keepRemovedMs))
   }
 
   /** Protects a pin against removal, or removes the protection. @throws {PinNotFoundError} */
@@ -436,7 +435,10 @@ export class RaftConsensus {
         const stamp = command.stamp()
         let tried: { index: number; result: OpResult }
         try {
-          tried = await this.#proposeAt(leader, encodeOperation(operation(), stamp), signal)
+          const attempt = operation()
+          let op = encodeOperation(attempt, stamp)
+          if ('removal' in attempt && attempt.removal) op = await onClusterTime(op, attempt.removal, signal)
+          tried = await this.#proposeAt(leader, op, signal)
         } catch (error) {
           if (classifyFailure(error) !== 'try-again') uncertain = true
           throw error
@@ -488,7 +490,9 @@ export class RaftConsensus {
   async #proposeForPeer(op: Uint8Array, signal: AbortSignal): Promise<ProposeOutcome> {
     try {
       checkCommand(op)
-      const { index, result } = await proposeHere(this.#components.raft, op, signal)
+      const { removal } = decodeOperation(op)
+      const dated = removal === undefined ? op : await onClusterTime(op, removal, signal)
+      const { index, result } = await proposeHere(this.#components.raft, dated, signal)
       return { index, result }
     } catch (error) {
       const { name = '', code, reason } = error as Error & { code?: unknown; reason?: unknown }

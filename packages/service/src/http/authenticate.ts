@@ -16,6 +16,7 @@ import {
   type Route,
   UnauthorizedError
 } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import type { HttpApiSection } from '../config/sections/api.ts'
 import type { AccessTokens, ClusterPeer } from '../ports.ts'
 import { idOfToken, isTokenOf } from '../state/access-token.ts'
@@ -143,7 +144,7 @@ export function abortWithToken(request: IncomingMessage, response: ServerRespons
   }
   const { id, tokens, expireAtMs = Number.POSITIVE_INFINITY } = sender.token
   const unwatch = tokens.onRevoked(id, abort)
-  const leftMs = expireAtMs - Date.now()
+  const leftMs = expireAtMs - clusterClock.now()
   const expiry = leftMs > LONGEST_TIMER_MS ? undefined : setTimeout(abort, leftMs).unref()
   response.once('close', () => {
     unwatch()
@@ -222,7 +223,7 @@ function senderWithToken(text: string, id: string, tokens: KnownTokens | undefin
   if (tokens === undefined) return { ...invalidToken, message: 'unauthorized: this peer does not know the tokens yet' }
   const token = tokens.get(id)
   if (token === undefined || token.upload !== undefined || !isTokenOf(text, token)) return invalidToken
-  if (token.expireAtMs === undefined || Date.now() < token.expireAtMs)
+  if (token.expireAtMs === undefined || clusterClock.now() < token.expireAtMs)
     return {
       name: `token ${token.name || token.id}${token.owner === undefined ? '' : ` of ${token.owner}`}`,
       role: token.role,

@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import type { OwnerLog } from '../consensus/owner-log.ts'
 import type { OwnersApi, Pins } from '../ports.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
@@ -47,7 +48,7 @@ export class LocalOwners implements OwnersApi {
   }
 
   async create(name: string, limits: OwnerLimits, call?: AbortOptions): Promise<Owner> {
-    await this.#parts.log.create(name, limits, Date.now(), call)
+    await this.#parts.log.create(name, limits, clusterClock.now(), call)
     return await this.get(name, call)
   }
 

@@ -11,6 +11,7 @@ import {
   type PinOptions,
   type PinRequest
 } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import { type AllocatePin, isExpired } from '../pins/requests/local-pins.ts'
 import {
   isEverywhere,
@@ -61,10 +62,11 @@ export class OwnerRequests {
         stated
       )
       const keepsCopies = !stated.some((name) => name.startsWith('replicationFactor'))
-      pin = preparePin(cid, keepsCopies ? merged : this.capped(owner, merged), own, replication, Date.now())
-    } else if (source !== undefined) pin = this.capped(owner, prepareUpdate(cid, options, source, own, Date.now()))
+      pin = preparePin(cid, keepsCopies ? merged : this.capped(owner, merged), own, replication, clusterClock.now())
+    } else if (source !== undefined)
+      pin = this.capped(owner, prepareUpdate(cid, options, source, own, clusterClock.now()))
     else if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
-    else pin = preparePin(cid, this.capped(owner, options), own, replication, Date.now())
+    else pin = preparePin(cid, this.capped(owner, options), own, replication, clusterClock.now())
     checkPin(pin)
     return { ...pin, allocations: [] }
   }

@@ -12,6 +12,7 @@ import { join } from 'node:path'
 import type { AbortOptions } from '@quorate/base'
 import { exists, syncFolder } from '@quorate/base/disk'
 import type { Pin } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import { syncAll } from '../data-folder/move-folder.ts'
 import { scan } from './level-store.ts'
 import { batchLimits, type Operation } from './ops.ts'
@@ -101,7 +102,8 @@ export async function commitStagedPins(
   { records, commit }: ImportTarget,
   options: AbortOptions = {}
 ): Promise<ImportOutcome> {
-  const startedAtMs = Number(await readFile(join(folder, STARTED_AT), 'utf8'))
+  // The command has noted the time of the system clock, and pins have the time of the cluster.
+  const startedAtMs = Number(await readFile(join(folder, STARTED_AT), 'utf8')) + clusterClock.offsetMs()
   const store = await openPins(folder)
   const outcome = { pinned: 0, unpinned: 0 }
   try {

@@ -4,6 +4,7 @@
  */
 
 import type { Pin } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 
 /** On a version or a follow. */
 export const MANAGED_BY = 'managed-by-quorate'
@@ -20,8 +21,9 @@ export const PART_OF = 'car-part-of'
 /** On the root of such a DAG: until when further parts are expected, in RFC 3339. */
 export const PARTS_UNTIL = 'car-parts-until'
 
+/** @param nowMs - by the system clock */
 export const awaitsParts = ({ metadata }: Pick<Pin, 'metadata'>, nowMs: number): boolean =>
-  Date.parse(metadata[PARTS_UNTIL] ?? '') > nowMs
+  Date.parse(metadata[PARTS_UNTIL] ?? '') > nowMs + clusterClock.offsetMs()
 
 export const isManaged = (pin: Pick<Pin, 'metadata'>): boolean => pin.metadata[MANAGED_BY] !== undefined
 

@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import { commitDenial, type DenialLog, requireDenials } from '../consensus/denial-log.ts'
 import type { WriteOptions } from '../consensus/raft-consensus.ts'
 import type { DenialRequest, Denials, DeniedBlock, Pins } from '../ports.ts'
@@ -60,7 +61,7 @@ export class LocalDenials implements Denials {
 
   async add(request: DenialRequest, call: WriteOptions = {}): Promise<Denial> {
     checkDenial(request)
-    const denial = newDenial(request, Date.now())
+    const denial = newDenial(request, clusterClock.now())
     await commitDenial(this.#parts, { kind: 'deny-add', denial }, call)
     return this.#get(denial.cid) ?? { ...denial, erased: false }
   }
@@ -73,7 +74,7 @@ export class LocalDenials implements Denials {
     if (before === undefined && call.stamp === undefined)
       throw new ApiError('denial-not-found', `${cid} is not in the list of denied content`)
     await commitDenial(this.#parts, { kind: 'deny-remove', cid }, call)
-    return before ?? { cid, path: '', reason: '', by: '', deniedAtMs: Date.now(), erased: false }
+    return before ?? { cid, path: '', reason: '', by: '', deniedAtMs: clusterClock.now(), erased: false }
   }
 
   #get(cid: CidString): Denial | undefined {

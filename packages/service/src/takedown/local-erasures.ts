@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Pin } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import { commitDenial, type DenialLog, requireDenials } from '../consensus/denial-log.ts'
 import type { ShardClaims } from '../pins/shards/shard-claims.ts'
 import { listShards, type ShardListComponents } from '../pins/shards/shard-list.ts'
@@ -34,7 +35,11 @@ export class LocalErasures implements ErasureLog {
   async begin(request: DenialRequest, roots: readonly CidString[], call: AbortOptions): Promise<void> {
     checkDenial({ ...request, reason: request.reason || 'none' })
     const [endings] = await this.#endingsOf(roots, [], call)
-    await commitDenial(this.#parts, { kind: 'erase-begin', denial: newDenial(request, Date.now()), endings }, call)
+    await commitDenial(
+      this.#parts,
+      { kind: 'erase-begin', denial: newDenial(request, clusterClock.now()), endings },
+      call
+    )
   }
 
   async addBlocks(erased: CidString, blocks: readonly Uint8Array[], call: AbortOptions): Promise<void> {

@@ -8,6 +8,7 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import type { Kept, KeptLookUp } from '../ports.ts'
 import type { TrackerClock } from './clock.ts'
 import { concerns } from './decide.ts'
@@ -35,6 +36,9 @@ export interface KeptCopiesComponents {
   readonly stopping: AbortSignal
 }
 
+/** A deadline only decides when the trash is asked again. The answer decides whether the content is released. */
+const bySystemClock = (deadlineMs: number): number => deadlineMs - clusterClock.offsetMs()
+
 export class KeptCopies {
   readonly #parts: KeptCopiesComponents
   #running: Promise<void> = Promise.resolve()
@@ -51,7 +55,7 @@ export class KeptCopies {
 
   /** Must be called with all updates of the store. */
   written(updates: readonly Update[]): void {
-    for (const { kept } of updates) if (kept) this.#wakeAt(kept.untilMs)
+    for (const { kept } of updates) if (kept) this.#wakeAt(bySystemClock(kept.untilMs))
   }
 
   /** Queues the unpins of all content that the trash does not keep. Never rejects: a failure is retried. */
@@ -89,7 +93,7 @@ export class KeptCopies {
       try {
         const earliestMs = await this.#releaseOnce(checksAll)
         this.#pauseMs = Math.max(SHORTEST_PAUSE_MS, checksAll ? 0 : PAUSE_FACTOR * (clock.elapsed() - beganMs))
-        if (Number.isFinite(earliestMs)) this.#wakeAt(earliestMs)
+        if (Number.isFinite(earliestMs)) this.#wakeAt(bySystemClock(earliestMs))
       } catch (error) {
         if (stopping.aborted) return
         logger.debug({ error: errorMessage(error) }, 'cannot release removed content, will try again')
@@ -108,7 +112,7 @@ export class KeptCopies {
     for await (const page of store.kept(stopping)) {
       const due: (Kept & { readonly id: string })[] = []
       for (const note of page) {
-        if (checksAll || note.untilMs <= clock.now()) due.push(note)
+        if (checksAll || bySystemClock(note.untilMs) <= clock.now()) due.push(note)
         else earliestMs = Math.min(earliestMs, note.untilMs)
       }
       for (let at = 0; at < due.length; at += CONCURRENT_LOOKUPS)

@@ -1,6 +1,7 @@
 import { errorMessage } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector, PinProgress, PinRoot } from '@quorate/ipfs'
+import { clusterClock } from '../cluster-clock.ts'
 import type { Kept, KeptLookUp } from '../ports.ts'
 import { awaitsParts, MIRRORED_FROM } from '../state/marks.ts'
 import type { TrackerClock } from './clock.ts'
@@ -195,7 +196,7 @@ export class Run {
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom: pin.pinUpdate,
-      pinnedAtMs: pin.timestampMs,
+      pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),
       onProgress: (progress) => this.#progressed(progress)
     })
     if (this.#unreadBlocks === 0) this.#components.onFetched(pin)

@@ -163,22 +163,6 @@ describe('a transfer of leadership', () => {
   })
 })
 
-describe('the common time', () => {
-  it('is that of most members, and of two members that of the earlier clock', async () => {
-    const { rpc, leadership } = setUp('a')
-    const hourMs = 3_600_000
-    const clocksMs: Record<string, number> = { b: Date.now() + 5 * hourMs }
-    const status = (await collect(leadership.status()))[0]!
-    rpc.onCall = async (peer) => {
-      if (clocksMs[peer] === undefined) throw new Error('no answer')
-      return { ...status, notes: [`clock: ${new Date(clocksMs[peer]).toISOString()}`] }
-    }
-    assert.ok((await leadership.commonTime()) < Date.now() + hourMs)
-    clocksMs.c = clocksMs.b! + hourMs
-    assert.equal(await leadership.commonTime(), clocksMs.b)
-  })
-})
-
 describe('the consensus status', () => {
   it('contains the answer of each member, or the reason why there is none', async () => {
     const { raft, rpc, leadership } = setUp('a')

@@ -26,12 +26,14 @@ import { remoteSeries } from '../../client-role/remote-versions.ts'
 import { keepDenials } from '../../client-role/saved-denials.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
+import { ClockWatch } from '../../consensus/clock-watch.ts'
 import { WriteSession } from '../../consensus/write-session.ts'
 import type { ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
-import type { ClusterHealth, Member, PinRecordReader } from '../../ports.ts'
+import type { ClusterHealth, Member, PinRecordReader, Servers } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
@@ -146,6 +148,8 @@ export async function openClientParts(
     serverIds: servers,
     connect() {
       parts.defer(keepDenials(denials, { folder: config.folder, clusterId: init.clusterId }, logger('cluster')))
+      // A member that only stores may not ask for the clocks. It sets no deadlines, and a server judges those of its copies.
+      if (config.cluster.role !== 'storing') parts.use(watchClocks(init, members, managed))
       follower.start()
       parts.defer(() => follower.stop())
       parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
@@ -159,10 +163,20 @@ export async function openClientParts(
     async waitReady(signal) {
       await untilAborted(follower.connected(), signal)
       signal.throwIfAborted()
+      await clusterClock.whenKnown(signal)
       return { role: 'client', server: link.server() }
     }
   }
 }
+
+const watchClocks = ({ network }: ClientInit, members: ClientMembers, servers: Servers): ClockWatch =>
+  new ClockWatch({
+    clock: clusterClock,
+    id: network.id,
+    servers: () => members.servers(),
+    connected: () => network.connected(),
+    ask: { all: (options) => servers.status(options) }
+  })
 
 const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
 

@@ -3,6 +3,7 @@
 import { backupsMetric, type PeerIdString } from '@quorate/client'
 import { BackupRecords } from '../../backups/records.ts'
 import { ScheduledBackups } from '../../backups/scheduled-backups.ts'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { MetricStore } from '../../monitor/metric-store.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { OpenNode } from '../open-node.ts'
@@ -33,7 +34,7 @@ export async function openBackups(
       isReady: () => readiness.reason() === undefined && consensus.leader() !== undefined,
       contents: () => [
         ...(stored.names().size > 0 ? (['names'] as const) : []),
-        ...(tokens.list().some(({ expireAtMs }) => (expireAtMs ?? Number.POSITIVE_INFINITY) > Date.now())
+        ...(tokens.list().some(({ expireAtMs }) => (expireAtMs ?? Number.POSITIVE_INFINITY) > clusterClock.now())
           ? (['tokens'] as const)
           : [])
       ],

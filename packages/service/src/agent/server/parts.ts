@@ -4,6 +4,8 @@ import { flushCompileCache } from 'node:module'
 import type { BackgroundWorker, Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { JoinedServer } from '../../bootstrap/server.ts'
+import { clusterClock } from '../../cluster-clock.ts'
+import { ClockWatch } from '../../consensus/clock-watch.ts'
 import { ownRaftState } from '../../consensus/leadership.ts'
 import { removeClientFile } from '../../data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../data-folder/group-file.ts'
@@ -23,6 +25,7 @@ import { Repair } from '../../pins/placement/repair.ts'
 import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
 import { withoutOwners } from '../../state/claims.ts'
 import { ClusterSearch } from '../../takedown/cluster-search.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
@@ -80,6 +83,7 @@ export async function openServerParts(
     })
   )
   members = server.members
+  watchClocks(network, server, parts)
 
   const repair = createRepair(node, server, candidates, isAlive, pausedFor)
   migration = await openServerMigration(node, server)
@@ -147,6 +151,7 @@ export async function openServerParts(
     },
     async waitReady(signal) {
       await server.readiness.wait({ signal })
+      await clusterClock.whenKnown(signal)
       await server.finishImport(signal)
       await writeMembership(config.folder, { clusterId: group.clusterId, state: 'member' })
       await removeClientFile(config.folder)
@@ -157,6 +162,21 @@ export async function openServerParts(
       remindOfAwaited(group, server, logger('cluster'))
     }
   }
+}
+
+/** Keeps the cluster's clock set. */
+function watchClocks(network: Network, { raft, consensus }: ReplicatedState, parts: AsyncDisposableStack): void {
+  const watch = parts.use(
+    new ClockWatch({
+      clock: clusterClock,
+      id: network.id,
+      servers: () => consensus.peers(),
+      connected: () => network.connected(),
+      ask: { one: (server, options) => network.rpc.call(server, rpcMethods.consensus.status, null, options) }
+    })
+  )
+  parts.defer(raft.on('config', () => watch.wake()))
+  parts.defer(raft.on('role', () => watch.wake()))
 }
 
 /** How this server enters its cluster. */

@@ -3,6 +3,7 @@
 import { type AbortOptions, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
 import { CHECK_MS, checkContent } from '../../pins/trash/check-content.ts'
 import type { Members, Pins, TrashEntry } from '../../ports.ts'
@@ -74,7 +75,7 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
     await pins.refresh('default', options)
     for await (const page of trashPages(options)) {
       const roots = page
-        .filter(({ pin, keptUntilMs = 0 }) => pin.type !== 'meta-pin' && keptUntilMs > Date.now())
+        .filter(({ pin, keptUntilMs = 0 }) => pin.type !== 'meta-pin' && !clusterClock.hasPassed(keptUntilMs))
         .map(({ pin: { cid, mode } }) => ({ cid, mode }))
       while (roots.length > 0) yield roots.splice(0, MAX_ROOTS)
     }

@@ -3,6 +3,7 @@
 import { each, errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { BackupState, Member, Members, SavedServices, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
@@ -67,7 +68,7 @@ export class Extras {
     const notes: string[] = []
     const restored: string[] = []
     const outcomes = new Map<StoredToken, Awaited<ReturnType<BackupState['restoreToken']>>>()
-    const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > Date.now())
+    const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > clusterClock.now())
     await each(valid, TOKENS_AT_ONCE, async (token) => {
       outcomes.set(token, await this.#parts.backupState.restoreToken(token, signal))
     })

@@ -14,6 +14,7 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
+import { clusterClock } from '../../cluster-clock.ts'
 import { MAX_BLOCKS, measureDag } from '../../owners/measure.ts'
 import { refuseCopies } from '../../owners/owner-request.ts'
 import { NoRoomError, type Room, type Rooms } from '../../owners/room.ts'
@@ -222,7 +223,7 @@ class OwnerUpload implements UploadKeeper {
 
   #unpinned(root: MeasuredRoot, mode: PinOptions['mode']): OwnerRequest {
     const oneCopy = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    const options = { ...defaultPinOptions, ...oneCopy, mode, expireAtMs: Date.now() + UNPINNED_MS }
+    const options = { ...defaultPinOptions, ...oneCopy, mode, expireAtMs: clusterClock.after(UNPINNED_MS) }
     return { ...root, options, isUnpinned: true, placed: [this.#parts.peer.id] }
   }
 

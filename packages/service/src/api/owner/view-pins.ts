@@ -13,6 +13,7 @@ import {
   type PinSearch,
   type SizedPin
 } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { OwnedPin, OwnerRequest, PinCall, PinsApi, SizesApi, TrashApi, TrashEntry } from '../../ports.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
@@ -136,7 +137,8 @@ async function claimsOf(
   const owned = await peer.ownerClaims.get(owner, cid, call)
   const claims: PinClaim[] = owned === undefined ? [] : [{ holder: 'owner', id: owner, pin: shownPin(owned, members) }]
   for (const { pin, by, keptUntilMs = 0 } of (await Array.fromAsync(trash.list({ cids: [cid] }, call))).flat())
-    if (keptUntilMs > Date.now()) claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
+    if (!clusterClock.hasPassed(keptUntilMs))
+      claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
   const pointing = (await names.list(call)).filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: pointing.map(({ label }) => label) }
 }

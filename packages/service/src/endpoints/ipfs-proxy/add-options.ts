@@ -1,6 +1,7 @@
 /** The options of Kubo's `add`, and what they mean for an upload to the cluster. Called by `add-command.ts`. */
 
 import { type AddOptions, BadRequestError, readAddOptions, usesRawLeaves } from '@quorate/client/api'
+import { readOnClusterTime } from '../../http/expire-in.ts'
 import { flag, integer, noEffect, type Option, quoted, refused, text, type Values } from './options.ts'
 
 /** As in Go, a leading 0 means octal. `recursive` is the cluster's mode of a pin, and has no effect. */
@@ -70,7 +71,7 @@ export function addOptionsOf(given: Values<typeof ADD_OPTIONS>, query: URLSearch
   if (!Number.isSafeInteger(given.mtime)) throw new BadRequestError(`--mtime=${query.get('mtime')} is out of range`)
   if (version >= 0 || hash !== 'sha2-256') own.set('cid-version', String(version >= 0 ? version : 1))
   if (given['pin-name'] !== undefined) own.set('name', given['pin-name'])
-  const cluster = readAddOptions(own)
+  const cluster = readOnClusterTime(own, readAddOptions)
   const options: AddOptions = {
     ...cluster,
     hash,

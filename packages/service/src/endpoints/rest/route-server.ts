@@ -25,6 +25,7 @@ import {
   senderOf
 } from '../../http/authenticate.ts'
 import { errorResponse } from '../../http/error-response.ts'
+import { readOnClusterTime } from '../../http/expire-in.ts'
 import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
 
@@ -223,7 +224,7 @@ export class RouteServer {
   /** Most requests have no query, so what a route makes of that is read once. */
   #queryOf<P, Q, B, A>(route: Route<P, Q, B, A>, url: string): Q {
     const question = url.indexOf('?')
-    if (question !== -1) return route.query.read(new URLSearchParams(url.slice(question + 1)))
+    if (question !== -1) return readOnClusterTime(new URLSearchParams(url.slice(question + 1)), route.query.read)
     const known = this.#emptyQueries.get(route) as Q | undefined
     const query = known ?? route.query.read(new URLSearchParams())
     if (known === undefined) this.#emptyQueries.set(route, query)

@@ -3,6 +3,7 @@
 import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import { ownerIn } from '../../state/stored-name.ts'
 import type { FollowSeries, LocalFollows } from './local-follows.ts'
 
@@ -128,7 +129,7 @@ export class FollowKeeper extends LoopWorker {
   async #awaitSuccessor(id: string, schedule: Schedule, call: AbortOptions): Promise<string> {
     const next = this.#parts.follows.get(id)?.pending[0]
     if (next === undefined) return ''
-    const waitedMs = Date.now() - next.atMs
+    const waitedMs = clusterClock.now() - next.atMs
     schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, PATIENCE_MS)
     const verdict = await this.#parts.copiesOf(next.cid, call, ownerIn(id))
     if (verdict.type === 'reached') await this.#parts.follows.promote(id, next.cid, call)

@@ -15,6 +15,7 @@ import {
   writePinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { ChangeOptions, Follows, Names } from '../../ports.ts'
 import type { FollowState, Series } from '../../state/series.ts'
 import { lackOfRoom, ownerIn } from '../../state/stored-name.ts'
@@ -135,7 +136,7 @@ export class LocalFollows implements Follows {
       cid = known?.versions[0]?.cid ?? target.cid
       if (known !== undefined)
         return (await this.#towards({ ...known, follow }, target, bytes)) ?? { series: { ...known, follow } }
-      const versions = [{ number: 1, cid, atMs: Date.now(), by: '' }]
+      const versions = [{ number: 1, cid, atMs: clusterClock.now(), by: '' }]
       return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin, bytes }
     }
     if (owner === undefined) await writer.change(begin, call)
@@ -176,7 +177,9 @@ export class LocalFollows implements Follows {
       async (series) => {
         if (series.pending[0]?.cid !== cid) return undefined
         checkLasting(await this.#parts.writer.pinOf(cid, ownerIn(id)), optionsOf(series.follow))
-        return { series: replaced(series, { versions: [{ number: 1, cid, atMs: Date.now(), by: '' }], pending: [] }) }
+        return {
+          series: replaced(series, { versions: [{ number: 1, cid, atMs: clusterClock.now(), by: '' }], pending: [] })
+        }
       },
       call
     )
@@ -213,7 +216,7 @@ export class LocalFollows implements Follows {
     // The follow has changed during the lookup. The next one measures the content.
     if (owner !== undefined && bytes === undefined) return undefined
     const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
-    return { series: replaced(series, { pending: [{ cid, atMs: Date.now() }] }), pin, bytes }
+    return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes }
   }
 
   /** Kubo could resolve the name too, but does not tell the sequence numbers. */

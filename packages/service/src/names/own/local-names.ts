@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type ErrorCode, type PeerIdString } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type {
   Announcement,
@@ -252,7 +253,7 @@ const newName = (label: string, key: NameKey): StoredName => ({
   ...key,
   label,
   isImported: false,
-  createdMs: Date.now(),
+  createdMs: clusterClock.now(),
   revision: 0,
   highestSequence: 0n,
   published: undefined

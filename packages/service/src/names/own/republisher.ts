@@ -5,6 +5,7 @@
 
 import { backoffMs, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { Announcement } from '../../ports.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { StoredName, StoredPublication } from '../../state/stored-name.ts'
@@ -145,7 +146,7 @@ export class Republisher extends LoopWorker {
     // The latest change comes first, because a user waits for it.
     const waiting = [...this.#byName]
       .filter(([, { running, dueMs }]) => running === undefined && dueMs <= Date.now())
-      .filter(([, { published }]) => published.expiresAtMs > Date.now())
+      .filter(([, { published }]) => published.expiresAtMs > clusterClock.now())
       .sort(([, a], [, b]) => a.dueMs - b.dueMs || b.published.publishedMs - a.published.publishedMs)
     for (const [id, task] of waiting.slice(0, MAX_RUNNING - this.#announcingCount)) {
       task.running = new AbortController()
@@ -189,4 +190,5 @@ export class Republisher extends LoopWorker {
   }
 }
 
-const isDue = ({ expiresAtMs, lifetimeMs }: StoredPublication): boolean => Date.now() >= expiresAtMs - lifetimeMs / 2
+const isDue = ({ expiresAtMs, lifetimeMs }: StoredPublication): boolean =>
+  clusterClock.now() >= expiresAtMs - lifetimeMs / 2

@@ -3,6 +3,7 @@
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, type NameValue, parseContentPath } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { PublishOptions } from '../../ports.ts'
 import { LONGEST_MS, type StoredName } from '../../state/stored-name.ts'
 import { idIn, shown } from './labels.ts'
@@ -63,7 +64,7 @@ export async function withValue(
   )
   if (name.highestSequence >= MAX_SEQUENCE)
     throw new BadRequestError(`the name "${name.label}" cannot change: it has the highest possible sequence number`)
-  const publishedMs = Date.now()
+  const publishedMs = clusterClock.now()
   const sequence = higherOf(name.highestSequence + 1n, BigInt(publishedMs))
   return await signed({ ...name, highestSequence: sequence }, { value, sequence, ttlMs, lifetimeMs, publishedMs })
 }
@@ -74,7 +75,7 @@ export const higherOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)
 export async function signed(name: StoredName, publication: Omit<NameValue, 'expiresAtMs'>): Promise<StoredName> {
   const { createIPNSRecordWithExpiration, marshalIPNSRecord } = await import('ipns')
   const { value, sequence, ttlMs, lifetimeMs } = publication
-  const expiresAtMs = Date.now() + lifetimeMs
+  const expiresAtMs = clusterClock.now() + lifetimeMs
   const record = await createIPNSRecordWithExpiration(
     privateKeyFromProtobuf(name.key),
     value,

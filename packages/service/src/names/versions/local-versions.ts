@@ -10,6 +10,7 @@ import {
   type PinOptions,
   versionLimits
 } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type {
   OwnName,
   OwnNames,
@@ -66,7 +67,7 @@ export class LocalVersions implements VersionStore {
         'publish',
         owner
       )
-      const pending = [{ cid, atMs: Date.now() }, ...series.pending.filter((other) => other.cid !== cid)]
+      const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
       return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
     }, call)
     return await this.#writer.pinOf(cid, owner)
@@ -112,7 +113,7 @@ export class LocalVersions implements VersionStore {
         const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
         return replaced({ ...series, versions: [], pending }, { pending: [] })
       }
-      const pending = series.pending.filter(({ atMs }) => Date.now() < atMs + PENDING_MS)
+      const pending = series.pending.filter(({ atMs }) => !clusterClock.hasPassed(atMs + PENDING_MS))
       if (pending.length < series.pending.length) return replaced(series, { pending })
     }
     return series.retired.every((cid) => isNamed(names, cid, series)) ? undefined : series
@@ -155,7 +156,7 @@ function withVersion(series: Series, { cid, keep: wanted }: Switch, by: string):
   const version =
     newest?.cid === cid
       ? newest
-      : { number: series.lastNumber + 1, cid, atMs: Date.now(), by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
+      : { number: series.lastNumber + 1, cid, atMs: clusterClock.now(), by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
   const versions = [version, ...series.versions.filter((other) => other.cid !== cid)].slice(0, keep)
   const pending = series.pending.filter((other) => other.cid !== cid)
   return { ...replaced(series, { versions, pending }), keep, lastNumber: Math.max(series.lastNumber, version.number) }

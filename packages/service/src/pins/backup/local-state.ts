@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { asError, orUndefined, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
+import { clusterClock } from '../../cluster-clock.ts'
 import { FEATURE_LEVELS } from '../../consensus/feature-levels.ts'
 import { OwnerLog } from '../../consensus/owner-log.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
@@ -111,7 +112,10 @@ export class LocalBackupState implements BackupState {
       const lacksRoot = root !== undefined && !roots.has(root) && (await state.get(root)) === undefined
       const wanted = own === undefined || isExpired(own) ? saved : widened(own, saved)
       try {
-        records.set(saved.cid, encodePin(this.#allocated(lacksRoot ? { ...wanted, timestampMs: Date.now() } : wanted)))
+        records.set(
+          saved.cid,
+          encodePin(this.#allocated(lacksRoot ? { ...wanted, timestampMs: clusterClock.now() } : wanted))
+        )
       } catch (error) {
         refusals.set(at, asError(error))
       }

@@ -16,6 +16,7 @@ import {
   parseOwnerName,
   pinCodec
 } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { OwnerLog } from '../../consensus/owner-log.ts'
 import type { RestoreResult, SavedClaim } from '../../ports.ts'
 import { merge, ownerHolder } from '../../state/claims.ts'
@@ -124,7 +125,7 @@ export async function restoreOwners(
   const notes: string[] = []
   const owners = rows.filter(({ pin }) => pin === undefined)
   await each(owners, AT_ONCE, async ({ owner, record }) => {
-    const { quotaBytes = 0, maxPins = 0, maxCopies = 0, createdMs = Date.now() } = record ?? {}
+    const { quotaBytes = 0, maxPins = 0, maxCopies = 0, createdMs = clusterClock.now() } = record ?? {}
     const present = state.owners.all.get(owner)
     if (present === undefined) {
       await ownerLog.create(owner, { quotaBytes, maxPins, maxCopies }, createdMs, call).catch((error: unknown) => {

@@ -7,6 +7,7 @@ import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Claim, PinsetChange, PinsetListener } from '../../ports.ts'
 import { idIn, isOfOwner, OPERATORS, ownerHolder } from '../../state/claims.ts'
@@ -38,7 +39,7 @@ export interface ExpiryComponents {
   /** Whether a claim is the copy of a mirror that ends when the other datacenter removes its pin. @default none is */
   readonly followsSource?: (claim: Claim) => boolean
   readonly logger: Logger
-  /** Milliseconds since the Unix epoch. @default Date.now */
+  /** Milliseconds since the Unix epoch. @default the cluster's clock */
   readonly now?: () => number
 }
 
@@ -74,7 +75,7 @@ export class Expiry extends LoopWorker {
       if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
       // The copies of its shards follow those of a root.
       if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
-    } else if (change.pin.type === 'meta-pin') this.#expiresAt((this.#parts.now ?? Date.now)())
+    } else if (change.pin.type === 'meta-pin') this.#expiresAt(this.#now())
   }
 
   override status(): WorkerStatus {
@@ -88,7 +89,7 @@ export class Expiry extends LoopWorker {
   #sweep(): void {
     if (this.tasks.signal.aborted || this.#isSweeping || this.#parts.raft.status().role !== 'leader') return
     if (this.#hadClaims !== this.#parts.consensus.hasClaims()) this.#earliestMs = 0
-    if (this.#earliestMs > (this.#parts.now ?? Date.now)() || this.#parts.pausedFor?.() !== undefined) return
+    if (this.#earliestMs > this.#now() || this.#parts.pausedFor?.() !== undefined) return
     this.#isSweeping = true
     this.tasks.run(async (signal) => {
       await this.#unpinExpired(signal).catch((error: unknown) => {
@@ -99,6 +100,10 @@ export class Expiry extends LoopWorker {
       })
       this.#isSweeping = false
     })
+  }
+
+  #now(): number {
+    return this.#parts.now?.() ?? clusterClock.now()
   }
 
   #expiresAt(expireAtMs: number | undefined): void {

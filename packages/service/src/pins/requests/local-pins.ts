@@ -18,6 +18,7 @@ import {
   type PinPage,
   type PinSearch
 } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { RaftConsensus, WriteOptions } from '../../consensus/raft-consensus.ts'
 import type { ClaimOptions, Pins, PinsetListener, PinsetRequest, ReadConsistency, RemovalOptions } from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
@@ -70,7 +71,8 @@ export interface LocalPinsInit {
   readonly readTimeoutMs: number
 }
 
-export const isExpired = (pin: Pin): boolean => pin.protected !== true && (pin.expireAtMs ?? Infinity) <= Date.now()
+export const isExpired = (pin: Pin): boolean =>
+  pin.protected !== true && clusterClock.hasPassed(pin.expireAtMs ?? Infinity)
 
 /** The holder of a shard follows from the request, because clients of earlier releases name none. */
 function scopeOf(request: PinsetRequest | undefined, holder: ClaimOptions['holder'] = OPERATORS): ClaimScope {
@@ -200,11 +202,11 @@ export class LocalPins implements Pins {
       const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
     }
-    if (source !== undefined) return prepareUpdate(cid, options, source, existing, Date.now())
+    if (source !== undefined) return prepareUpdate(cid, options, source, existing, clusterClock.now())
     // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
-      preparePin(cid, options, existing, this.#init.replication, Date.now(), request.part),
+      preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), request.part),
       all?.pin
     )
   }
@@ -216,12 +218,15 @@ export class LocalPins implements Pins {
       part !== undefined && SHARD_OF in options.metadata
         ? { ...options, expireAtMs: undefined }
         : withCopiesOfRoot(options, existing)
-    return this.#allocated(preparePin(cid, lasting, undefined, this.#init.replication, Date.now(), part), existing)
+    return this.#allocated(
+      preparePin(cid, lasting, undefined, this.#init.replication, clusterClock.now(), part),
+      existing
+    )
   }
 
   #merged(existing: Pin, options: PinOptions): Pin {
     const { cid, allocations, timestampMs } = existing
-    const pin = preparePin(cid, options, existing, this.#init.replication, Date.now())
+    const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now())
     const keepsHolders =
       pin.replicationFactorMin === existing.replicationFactorMin &&
       pin.replicationFactorMax === existing.replicationFactorMax &&
@@ -236,7 +241,7 @@ export class LocalPins implements Pins {
   }
 
   async plan(options: PinOptions): Promise<Pin> {
-    return this.#allocated(preparePin('', options, undefined, this.#init.replication, Date.now()), undefined)
+    return this.#allocated(preparePin('', options, undefined, this.#init.replication, clusterClock.now()), undefined)
   }
 
   #allocated(pin: Pin, existing: Pin | undefined): Pin {

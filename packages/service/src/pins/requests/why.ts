@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { Claim } from '../../ports.ts'
 import { idIn, OPERATORS, ownerOf, rootHolder, withoutOwners } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -30,7 +31,7 @@ export async function whyKept(
   const claims = held.map((claim) => describe(claim, state))
   if (
     entry !== undefined &&
-    (entry.keptUntilMs ?? 0) > Date.now() &&
+    !clusterClock.hasPassed(entry.keptUntilMs ?? 0) &&
     !keepsAllOf(withoutOwners(claimed)?.pin, entry.pin)
   )
     claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: entry.keptUntilMs } })

@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import { nameOfPeer } from '../../peer-names.ts'
 import { ADD_AGAIN, type ChainComponents, chainOf, type Gap } from './shard-chain.ts'
 
@@ -67,7 +68,8 @@ export class CopySurvey {
         else if (error !== '') failure ||= `${nameOfPeer(peer)}: ${error}`
         else isPending = true
       }
-      if (isPending && Math.abs(Date.now() - timestampMs) < RENEWED_MS && this.#questions < EXACT_QUESTIONS) continue
+      if (isPending && Math.abs(clusterClock.now() - timestampMs) < RENEWED_MS && this.#questions < EXACT_QUESTIONS)
+        continue
       if (unknown !== '')
         return { status: 'cluster_error', reason: `no peer confirms a copy of ${what} (${unknown})`, next: see }
       if (isPending) return { status: 'pinning', reason: '', next: `no peer has a copy of ${what} yet; ${see}` }

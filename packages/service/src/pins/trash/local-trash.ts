@@ -11,6 +11,7 @@ import {
   type TrashSelection
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import { clusterClock } from '../../cluster-clock.ts'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import { purgeEntries } from '../../consensus/purge.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
@@ -51,7 +52,7 @@ export class LocalTrash implements Trash {
   readonly lookUp: KeptLookUp = async (cid) => {
     const { pin, entry } = await this.#parts.state.withEntry(cid)
     const untilMs = entry?.keptUntilMs ?? 0
-    const isKept = entry !== undefined && untilMs > Date.now() && !keepsAllOf(pin, entry.pin)
+    const isKept = entry !== undefined && !clusterClock.hasPassed(untilMs) && !keepsAllOf(pin, entry.pin)
     return { pin, kept: isKept ? { untilMs, mode: entry.pin.mode } : undefined }
   }
 
@@ -218,8 +219,8 @@ export class LocalTrash implements Trash {
 
 /** A removed pin as it is restored. An expiry that has passed is dropped. */
 export function renewed(removed: Pin): Pin {
-  const timestampMs = Date.now()
-  const expireAtMs = (removed.expireAtMs ?? 0) > timestampMs ? removed.expireAtMs : undefined
+  const timestampMs = clusterClock.now()
+  const expireAtMs = (removed.expireAtMs ?? 0) > clusterClock.latest() ? removed.expireAtMs : undefined
   return { ...removed, metadata: withoutMarks(removed.metadata), expireAtMs, timestampMs }
 }
 

@@ -32,6 +32,7 @@ import {
 import { AddError } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { Pins } from '../../ports.ts'
 import { UPLOAD } from '../../state/claims.ts'
 import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
@@ -165,7 +166,7 @@ export class CarParts {
     }
     const stored = await connector.putBlocks(listed(), { ...call, copyTo })
     try {
-      const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: Date.now() + KEEP_PART_MS }
+      const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: clusterClock.after(KEEP_PART_MS) }
       const [refusal] = await pins.pinMany([{ cid, options }], { ...call, holder: UPLOAD })
       const pin = await pins.get(cid)
       if (refusal !== undefined || pin === undefined) throw refusal ?? new PinNotFoundError()
@@ -233,5 +234,5 @@ const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => r
 /** The options for the pin of a root whose DAG is not complete. */
 export const awaitingParts = (options: PinOptions): PinOptions => ({
   ...options,
-  metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(Date.now() + KEEP_PART_MS) }
+  metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(clusterClock.after(KEEP_PART_MS)) }
 })

@@ -37,6 +37,7 @@ import {
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { Pins, PinsetRequest, Refusal } from '../../ports.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import { type Copies, worse } from './copies.ts'
@@ -271,6 +272,6 @@ class Upload {
 }
 
 const unfinished = (): Pick<AddOptions, 'expireAtMs' | 'metadata'> => ({
-  expireAtMs: Date.now() + UNFINISHED_MS,
+  expireAtMs: clusterClock.after(UNFINISHED_MS),
   metadata: {}
 })

@@ -16,6 +16,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
 import type { FastifyRequest } from 'fastify'
+import { clusterClock } from '../../../cluster-clock.ts'
 import {
   abortWithToken,
   checkRole,
@@ -86,7 +87,7 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
 
 /** @throws {ApiError} if the sender may not have such a URL */
 function termsFor(sender: Sender, request: UploadUrlRequest): TokenRequest {
-  const nowMs = Date.now()
+  const nowMs = clusterClock.now()
   const { owner = sender.owner, maxBytes = DEFAULT_BYTES, expireAtMs = nowMs + DEFAULT_MS } = request
   // This cluster would not learn when the token of the caller ends.
   if (sender.datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create an upload URL')
@@ -112,7 +113,8 @@ function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Se
   return {
     ...sender,
     token: { id: issuer, tokens, expireAtMs },
-    hasValidToken: () => tokens.get(issuer) !== undefined && Date.now() < (expireAtMs ?? Number.POSITIVE_INFINITY)
+    hasValidToken: () =>
+      tokens.get(issuer) !== undefined && clusterClock.now() < (expireAtMs ?? Number.POSITIVE_INFINITY)
   }
 }
 
