@@ -311,12 +311,20 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
 
   it('removes an owner only if it has nothing', async () => {
     await client.ownerCreate('idle')
+    const idle = createClient({
+      baseUrl: peers[0]!.api,
+      token: (await client.tokenCreate({ role: 'pin', owner: 'idle' })).token
+    })
+    await idle.unpin((await Array.fromAsync(idle.add([{ path: 'a', content: new Blob(['kept']) }]))).at(-1)!.cid!)
     await visit(admin, 'Owners')
     await button(admin, 'Remove: blog').click()
     await submit(admin, 'Remove')
     await admin.getByRole('dialog').getByRole('alert').waitFor()
     await submit(admin, 'Cancel')
     await button(admin, 'Remove: idle').click()
+    await submit(admin, 'Remove')
+    await admin.getByRole('dialog').getByRole('alert').getByText('its trash keeps').waitFor()
+    await admin.getByRole('dialog').getByRole('checkbox').check()
     await submit(admin, 'Remove')
     await button(admin, 'Remove: idle').waitFor({ state: 'detached' })
     assert.deepEqual(

@@ -297,9 +297,14 @@ export class QuorateClient {
     return await this.#send.object(routes.ownerSet, { name }, {}, options, changes)
   }
 
-  /** Also ends its tokens. @throws {ApiError} `owner-in-use` while it has content or names */
-  async ownerRemove(name: string, options: AbortOptions = {}): Promise<void> {
-    await this.#send.nothing(routes.ownerRemove, { name }, {}, options)
+  /**
+   * Also ends its tokens.
+   *
+   * @param options - `purgeTrash`: also delete the content that its trash keeps, and its uploads without a pin
+   * @throws {ApiError} `owner-in-use` while it has content or names
+   */
+  async ownerRemove(name: string, options: AbortOptions & { readonly purgeTrash?: boolean } = {}): Promise<void> {
+    await this.#send.nothing(routes.ownerRemove, { name }, { purgeTrash: options.purgeTrash === true }, options)
   }
 
   /** Yields the log lines of the node that answers, from now on. */

@@ -46,14 +46,23 @@ export class DenialCalls {
    * Denies one block, removes every pin that contains it, and wipes it from the peers. This cannot be undone. A repetition shows the present state.
    *
    * @param content - as in `add`
-   * @param options - `path`: is noted with a CID
+   * @param options - `path`: is noted with a CID. `allowUnsearched`: erase even if no copy of a protected pin could be searched, for example because its holders are down
    * @throws {ApiError} `pin-protected`, before anything has changed
    */
   async *erase(
     content: string,
-    { reason, path, ...options }: AbortOptions & { readonly reason?: string; readonly path?: string | undefined } = {}
+    {
+      reason,
+      path,
+      allowUnsearched,
+      ...options
+    }: AbortOptions & {
+      readonly reason?: string
+      readonly path?: string | undefined
+      readonly allowUnsearched?: boolean
+    } = {}
   ): AsyncGenerator<ErasureReport> {
-    const body = { path, ...targetOf(content), reason }
+    const body = { path, ...targetOf(content), reason, ...(allowUnsearched === true && { allowUnsearched }) }
     yield* this.#send.call(routes.erase, {}, {}, options, body) as AsyncGenerator<ErasureReport>
   }
 

@@ -154,13 +154,17 @@ function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
 }
 
 function RemoveOwner({ owner: { name }, onClose }: OwnerDialogProps) {
-  const remove = async (): Promise<void> => {
-    await client.ownerRemove(name)
+  const remove = async (values: FormData): Promise<void> => {
+    await client.ownerRemove(name, { purgeTrash: values.has('purge-trash') })
     tell(`${name} removed`)
   }
   return (
     <Dialog title={`Remove ${name}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>
-      <p>This revokes its tokens and empties its trash. The cluster refuses it while the owner has pins or names.</p>
+      <p>This revokes its tokens. The cluster refuses it while the owner has content or names.</p>
+      <label class="choice">
+        <input type="checkbox" name="purge-trash" />
+        Also delete the content that its trash keeps, and its uploads without a pin
+      </label>
     </Dialog>
   )
 }

@@ -190,6 +190,35 @@ it('caps the copies of -1, and refuses more than the limit', async () => {
   await assert.rejects(add(owner, 10, two), refused)
 })
 
+it('removes an owner whose trash or uploads keep content only if that is confirmed', async () => {
+  for (const peer of [server, client]) {
+    const { name, owner } = await newOwner({})
+    const cid = await add(owner, 500)
+    await owner.unpin(cid)
+    const refused = await peer.ctl('owner', 'rm', name)
+    assert.notEqual(refused.code, 0)
+    assert.match(refused.stdout + refused.stderr, new RegExp(`its trash keeps, such as ${cid}.*--purge-trash`))
+    const statusOf = async (query: string) =>
+      (await fetch(`${peer.api}/owners/${name}${query}`, { method: 'DELETE' })).status
+    assert.deepEqual(
+      [await statusOf(''), await statusOf('?purge-trash=false'), await statusOf('?purge-trash=maybe')],
+      [409, 409, 400]
+    )
+    await admin.repoGc()
+    await all(owner.restorePins({ cids: [cid] }))
+    assert.equal((await readContent(peer, cid)).length, 500)
+    await assert.rejects(peer.client.ownerRemove(name, { purgeTrash: true }), /still has pins/)
+    await owner.unpin(cid)
+    assert.equal((await peer.ctl('owner', 'rm', name, '--purge-trash')).code, 0)
+    await assert.rejects(peer.client.ownerRemove(name), { code: 'owner-not-found' })
+
+    const uploader = await newOwner({})
+    await add(uploader.owner, 500, { noPin: true })
+    await assert.rejects(peer.client.ownerRemove(uploader.name), /upload without a pin/)
+    await peer.client.ownerRemove(uploader.name, { purgeTrash: true })
+  }
+})
+
 it('deletes nothing when the limits are lowered', async () => {
   const { name, owner, usage } = await newOwner({})
   const cids = [await add(owner, 500), await add(owner, 500)]

@@ -245,3 +245,70 @@ it('finishes after the asked peer is killed, and takes the content again after d
   await untilStatus(all, cid, 'pinned')
   assert.deepEqual(await readContent(three, cid), content)
 })
+
+it('stops if a protected pin could not be searched, also after it was given to a peer that lacks its content', async () => {
+  const [bad, other] = [chunk(1000), chunk(1000)]
+  const [cid = '', root = ''] = await add(three.client, { 'kept/bad': bad.bytes }, { ...only(three), protected: true })
+  const [searched = ''] = await add(one.client, { other: chunk(1000).bytes }, { protected: true })
+  const sharded = (
+    await add(
+      three.client,
+      { large: randomBytes(8 * CHUNK_BYTES) },
+      { shard: true, shardSizeBytes: 1 << 20, ...only(three) }
+    )
+  ).at(-1)!
+  const [unrelated = ''] = await add(one.client, { other: other.bytes })
+  await untilStatus(all, searched, 'pinned')
+  await three.stop()
+
+  const refusal = (pin: string) => ({
+    code: 'pin-protected',
+    message: new RegExp(`protected pin ${pin} may contain.*peer3`)
+  })
+  for (const peer of [one, client]) await assert.rejects(erase(peer, cid), refusal(root))
+  const { code, stdout, stderr } = await one.ctl('erase', cid, '--yes')
+  assert.notEqual(code, 0)
+  assert.match(stdout + stderr, /--allow-unsearched/)
+  await one.client.pin(root, only(one))
+  await assert.rejects(erase(one, cid), refusal(root))
+  await one.client.unprotect(root)
+  await one.client.protect(sharded)
+  await assert.rejects(erase(client, cid), refusal(sharded))
+  assert.ok(!(await Array.fromAsync(one.client.denials.list())).some((denial) => denial.cid === cid))
+
+  await succeed(one, 'erase', cid, '--yes', '--allow-unsearched')
+  // A repetition only shows the state.
+  assert.equal((await erase(one, cid)).outstanding.length, 1)
+  await one.client.unprotect(sharded)
+  assert.equal((await erase(one, unrelated)).erasedAt.length, 3)
+  await three.start().ready()
+  await untilGone(bad.text)
+})
+
+it('tries a pin of a folder with an erased file once, and again after deny rm', async () => {
+  const bad = chunk(1000)
+  const [cid = '', root = ''] = await add(one.client, { 'once/bad': bad.bytes }, { noPin: true })
+  await erase(one, cid)
+  await one.client.ownerCreate('once')
+  const owner = createClient({
+    baseUrl: one.api,
+    token: (await one.client.tokenCreate({ role: 'pin', owner: 'once' })).token
+  })
+  await one.client.pin(root)
+  await Array.fromAsync(owner.pinMany([{ cid: root }]))
+  await untilStatus(all, root, 'pin_error')
+  for (const copy of Object.values((await one.client.status(root)).peerMap)) {
+    assert.match(copy.error, /is erased/)
+    assert.match(copy.next, /^nothing: it contains erased content/)
+  }
+  const ownersCopies = async () => Object.values((await owner.status(root)).peerMap)
+  await until('the pin of the owner has failed', async () =>
+    (await ownersCopies()).some(({ status, error }) => status === 'pin_error' && /denied/.test(error))
+  )
+
+  await one.client.denials.remove(cid)
+  await add(one.client, { bad: bad.bytes })
+  await untilStatus(all, root, 'pinned')
+  await owner.recover(root)
+  await until('the owner has the pin', async () => (await ownersCopies()).every(({ status }) => status === 'pinned'))
+})

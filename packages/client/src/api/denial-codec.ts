@@ -36,7 +36,13 @@ export const erasureRequestCodec: Codec<{
   readonly cid?: string | undefined
   readonly path?: string | undefined
   readonly reason?: string | undefined
-}> = s.object('erasure', { ...target, reason: s.optional(s.text) })
+  /** Erase even if no copy of a protected pin could be searched. */
+  readonly allowUnsearched?: boolean | undefined
+}> = s.object('erasure', {
+  ...target,
+  reason: s.optional(s.text),
+  allowUnsearched: s.named('allow_unsearched', s.optional(s.boolean))
+})
 
 export const resolvedPathCodec: Codec<{ readonly cid: string }> = s.object('path', { cid: s.cid })
 

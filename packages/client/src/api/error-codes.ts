@@ -102,7 +102,8 @@ const table = {
   'owner-in-use': {
     status: 409,
     retryable: false,
-    meaning: 'The owner still has claims or names. Nothing was changed.',
+    meaning:
+      'The owner still has pins or names, or other content whose deletion was not confirmed with `purge-trash`. Nothing was changed.',
     message: 'the owner still has content'
   },
   'over-quota': {
@@ -190,7 +191,8 @@ const table = {
   'pin-protected': {
     status: 409,
     retryable: false,
-    meaning: 'The pin is protected against removal. Remove the protection first. Nothing was changed.',
+    meaning:
+      'The pin is protected against removal. Remove the protection first. For an erasure, it may also be a protected pin that could not be searched. Nothing was changed.',
     message: 'the pin is protected'
   },
   'not-enough-allocations': {

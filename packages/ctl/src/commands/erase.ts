@@ -49,6 +49,10 @@ export const erase: Command = {
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   options: {
     reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
+    'allow-unsearched': {
+      type: 'boolean',
+      describe: 'Erase even if a protected pin could not be searched, because its holders are down'
+    },
     yes: { type: 'boolean', describe: 'Do not ask' }
   },
   run: async (args, context) => {
@@ -63,8 +67,8 @@ export const erase: Command = {
     {
       using status = new StatusLine(context.io)
       status.show(() => `erased on ${counted(last?.erasedAt.length ?? 0, 'peer')} so far`)
-      for await (last of client.denials.erase(cid, { reason: args.text('reason'), path, signal }))
-        removed.push(...last.removed)
+      const options = { reason: args.text('reason'), path, allowUnsearched: args.flag('allow-unsearched'), signal }
+      for await (last of client.denials.erase(cid, options)) removed.push(...last.removed)
     }
     if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
     await context.print(erasureReportCodec, { ...last, removed }, (report) =>

@@ -84,6 +84,13 @@ export const commands: readonly CommandEntry[] = [
     name: 'owner rm',
     describe: 'Remove an owner that has no content, and end its tokens',
     operands,
-    run: async (args, { client, signal }) => await client.ownerRemove(args.operands[0]!, { signal })
+    options: {
+      'purge-trash': {
+        type: 'boolean',
+        describe: 'Also delete the content that its trash keeps, and its uploads without a pin'
+      }
+    },
+    run: async (args, { client, signal }) =>
+      await client.ownerRemove(args.operands[0]!, { purgeTrash: args.flag('purge-trash'), signal })
   }
 ]

@@ -61,8 +61,9 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
   handle(methods.set, async ({ owner, changes, stamp }, { signal }) =>
     withIndex({ owner: await owners.set(owner, changes as OwnerChanges, writeOf(signal, stamp)) })
   )
-  handle(methods.remove, async ({ owner, stamp }, { signal }) => {
-    await owners.remove(owner, writeOf(signal, stamp))
+  handle(methods.remove, async ({ owner, purgeTrash = false, stamp }, { signal }) => {
+    const call = { ...writeOf(signal, stamp), purgeTrash }
+    await owners.remove(owner, call)
     return withIndex({})
   })
 

@@ -3,6 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type TrashSelection } from '@quorate/client/api'
 import { OWNERS_ARE_OFF } from '../consensus/feature-levels.ts'
+import { keepsContent, keptContentError } from '../consensus/owner-errors.ts'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '../ports.ts'
 import { type RpcRequest, type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
@@ -60,7 +61,16 @@ export function remoteOwners(parts: RemoteOwnersComponents): OwnersApi {
       (await write(parts, 'create an owner', methods.create, { owner, limits }, call)).owner,
     set: async (owner, changes, call) =>
       (await write(parts, 'change an owner', methods.set, { owner, changes }, call)).owner,
-    remove: async (owner, call) => void (await write(parts, 'remove an owner', methods.remove, { owner }, call))
+    async remove(owner, { purgeTrash = false, ...call }: AbortOptions & { readonly purgeTrash?: boolean } = {}) {
+      // A server of an earlier release would purge the trash without a confirmation.
+      if (!purgeTrash) {
+        for await (const page of remoteOwnerClaims(parts).trashed(owner, { cids: [] }, call)) {
+          const kept = page.find(keepsContent)
+          if (kept !== undefined) throw keptContentError(owner, kept.pin.cid, 'trash')
+        }
+      }
+      await write(parts, 'remove an owner', methods.remove, { owner, purgeTrash }, call)
+    }
   }
 }
 

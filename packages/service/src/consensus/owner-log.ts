@@ -9,14 +9,15 @@ import {
   type OwnerLimits,
   type Pin
 } from '@quorate/client/api'
+import { clusterClock } from '../cluster-clock.ts'
 import type { RemovalOptions, TrashEntry } from '../ports.ts'
 import { ownerHolder } from '../state/claims.ts'
 import type { Operation, OpResult } from '../state/ops.ts'
-import { ownClaim } from '../state/owned-content.ts'
+import { type OwnedContent, ownClaim } from '../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim } from '../state/owner-ops.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { ownerIn } from '../state/stored-name.ts'
-import { errorOfOwner } from './owner-errors.ts'
+import { errorOfOwner, keepsContent, keptContentError } from './owner-errors.ts'
 import { purgeEntries } from './purge.ts'
 import type { RaftConsensus, WriteOptions } from './raft-consensus.ts'
 
@@ -42,8 +43,16 @@ export class OwnerLog {
     await this.#commit({ kind: 'owner-set', owner, limits }, call)
   }
 
-  /** First ends the owner's trash and its uploads without a pin, which may be too many for one command. @throws {ApiError} `owner-in-use` */
-  async remove(owner: string, call: WriteOptions = {}): Promise<void> {
+  /**
+   * First ends the owner's trash and its uploads without a pin, which may be too many for one command.
+   *
+   * @param call - `purgeTrash`: also if they still keep content
+   * @throws {ApiError} `owner-in-use`
+   */
+  async remove(
+    owner: string,
+    { purgeTrash = false, ...call }: WriteOptions & { readonly purgeTrash?: boolean } = {}
+  ): Promise<void> {
     const { consensus, state } = this.#parts
     const own = { ...(call.signal && { signal: call.signal }) }
     await consensus.readBarrier(own)
@@ -54,8 +63,23 @@ export class OwnerLog {
         .values()
         .some(({ label }) => ownerIn(label) === owner)
     const holder = ownerHolder(owner, 'upload')
-    for await (const page of state.owners.contentPages(owner, own)) {
+    const isKept = (content: OwnedContent): boolean => {
+      const upload = ownClaim(content, holder)
+      return (
+        keepsContent(content.removed) ||
+        (upload !== undefined && !clusterClock.hasPassed(upload.expireAtMs ?? Infinity))
+      )
+    }
+    if (!purgeTrash && isIdle()) {
+      for await (const page of state.owners.contentPages(owner, own)) {
+        const kept = page.find(isKept)
+        if (kept !== undefined) throw keptContentError(owner, kept.cid, keepsContent(kept.removed) ? 'trash' : 'upload')
+      }
+    }
+    for await (const all of state.owners.contentPages(owner, own)) {
       if (!isIdle()) break
+      // What the owner has added since the check stays, and the log then refuses the removal.
+      const page = purgeTrash ? all : all.filter((content) => !isKept(content))
       await this.purge(
         owner,
         page.flatMap(({ removed }) => removed ?? []),

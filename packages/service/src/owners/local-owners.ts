@@ -57,7 +57,7 @@ export class LocalOwners implements OwnersApi {
     return await this.get(name, call)
   }
 
-  remove(name: string, call?: AbortOptions): Promise<void> {
+  remove(name: string, call?: Parameters<OwnerLog['remove']>[1]): Promise<void> {
     return this.#parts.log.remove(name, call)
   }
 }

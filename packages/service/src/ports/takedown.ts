@@ -109,6 +109,8 @@ export interface ErasureLog {
 export interface EraseOptions extends AbortOptions {
   /** Is called after the search, before anything changes. It throws if the caller has lost its right. */
   readonly confirm?: () => Promise<void>
+  /** Erase even if no copy of a protected pin could be searched. @default false */
+  readonly allowUnsearched?: boolean | undefined
 }
 
 export interface TakedownApi {

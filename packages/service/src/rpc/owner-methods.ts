@@ -40,7 +40,12 @@ export const ownerMethods = {
   get: unary('Owners.get', 'member', { owner, after }, described),
   create: unary('Owners.create', 'member', { owner, limits, stamp, after }, written),
   set: unary('Owners.set', 'member', { owner, changes: limits.partial(), stamp, after }, written),
-  remove: unary('Owners.remove', 'member', { owner, stamp, after }, { index: count }),
+  remove: unary(
+    'Owners.remove',
+    'member',
+    { owner, purgeTrash: z.boolean().optional(), stamp, after },
+    { index: count }
+  ),
   pin: unary('Owners.pin', 'member', { owner, cid, after }, { found: ownedPin.optional() }),
   pins: stream(
     'Owners.pins',

@@ -8,18 +8,20 @@ import {
   checkDenial,
   type ErasureReport,
   type PeerIdString,
+  type PeerProblem,
   type PinClaims
 } from '@quorate/client/api'
 import { DAG_PB, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
-import type { DenialRequest, Denials, EraseOptions, ErasureLog, Member, Members, Pins, TakedownApi } from '../ports.ts'
+import type { DenialRequest, Denials, EraseOptions, ErasureLog, Member, Members, TakedownApi } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../rpc/schemas.ts'
 import { protectedMessage } from '../state/erase-writes.ts'
 import { hashOfCid } from '../state/stored-denial.ts'
 import { BlockList, type ReadBlocks } from './block-list.ts'
 import type { Erasing, Progress } from './erasing.ts'
+import { stepsOf } from './steps.ts'
+import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
 /** An error before the first report gets its own HTTP status. */
 const SILENCE_MS = 10_000
@@ -27,11 +29,8 @@ const ASK_MS = 10_000
 /** A member that only stores could say for ever that it works. */
 const STORING_PATIENCE_MS = 10_000
 
-export interface EraseComponents {
-  readonly id: PeerIdString
+export interface EraseComponents extends UnsearchedComponents {
   readonly members: Members
-  readonly rpc: Pick<PeerRpc, 'call'>
-  readonly pins: Pick<Pins, 'claims'>
   readonly denials: Pick<Denials, 'blocks'>
   readonly erasures: ErasureLog
   readonly search: TakedownApi['search']
@@ -45,7 +44,7 @@ const NO_NEWS: ErasureReport = { removed: [], erasedAt: [], outstanding: [], don
 export async function* erase(
   parts: EraseComponents,
   request: DenialRequest,
-  { signal = new AbortController().signal, confirm }: EraseOptions = {}
+  { signal = new AbortController().signal, confirm, allowUnsearched = false }: EraseOptions = {}
 ): AsyncGenerator<ErasureReport> {
   const { erasures } = parts
   const { cid } = request
@@ -54,8 +53,10 @@ export async function* erase(
   if (inlineBytes(parseCid(cid)) !== undefined)
     throw new BadRequestError(`${cid} has no block, because its content is in the CID. Erase the folder that names it`)
   const found = new Map<CidString, PinClaims>()
+  let unasked: readonly PeerProblem[] = []
   const beganMs = performance.now()
   for await (const report of parts.search(cid, call)) {
+    unasked = report.unasked
     for (const root of report.found) found.set(root.cid, root)
     if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
   }
@@ -65,6 +66,11 @@ export async function* erase(
   const protectedRoot = found.values().find(({ claims }) => claims.some(({ pin }) => pin.protected === true))
   if (protectedRoot !== undefined) throw new ApiError('pin-protected', protectedMessage(protectedRoot.cid))
   const list = await BlockList.read(erasures, cid, call)
+  // For a block that is erased already, the command only shows the present state.
+  if (!allowUnsearched && list.erasedIndex === 0) {
+    for await (const _step of stepsOf((signal) => refuseUnsearched(parts, cid, unasked, { signal }), signal))
+      if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
+  }
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
 
   await confirm?.()

@@ -57,7 +57,7 @@ export interface ErasingComponents {
   readonly erasures: ErasureLog
   readonly pins: Pick<Pins, 'allFollowed'>
   readonly lookUp: KeptLookUp
-  readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare'>
+  readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
   readonly search: LocalSearch
   /** Such a member cannot change the log, so it wipes only what the others have listed and released. */
   readonly onlyStores: () => boolean
@@ -134,7 +134,15 @@ export class Erasing extends LoopWorker {
     // A damaged note only causes more work.
     const note = await readChecked(join(this.#init.folder, NOTE_FILE), noteSchema).catch(() => undefined)
     if (note?.clusterId === this.#init.clusterId) this.#completed = new Map(Object.entries(note.completed))
-    const unwatch = this.#parts.denials.watch(() => this.#news.wake())
+    // A block may also have been allowed again while this peer was down.
+    this.#retryErasedPins()
+    let known = this.#erasedBlocks()
+    const unwatch = this.#parts.denials.watch(() => {
+      const erased = this.#erasedBlocks()
+      if (erased !== known && known.keys().some((hash) => !erased.has(hash))) this.#retryErasedPins()
+      known = erased
+      this.#news.wake()
+    })
     try {
       while (!signal.aborted) {
         const erased = this.#erasedBlocks()
@@ -152,6 +160,12 @@ export class Erasing extends LoopWorker {
     } finally {
       unwatch()
     }
+  }
+
+  #retryErasedPins(): void {
+    this.tasks.run((signal) =>
+      this.#parts.tracker.retryErased(signal).catch((error: unknown) => this.activity.noteError(error))
+    )
   }
 
   #erasedBlocks(): ReadonlyMap<string, DeniedBlock> {

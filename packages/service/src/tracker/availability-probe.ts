@@ -97,7 +97,8 @@ export class AvailabilityProbe {
   async #nextOlder(): Promise<readonly Waiting[]> {
     const waiting: Waiting[] = []
     for await (const page of this.#components.store.operations({ after: this.#after, signal: this.#tasks.signal })) {
-      for (const { id, operation } of page) if (operation.kind === 'pin') waiting.push([id, operation.pin.cid])
+      for (const { id, operation } of page)
+        if (operation.kind === 'pin' && operation.isErased !== true) waiting.push([id, operation.pin.cid])
       this.#after = page.at(-1)?.id
       if (waiting.length >= GROUP) return waiting
     }

@@ -40,6 +40,8 @@ export function nextOfOperation(operation: Operation, situation: OperationSituat
     if (config.pinTimeoutMs === 0) return done
     return `${done}; without progress, this attempt ends at ${secondOf(attempt.lastProgressAtMs + config.pinTimeoutMs)}, and another follows`
   }
+  if (operation.isErased === true)
+    return 'nothing: it contains erased content. "pin rm" removes the pin, and after "deny rm" it is tried again'
   if (ipfsUnavailable) return 'starts as soon as the IPFS node answers; check that it runs'
   const retry = operation.phase === 'error' ? '; "recover" tries at once' : ''
   if (operation.dueAtMs > nowMs) return `tries again at ${secondOf(operation.dueAtMs)}${retry}`

@@ -56,13 +56,15 @@ export interface Operation {
   readonly error: string
   /** A check has found a damaged block, so the pin that the IPFS node lists is not enough. */
   readonly isRepair?: boolean
+  /** The pin has failed because it contains an erased block. It is not retried until it is queued again. */
+  readonly isErased?: boolean
 }
 
 /**
  * The queue of an operation. Retries come after new pins, except for the slots that `runner.ts` reserves for them, so that content without a
- * provider does not delay new pins.
+ * provider does not delay new pins. The runner takes nothing from the lane `erased`.
  */
-export type Lane = 'unpin' | 'fresh-priority' | 'fresh' | 'retry-priority' | 'retry'
+export type Lane = 'unpin' | 'fresh-priority' | 'fresh' | 'retry-priority' | 'retry' | 'erased'
 
 export function queuedOperation(kind: OperationKind, pin: Pin, nowMs: number, previous?: Operation): Operation {
   const carried = previous?.kind === kind ? previous : undefined
@@ -128,6 +130,7 @@ export function hasPriority(operation: Operation, config: TrackerConfig, nowMs: 
 
 export function laneOf(operation: Operation, config: TrackerConfig): Lane {
   if (operation.kind === 'unpin') return 'unpin'
+  if (operation.isErased === true) return 'erased'
   // Uses the time of the last change, so that an operation does not change its lane while it waits.
   const priority = hasPriority(operation, config, operation.changedAtMs)
   if (operation.phase === 'error') return priority ? 'retry-priority' : 'retry'
@@ -163,8 +166,14 @@ const OPERATION_VERSION = 1
 export function encodeOperation(operation: Operation): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(OPERATION_VERSION)
-  const { kind, phase, stalled, isRepair } = operation
-  writer.u8((kind === 'unpin' ? 1 : 0) | (phase === 'error' ? 2 : 0) | (stalled ? 4 : 0) | (isRepair ? 8 : 0))
+  const { kind, phase, stalled, isRepair, isErased } = operation
+  writer.u8(
+    (kind === 'unpin' ? 1 : 0) |
+      (phase === 'error' ? 2 : 0) |
+      (stalled ? 4 : 0) |
+      (isRepair ? 8 : 0) |
+      (isErased ? 16 : 0)
+  )
   writer.varint(operation.attempts)
   writer.varint(Math.max(0, Math.floor(operation.changedAtMs)))
   writer.varint(Math.max(0, Math.floor(operation.dueAtMs)))
@@ -183,6 +192,7 @@ export function decodeOperation(bytes: Uint8Array): Operation {
     phase: (flags & 2) === 0 ? 'queued' : 'error',
     stalled: (flags & 4) !== 0,
     ...((flags & 8) !== 0 && { isRepair: true }),
+    ...((flags & 16) !== 0 && { isErased: true }),
     attempts: reader.varint(),
     changedAtMs: reader.varint(),
     dueAtMs: reader.varint(),

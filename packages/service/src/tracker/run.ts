@@ -1,6 +1,6 @@
 import { errorMessage } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { IpfsConnector, PinProgress, PinRoot } from '@quorate/ipfs'
+import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import { clusterClock } from '../cluster-clock.ts'
 import type { Kept, KeptLookUp } from '../ports.ts'
 import { awaitsParts, MIRRORED_FROM } from '../state/marks.ts'
@@ -38,6 +38,8 @@ export interface RunComponents {
   readonly lookUp: KeptLookUp
   /** Adds a remedy to the message of a failure. */
   readonly advise: (message: string) => string
+  /** Grows whenever erased content may have been allowed again. */
+  readonly allowedCount: () => number
 }
 
 interface RunInit extends Pick<Run, 'id' | 'operation' | 'trial'> {
@@ -78,11 +80,13 @@ export class Run {
   /** What the IPFS node says about the providers. */
   #search: string | undefined
   #unreadBlocks: number | undefined
+  readonly #allowedCount: number
 
   constructor(components: RunComponents, config: TrackerConfig, { id, operation, trial, onStalled }: RunInit) {
     const { clock } = components
     this.#components = components
     this.#config = config
+    this.#allowedCount = components.allowedCount()
     this.id = id
     this.operation = operation
     this.retry = operation.attempts > 0
@@ -142,7 +146,10 @@ export class Run {
     const error = this.#reason(failure)
     if (failure instanceof CopyNeededError) return postponedOperation(stored, error, this.#config, nowMs)
     const outcome = { error, stalled: wasEnded && this.blocks === 0 }
-    return failedOperation(stored, outcome, this.#config, nowMs, this.#components.random())
+    const failed = failedOperation(stored, outcome, this.#config, nowMs, this.#components.random())
+    const isErased = stored.kind === 'pin' && failure instanceof IpfsRequestError && failure.code === 'denied'
+    // The block may have been allowed again while this attempt ran.
+    return isErased && this.#allowedCount === this.#components.allowedCount() ? { ...failed, isErased } : failed
   }
 
   #reason(failure: unknown): string {

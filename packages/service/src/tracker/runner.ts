@@ -268,7 +268,7 @@ export class Runner {
     if (scheduled === undefined || !isDue(scheduled.dueAtMs, this.#config, this.#now())) return false
     const operation = await this.#components.store.get(scheduled.id)
     // It was completed or changed meanwhile.
-    if (operation === undefined || operation.dueAtMs !== scheduled.dueAtMs) return true
+    if (operation === undefined || operation.dueAtMs !== scheduled.dueAtMs || operation.isErased === true) return true
     if (!this.#active || this.#runs.has(scheduled.id)) return false
     this.#begin(scheduled.id, operation, trial)
     return true
@@ -357,7 +357,7 @@ export class Runner {
     run.ended ??= 'failed'
     await store.write([{ id: run.id, before: entry, after: { operation: after, held: entry.held } }])
     const log = { cid: run.operation.pin.cid, attempt: after.attempts, reason: after.error }
-    logger.debug(log, `cannot ${run.operation.kind}, will retry`)
+    logger.debug(log, `cannot ${run.operation.kind}${after.isErased === true ? '' : ', will retry'}`)
   }
 
   /** Records a successful attempt, together with all others that end before the store is free. */

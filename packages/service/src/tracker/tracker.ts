@@ -107,6 +107,8 @@ export interface LocalPinTracker extends PinTracker {
   holds(cid: CidString): Promise<boolean>
   /** Queues the unpins of removed content whose entries were purged from the trash. */
   releaseKept(): Promise<void>
+  /** Queues the pins that have failed because of an erased block. Call it when such a block may have been allowed again. */
+  retryErased(signal: AbortSignal): Promise<void>
   /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
   queuedPinCount(): number
   /** The number of pins that failed on this peer and wait for a retry. */
@@ -151,6 +153,8 @@ class DurableTracker implements LocalPinTracker {
   readonly #awaited: AwaitedPins
   /** Whether a caller waits for changes in the inbox. */
   #isHurried = false
+  /** The number of calls of `retryErased`. */
+  #allowedCount = 0
 
   constructor(components: TrackerComponents, config: TrackerConfig) {
     this.#components = components
@@ -181,7 +185,8 @@ class DurableTracker implements LocalPinTracker {
         repairInKubo,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
         lookUp,
-        advise: this.#components.advise ?? ((message) => message)
+        advise: this.#components.advise ?? ((message) => message),
+        allowedCount: () => this.#allowedCount
       },
       this.#config
     )
@@ -439,6 +444,27 @@ class DurableTracker implements LocalPinTracker {
         // It was unpinned meanwhile.
         if (!(error instanceof PinNotFoundError)) throw error
       }
+    }
+  }
+
+  async retryErased(signal: AbortSignal): Promise<void> {
+    const { store, runner } = this.#started()
+    this.#allowedCount++
+    // Within `exclusive`, because a failure may be being written.
+    if ((await store.exclusive(async () => store.failedPinCount)) === 0) return
+    for await (const page of store.operations({ signal })) {
+      const ids = page.flatMap(({ id, operation }) => (operation.isErased === true ? id : []))
+      if (ids.length === 0) continue
+      await store.exclusive(async () => {
+        const updates = (await store.entries(ids)).flatMap((before, at): Update[] => {
+          const { operation: failed, held } = before
+          if (failed?.isErased !== true) return []
+          const operation = queuedOperation('pin', failed.pin, this.#clock.now(), failed)
+          return [{ id: ids[at]!, before, after: { operation, held } }]
+        })
+        await this.#write(store, runner, updates)
+      })
+      runner.poke()
     }
   }
 

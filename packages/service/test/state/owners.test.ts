@@ -272,7 +272,9 @@ describe('what an owner has', () => {
     await assert.rejects(log.remove('a'), { code: 'owner-in-use' })
     assert.equal((await pinned()).length, 3)
     await release(2)
-    await log.remove('a')
+    await assert.rejects(log.remove('a'), { code: 'owner-in-use', message: /its trash keeps/ })
+    assert.equal((await pinned()).length, 3)
+    await log.remove('a', { purgeTrash: true })
     const pending = [{ cid: testCid(1), atMs: 1 }]
     const series = { id: 'a/key', revision: 0, keep: 1, lastNumber: 0, versions: [], pending, retired: [] }
     await consensus.commit({ kind: 'series-write', series, scope: { holder: holderOf(series) } })

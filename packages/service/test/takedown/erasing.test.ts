@@ -64,7 +64,8 @@ class Peer {
       tracker: {
         releaseKept: async () => undefined,
         keptPins: () => ReadableStream.from([]),
-        compare: () => undefined
+        compare: () => undefined,
+        retryErased: async () => undefined
       },
       // As if a mirror claimed the site again at once.
       search: () => ReadableStream.from([{ found: [SITE], searched: 1, total: 1 }]),

@@ -3,6 +3,7 @@ import { readdir, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { Pin, TrackerStatus } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
 import { openLevelStore } from '../../src/state/level-store.ts'
 import { PARTS_UNTIL } from '../../src/state/marks.ts'
 import { cidFromBytes } from '../../src/state/pin-codec.ts'
@@ -907,6 +908,37 @@ describe('an IPFS node that is starting', () => {
 })
 
 describe('recover', () => {
+  it('is needed for a pin of erased content, unless the content is allowed again', async (t) => {
+    const peer = await Peer.start(t)
+    const cid = testCid(1)
+    const { signal } = new AbortController()
+    const erased = new IpfsRequestError('the block is erased', 'denied')
+    peer.ipfs.hangs.add(cid)
+    peer.pin(1)
+    const fail = async (): Promise<void> => {
+      await peer.settle()
+      peer.ipfs.pending(cid)!.reject(erased)
+      await peer.settle()
+    }
+    await fail()
+    await peer.clock.advance(60 * MINUTE)
+    assert.deepEqual([peer.ipfs.begun.length, await peer.statusOf(cid)], [1, 'pin_error'])
+    await peer.tracker.recover(cid)
+    await fail()
+    await peer.tracker.stop()
+    await peer.start()
+    await peer.clock.advance(60 * MINUTE)
+    assert.equal(peer.ipfs.begun.length, 2)
+    await peer.tracker.retryErased(signal)
+    await peer.settle()
+    // The refusal of this attempt is older than the second permission.
+    await peer.tracker.retryErased(signal)
+    await fail()
+    peer.ipfs.hangs.clear()
+    await peer.clock.advance(MINUTE)
+    assert.equal(await peer.statusOf(cid), 'pinned')
+  })
+
   it('immediately retries failed and missing pins', async (t) => {
     const peer = await Peer.start(t)
     const failed = testCid(1)

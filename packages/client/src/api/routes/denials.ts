@@ -52,6 +52,6 @@ export const denialRoutes = {
     body: erasureRequestCodec,
     answer: streamOf(erasureReportCodec),
     meaning:
-      'Denies a block, removes every pin that contains it, and wipes it from the peers. The body is that of a denial, and needs no reason. The last line says which peers are outstanding.'
+      'Denies a block, removes every pin that contains it, and wipes it from the peers. The body is that of a denial, and needs no reason. It is refused if a protected pin contains the block, or could not be searched and the body lacks `"allow_unsearched": true`. The last line says which peers are outstanding.'
   })
 }

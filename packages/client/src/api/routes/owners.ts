@@ -4,6 +4,7 @@ import { ownerChangesCodec, ownerCodec, ownerRequestCodec, parseOwnerName } from
 import type { ParamsCodec } from '../route.ts'
 import { nothing, objectOf, route, streamOf } from './declare.ts'
 import type { NameParams } from './parameters.ts'
+import { queryFlag, queryOf } from './query-of.ts'
 
 const params: ParamsCodec<NameParams> = {
   read: (raw) => ({ name: parseOwnerName(raw.name ?? '') }),
@@ -39,8 +40,10 @@ export const ownerRoutes = {
   ownerRemove: route('DELETE', '/owners/:name', {
     role: 'admin',
     params,
+    query: queryOf<{ readonly purgeTrash?: boolean }>({ purgeTrash: queryFlag('purge-trash') }),
     answer: nothing,
-    meaning: 'Removes an owner that has no content and no names, and ends its tokens.'
+    meaning:
+      'Removes an owner that has no content and no names, and ends its tokens. With `purge-trash=true`, it also deletes the content that its trash keeps, and its uploads without a pin.'
   }),
   ownOwner: route('GET', '/owner', {
     role: 'read',

@@ -25,10 +25,12 @@ export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denia
     if (query.path === '') throw new BadRequestError('the parameter path is missing')
     return { cid: await peer.denials.find(query.path, 'add', { signal }) }
   })
-  server.pages(routes.erase, async function* ({ body: { cid: given, path = '', reason = '' }, by, sender, signal }) {
+  server.pages(routes.erase, async function* ({ body, by, sender, signal }) {
+    const { cid: given, path = '', reason = '', allowUnsearched } = body
     if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
     const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
     const confirm = () => confirmAdmitted(sender, signal)
-    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { signal, confirm })) yield [report]
+    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { signal, confirm, allowUnsearched }))
+      yield [report]
   })
 }
