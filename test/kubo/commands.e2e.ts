@@ -1,11 +1,11 @@
 /**
  * Sends generated commands to a real Kubo and to the proxy, and compares the answers and the resulting pins. `support/differences.ts` lists the
- * intended differences. `QUORATE_SEED` selects another series, `QUORATE_CASES` sets its length, and `QUORATE_CASE` repeats one case.
+ * intended differences, each with a fixed case that needs it. `QUORATE_SEED` selects another series, `QUORATE_CASES` sets its length, and `QUORATE_CASE` repeats one case.
  */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { inspect, isDeepStrictEqual } from 'node:util'
+import { inspect } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { orUndefined } from '@quorate/base'
 import { Daemon, freePort } from '../e2e/support/daemon.ts'
@@ -13,8 +13,9 @@ import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { tier } from '../e2e/support/tier.ts'
 import { Random } from '../nemesis/random.ts'
 import { type Content, makeContent } from './support/content.ts'
-import { DIFFERENCES, type Outcome, PHRASES } from './support/differences.ts'
+import { DIFFERENCES, type Difference, expectedOutcome } from './support/differences.ts'
 import { type Case, COMMANDS, generate } from './support/generate.ts'
+import { agree, type Outcome } from './support/outcomes.ts'
 import { type Call, must, pinsOf, resultOf, send, urlOf } from './support/rpc.ts'
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
@@ -62,21 +63,14 @@ async function outcomeOf(port: number, { before }: Case, call: Call): Promise<Ou
   return { result: orUndefined(() => resultOf(call, body)) ?? `unreadable: ${body}`, pins }
 }
 
-function agree(kubo: Outcome, proxy: Outcome): boolean {
-  if (!isDeepStrictEqual(kubo.pins, proxy.pins)) return false
-  if (kubo.error === undefined || proxy.error === undefined) return isDeepStrictEqual(kubo, proxy)
-  return PHRASES.every((phrase) => !kubo.error!.includes(phrase) || proxy.error!.includes(phrase))
-}
-
-function report(seed: number, name: string, { before, call }: Case, kubo: Outcome, proxy: Outcome): string {
+function report(heading: string, { before, call }: Case, outcomes: Readonly<Record<string, Outcome>>): string {
   const shown = (value: unknown): string =>
     inspect(value, { depth: 8, breakLength: Number.POSITIVE_INFINITY, compact: true })
   return [
-    `QUORATE_SEED=${seed} QUORATE_CASE=${name} npm test -- kubo/commands`,
+    heading,
     ...before.map((step) => `  after ${urlOf(step)}`),
     `  POST  ${urlOf(call)} ${inspect(call.parts ?? '', { maxStringLength: 200, breakLength: 9999, compact: true })}`,
-    `  Kubo  ${shown(kubo)}`,
-    `  proxy ${shown(proxy)}`
+    ...Object.entries(outcomes).map(([whose, outcome]) => `  ${whose.padEnd(8)} ${shown(outcome)}`)
   ].join('\n')
 }
 
@@ -114,6 +108,23 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
   })
   after(() => Promise.all(running.map((node) => node.remove())))
 
+  /** @returns the outcomes if the proxy's is neither Kubo's nor the one that the differences expect */
+  async function mismatch(
+    generated: Case,
+    port: number,
+    differences: readonly Difference[] = DIFFERENCES
+  ): Promise<Record<string, Outcome> | undefined> {
+    const askKubo = (one: Case): Promise<Outcome> => outcomeOf(kubo, one, one.callOfKubo ?? one.call)
+    const [theirs, proxy] = await Promise.all([askKubo(generated), outcomeOf(port, generated, generated.call)])
+    if (agree(theirs, proxy)) return undefined
+    const expected = await expectedOutcome(differences, generated, theirs, {
+      proxy,
+      usesKubo: port === connected,
+      askKubo
+    })
+    return agree(expected, proxy) ? undefined : { Kubo: theirs, expected, proxy }
+  }
+
   async function compare(command: string, proxy: number, count: number): Promise<void> {
     const names = ONLY === undefined ? Array.from({ length: count }, (_, at) => `${command}:${at}`) : [ONLY]
     const reports: string[] = []
@@ -122,15 +133,24 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
       for (const name of kept) if (name.startsWith(`${command}:`)) cases.push({ seed: Number(seed), name })
     for (const { seed, name } of cases) {
       const generated = generate(command, new Random(crc32(`${seed} ${name}`)), content)
-      const [theirs, ours] = await Promise.all([
-        outcomeOf(kubo, generated, generated.callOfKubo ?? generated.call),
-        outcomeOf(proxy, generated, generated.call)
-      ])
-      if (agree(theirs, ours)) continue
-      const expected = DIFFERENCES.reduce((outcome, each) => each.expect(generated, outcome, ours) ?? outcome, theirs)
-      if (!agree(expected, ours)) reports.push(report(seed, name, generated, theirs, ours))
+      const outcomes = await mismatch(generated, proxy)
+      if (outcomes !== undefined)
+        reports.push(report(`QUORATE_SEED=${seed} QUORATE_CASE=${name} npm test -- kubo/commands`, generated, outcomes))
     }
     if (reports.length > 0) assert.fail(`${reports.length} of ${cases.length} cases differ:\n${reports.join('\n')}`)
+  }
+
+  for (const difference of ONLY === undefined ? DIFFERENCES : []) {
+    it(`except: ${difference.reason}`, async () => {
+      const example = difference.example(content.named)
+      const outcomes = await mismatch(example, embedded)
+      if (outcomes !== undefined) assert.fail(report('The example has another outcome:', example, outcomes))
+      const others = DIFFERENCES.filter((other) => other !== difference)
+      assert.ok(
+        await mismatch(example, embedded, others),
+        'The example passes without this entry. Remove the entry, or give it an example that needs it'
+      )
+    })
   }
 
   for (const [command, { weight = 1 }] of Object.entries(COMMANDS)) {

@@ -5,6 +5,8 @@ import { type Call, linesOf, must, type Part } from './rpc.ts'
 export interface Content {
   /** The CIDs of DAGs that every node has. */
   readonly roots: readonly string[]
+  /** Some of the roots, for fixed cases. `tree` and `json` contain `file`, and `cbor` contains all three. */
+  readonly named: Readonly<Record<'tree' | 'treeOfVersion1' | 'inlineTree' | 'file' | 'json' | 'cbor', string>>
   /** Paths without `/ipfs/`, and the roots. */
   readonly paths: readonly string[]
   /** The paths of UnixFS files. */
@@ -75,5 +77,6 @@ export async function makeContent(kubo: number, others: readonly number[]): Prom
     ...['', '/file', '/list'].map((path) => json + path)
   ]
   const folders = inTrees(({ type }) => type === FOLDER)
-  return { roots, cars, files, folders, values, paths: [...roots, ...inTrees(() => true), ...values] }
+  const named = { tree: trees[0]!, treeOfVersion1: trees[1]!, inlineTree: trees[2]!, file, json, cbor }
+  return { roots, named, cars, files, folders, values, paths: [...roots, ...inTrees(() => true), ...values] }
 }

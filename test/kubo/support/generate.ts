@@ -273,7 +273,11 @@ export function generate(command: string, random: Random, content: Content): Cas
   if (given.args?.includes(`/ipfs/${ABSENT}`)) options.offline = 'true'
   // Go can send an empty type.
   const call = { command, ...given, options, ...(draw.chance(0.1) && { contentType: '' }) }
-  if (input !== copied) return { before: draw.before, call }
+  return input === copied ? inCopies(call) : { before: draw.before, call }
+}
+
+/** The case for a command that Kubo can only run on the copies in its mutable folder. */
+export function inCopies(call: Call): Case {
   const args = call.args?.map((path) => path.replace('/ipfs/', COPIES)) ?? []
   return { before: [], call, callOfKubo: { ...call, args } }
 }
