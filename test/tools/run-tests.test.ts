@@ -105,6 +105,18 @@ describe('the tiers of this repository', () => {
     assert.deepEqual(shared.flatMap(({ file, members }) => members ?? file).sort(), jobs.map(({ file }) => file).sort())
   })
 
+  it('let CI run a total loss, a voter that lost its data, a damaged log, a restart and the web page', () => {
+    assert.match(readFileSync(join(root, '.ci/run'), 'utf8'), /^npm test\nnpm run test:long$/m)
+    const inCi = GROUPS.flatMap((group) =>
+      (['quick', 'long'] as const).flatMap((tier) => jobsOf(root, group, { tier, words: [] }).map(({ file }) => file))
+    )
+    const required = ['total-loss', 'identity', 'damage', 'restart', 'ui'].map((name) => `test/e2e/${name}.e2e.ts`)
+    assert.deepEqual(
+      required.filter((file) => !inCi.includes(file)),
+      []
+    )
+  })
+
   it('contain each test file', () => {
     const jobs = GROUPS.flatMap((group) => TIERS.flatMap((tier) => jobsOf(root, group, { tier, words: [] })))
     const exclude = (path: string): boolean => /(node_modules|dist)$/.test(path)
