@@ -89,3 +89,15 @@ it('a peer in storing_peers waits for its server, and joins without an invitatio
   assert.equal(members.find(({ id }) => id === store.id)?.storing, 'counted')
   await until('the log has the setting', () => server.log.includes('admits by invitation only from now on'))
 })
+
+it('a peer in storing_peers becomes ready also if its own role is client', async (context) => {
+  const env = { CLUSTER_SECRET: secret() }
+  const [server, store] = await Promise.all([
+    Daemon.init({ name: 'server', env }),
+    Daemon.init({ name: 'store', env: { ...env, CLUSTER_ROLE: 'client' } })
+  ])
+  context.after(() => cleanUp([server, store]))
+  await server.start([], { CLUSTER_STORINGPEERS: store.id }).ready()
+  await store.start(['--bootstrap', server.address]).ready()
+  await untilStatus([store], await add(server, 'content'), 'pinned')
+})

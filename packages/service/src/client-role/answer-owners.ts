@@ -62,8 +62,7 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
     withIndex({ owner: await owners.set(owner, changes as OwnerChanges, writeOf(signal, stamp)) })
   )
   handle(methods.remove, async ({ owner, purgeTrash = false, stamp }, { signal }) => {
-    const call = { ...writeOf(signal, stamp), purgeTrash }
-    await owners.remove(owner, call)
+    await owners.remove(owner, { ...writeOf(signal, stamp), purgeTrash })
     return withIndex({})
   })
 

@@ -61,7 +61,7 @@ export function remoteOwners(parts: RemoteOwnersComponents): OwnersApi {
       (await write(parts, 'create an owner', methods.create, { owner, limits }, call)).owner,
     set: async (owner, changes, call) =>
       (await write(parts, 'change an owner', methods.set, { owner, changes }, call)).owner,
-    async remove(owner, { purgeTrash = false, ...call }: AbortOptions & { readonly purgeTrash?: boolean } = {}) {
+    async remove(owner, { purgeTrash = false, ...call } = {}) {
       // A server of an earlier release would purge the trash without a confirmation.
       if (!purgeTrash) {
         for await (const page of remoteOwnerClaims(parts).trashed(owner, { cids: [] }, call)) {

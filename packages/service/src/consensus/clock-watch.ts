@@ -3,7 +3,7 @@
  * each other, and a client asks one server for the status of all.
  */
 
-import { type AbortOptions, Tasks, Wakeup } from '@quorate/base'
+import { type AbortOptions, errorCode, Tasks, Wakeup } from '@quorate/base'
 import type { PeerIdString, RaftPeer } from '@quorate/client/api'
 import { type ClusterClock, jumpSince, type Reading } from '../cluster-clock.ts'
 
@@ -73,7 +73,7 @@ export class ClockWatch implements AsyncDisposable {
   }
 
   async #read(servers: readonly PeerIdString[], stopping: AbortSignal): Promise<void> {
-    const { ask, connected } = this.#parts
+    const { ask, connected, clock } = this.#parts
     const due = servers.filter((server) => connected().has(server))
     const signal = AbortSignal.any([stopping, AbortSignal.timeout(ANSWER_MS)])
     const askedMs = performance.now()
@@ -85,7 +85,12 @@ export class ClockWatch implements AsyncDisposable {
       }
       await Promise.allSettled(due.map(readOne))
     } else if (due.length > 0) {
-      for (const status of await Array.fromAsync(ask.all({ signal })).catch(() => [])) this.#note(status, askedMs)
+      try {
+        for (const status of await Array.fromAsync(ask.all({ signal }))) this.#note(status, askedMs)
+      } catch (error) {
+        // The cluster has admitted this client only to store. It sets no deadlines, and must not wait for the time.
+        if (errorCode(error) === 'forbidden' && !clock.isKnown) clock.set([], true)
+      }
     }
     this.#publish(true)
   }

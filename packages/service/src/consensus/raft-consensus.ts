@@ -44,7 +44,7 @@ import {
 } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
-import { checkCommand, decodeOperation } from '../state/read-op.ts'
+import { checkCommand } from '../state/read-op.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
 import { holderOf, type SeriesWrite } from '../state/series.ts'
 import { classifyFailure, LeaderReplacedError, SessionEndedError } from './failures.ts'
@@ -489,8 +489,7 @@ export class RaftConsensus {
   /** Proposes an operation that another peer has sent. A failure is returned, because it must not affect the other operations of the call. */
   async #proposeForPeer(op: Uint8Array, signal: AbortSignal): Promise<ProposeOutcome> {
     try {
-      checkCommand(op)
-      const { removal } = decodeOperation(op)
+      const { removal } = checkCommand(op)
       const dated = removal === undefined ? op : await onClusterTime(op, removal, signal)
       const { index, result } = await proposeHere(this.#components.raft, dated, signal)
       return { index, result }

@@ -4,7 +4,7 @@ import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
 import { clusterClock } from '../cluster-clock.ts'
 import type { OwnerLog } from '../consensus/owner-log.ts'
-import type { OwnersApi, Pins } from '../ports.ts'
+import type { OwnerRemovalOptions, OwnersApi, Pins } from '../ports.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import type { StoredOwner } from '../state/stored-owner.ts'
 
@@ -57,7 +57,7 @@ export class LocalOwners implements OwnersApi {
     return await this.get(name, call)
   }
 
-  remove(name: string, call?: Parameters<OwnerLog['remove']>[1]): Promise<void> {
+  remove(name: string, call?: OwnerRemovalOptions): Promise<void> {
     return this.#parts.log.remove(name, call)
   }
 }

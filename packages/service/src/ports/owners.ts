@@ -23,8 +23,13 @@ export interface OwnersApi {
   create(name: string, limits: OwnerLimits, call?: AbortOptions): Promise<Owner>
   /** Removes nothing, even if the owner has more than the new limits allow. */
   set(name: string, changes: OwnerChanges, call?: AbortOptions): Promise<Owner>
-  /** Fails while the owner has claims or names. Also ends its tokens, and empties its trash. */
-  remove(name: string, call?: AbortOptions): Promise<void>
+  /** Fails while the owner has content or names. Also ends its tokens. */
+  remove(name: string, call?: OwnerRemovalOptions): Promise<void>
+}
+
+export interface OwnerRemovalOptions extends AbortOptions {
+  /** Also deletes the content that the owner's trash keeps, and its uploads without a pin. @default false */
+  readonly purgeTrash?: boolean
 }
 
 /** What one owner has of a CID. It says nothing of other holders. */

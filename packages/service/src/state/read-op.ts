@@ -260,11 +260,12 @@ const decodeUnpinned = (cidBytes: CidBytes): DecodedPinChange => ({
  *
  * @throws {BadRequestError}
  */
-export function checkCommand(payload: Uint8Array): void {
+export function checkCommand(payload: Uint8Array): DecodedOperation {
   const operation = decodeOperation(payload)
   const changes = operation.kind === 'batch' ? operation.changes : [operation]
   for (const change of changes) if (change.kind === 'pin') checkPin(change.pin)
   if (operation.kind === 'series-write' && operation.pin !== undefined) checkPin(operation.pin)
   if ('owner' in operation) for (const { pin } of claimsIn(operation)) checkPin(pin)
   if (operation.kind === 'reallocate') checkAllocations(operation.to)
+  return operation
 }

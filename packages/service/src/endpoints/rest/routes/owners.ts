@@ -11,10 +11,7 @@ export function ownerRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'owners
   )
   server.object(routes.ownerGet, ({ params, signal }) => peer.owners.get(params.name, { signal }))
   server.object(routes.ownerSet, ({ params, body, signal }) => peer.owners.set(params.name, body, { signal }))
-  server.none(routes.ownerRemove, ({ params, query, signal }) => {
-    const call = { ...query, signal }
-    return peer.owners.remove(params.name, call)
-  })
+  server.none(routes.ownerRemove, ({ params, query, signal }) => peer.owners.remove(params.name, { ...query, signal }))
   server.object(routes.ownOwner, async ({ sender, signal }) => {
     if (sender?.owner === undefined)
       throw new ApiError('owner-not-found', 'the caller is one of the operators, and not an owner')
