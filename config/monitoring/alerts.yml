@@ -82,6 +82,14 @@ groups:
           summary: "{{ $labels.job }} is more than 10 minutes behind datacenter {{ $labels.from }}"
           description: Run quorate-ctl doctor in both datacenters.
 
+      - alert: QuorateMirrorOrphaned
+        expr: quorate_mirror_orphaned_pins > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} may have the last copies of pins that datacenter {{ $labels.from }} has lost"
+          description: Run quorate-ctl mirrors.
+
       - alert: QuorateBackupOverdue
         expr: max by (job) (quorate_backup_overdue) == 1
         for: 5m

@@ -52,6 +52,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
   const ofOwner = { owner: 'blog', after: 1 }
   return {
     'Peer.info': null,
+    'Mirrors.identity': null,
+    'Mirrors.decide': { from: 'dc2', decision: 'keep' },
     'Peer.passOn': { to: 'no peer', method: 'Tracker.count', payload: Uint8Array.of(0xf6), timeoutMs: 1000 },
     'Peer.duplicates': { session: joiner.session },
     'Cluster.membership': { name: id, life: { boot: 1, bootId: '3'.repeat(16), term: 1, lastIndex: 1 } },

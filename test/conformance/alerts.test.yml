@@ -17,6 +17,7 @@ tests:
       - { series: 'ipfscluster_informer_disk{job="quorate-good",instance="a"}', values: 5000000000+0x120 }
       - { series: 'ipfscluster_informer_disk{job="quorate-good",instance="b"}', values: -5000+0x120 }
       - { series: 'quorate_mirror_lag_seconds{job="quorate-good",instance="a",from="dc2"}', values: 1+0x120 }
+      - { series: 'quorate_mirror_orphaned_pins{job="quorate-good",instance="a",from="dc2"}', values: 0+0x120 }
       - { series: 'quorate_backup_damaged{job="quorate-good",instance="a"}', values: 0+0x120 }
       - { series: 'quorate_backup_overdue{job="quorate-good",instance="a"}', values: 0+0x117 1+0x3 }
       - { series: 'quorate_backup_failing{job="quorate-good",instance="a",cause="target"}', values: 0+0x117 1+0x3 }
@@ -32,6 +33,7 @@ tests:
       - { series: 'ipfscluster_pins_pin_error{job="quorate-bad",instance="a"}', values: 1+0x120 }
       - { series: 'ipfscluster_informer_disk{job="quorate-bad",instance="a"}', values: 0+0x120 }
       - { series: 'quorate_mirror_lag_seconds{job="quorate-bad",instance="a",from="dc2"}', values: 0+60x120 }
+      - { series: 'quorate_mirror_orphaned_pins{job="quorate-bad",instance="a",from="dc2"}', values: 2+0x120 }
       - { series: 'quorate_backup_damaged{job="quorate-bad",instance="a"}', values: 1+0x120 }
       - { series: 'quorate_backup_overdue{job="quorate-bad",instance="a"}', values: 1+0x120 }
       - { series: 'quorate_backup_failing{job="quorate-bad",instance="a",cause="target"}', values: 1+0x120 }
@@ -52,6 +54,7 @@ tests:
           - { labels: '{job="quorate-bad",alertname="QuoratePinErrors"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateStorageLow"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateMirrorBehind"}', value: 1 }
+          - { labels: '{job="quorate-bad",alertname="QuorateMirrorOrphaned"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateBackupOverdue"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateBackupDamaged"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateBackupFailing"}', value: 1 }

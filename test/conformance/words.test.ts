@@ -16,7 +16,8 @@ const STANDARD_WORDS: Readonly<Record<string, string>> = {
   '(?<!half[- ])life(?![- ]cycle|[- ]of[- ]a[- ]pin)': 'incarnation, or start',
   'twins?': 'duplicate identity',
   'obstacles?': 'reason, or blocker',
-  'found(?:ing|ers?|ed)': 'bootstrap',
+  // The glossary defines the founding ID.
+  'found(?:ing(?![- ]IDs?\\b)|ers?|ed)': 'bootstrap',
   'voices?': 'suffrage',
   'far nodes?': 'remote IPFS node',
   'scouts?': 'availability probe',

@@ -1,20 +1,19 @@
 /** Upgrades a cluster of each earlier release of the manual under load, one peer at a time where it allows that. The release is built from the git history. */
 
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { copyFileSync, existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { createClient } from '@quorate/client'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
 import { makeLeader } from './support/released-folders.ts'
+import { buildRelease } from './support/releases.ts'
 import { addSharded, collectAll, succeed } from './support/sharded.ts'
 import { tier } from './support/tier.ts'
 
@@ -35,30 +34,6 @@ const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS
 const FIRST = RELEASES.at(-1)!
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
-const root = fileURLToPath(new URL('../..', import.meta.url))
-
-/** Builds the sources of the release with the libraries of its own lock file. */
-function buildRelease(folder: string, commit: string): Programs {
-  const archive = join(folder, 'release.tar')
-  execFileSync('git', ['-C', root, 'archive', '-o', archive, commit])
-  execFileSync('tar', ['-xf', archive, '-C', folder])
-  // The root has only the tools of the tests.
-  const options = ['--workspaces', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
-  execFileSync('npm', ['ci', ...options, '--loglevel=error'], { cwd: folder })
-  if (!existsSync(join(folder, 'packages/quorate'))) {
-    const source = (name: string): string[] => [
-      process.execPath,
-      '--conditions=quorate-source',
-      join(folder, `packages/checkout/${name}.mjs`)
-    ]
-    return { service: source('service'), ctl: source('ctl') }
-  }
-  const dist = join(folder, 'built/dist')
-  execFileSync(process.execPath, ['--conditions=quorate-source', join(folder, 'packages/quorate/build.ts'), dist])
-  copyFileSync(join(folder, 'packages/quorate/package.json'), join(folder, 'built/package.json'))
-  const program = (name: string): string[] => [process.execPath, join(dist, `quorate-${name}.js`)]
-  return { service: program('service'), ctl: program('ctl') }
-}
 
 /** Lets the release share shards between two roots, publish versions and make a backup. @returns the check after the upgrade */
 async function shareContent(peer: Daemon, folder: string): Promise<(peers: readonly Daemon[]) => Promise<void>> {

@@ -506,6 +506,17 @@ export class QuorateClient {
     return this.#send.stream(routes.mirrors, {}, {}, options)
   }
 
+  /** Keeps or releases the copies of pins that the datacenter `from` has lost in a rebuild. */
+  async decideMirror(from: string, decision: api.MirrorDecision, options: AbortOptions = {}): Promise<void> {
+    const route = { keep: routes.mirrorKeep, release: routes.mirrorRelease }[decision]
+    await this.#send.nothing(route, { name: from }, {}, options)
+  }
+
+  /** Returns the IDs of the cluster. @throws {ApiError} `route-not-found` from a release before 0.13.0 */
+  async identity(options: AbortOptions = {}): Promise<api.ClusterIdentity> {
+    return await this.#send.object(routes.identity, {}, {}, options)
+  }
+
   /** Lists the background work of the peer that answers. @throws {ApiError} `route-not-found` from a release before 0.4.0 */
   workers(options: AbortOptions = {}): AsyncGenerator<api.WorkerStatus> {
     return this.#send.stream(routes.workers, {}, {}, options)

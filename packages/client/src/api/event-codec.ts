@@ -37,7 +37,9 @@ const stateEvent = {
   leader: s.unlessBlank(s.peerId),
   members: s.list(memberCodec),
   /** The newest first. */
-  alerts: s.list(alertCodec)
+  alerts: s.list(alertCodec),
+  /** The founding ID of the cluster. Only a server sends it. */
+  foundingId: s.optional(s.text)
 }
 /** The first event of each stream. Later events say what changes. */
 export interface StateEvent extends s.Shape<typeof stateEvent> {}

@@ -77,6 +77,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ),
       ...unasked.map(({ name }) => name)
     ]),
+    ...orphanedCopies(facts),
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
@@ -243,6 +244,18 @@ function pins(facts: Facts): Finding[] {
   })
   return [...alerts, ...stuck, ...lackingCopies(facts)]
 }
+
+/** Nothing unless a mirrored datacenter has lost pins. */
+const orphanedCopies = ({ alerts }: Facts): Finding[] =>
+  alerts
+    .filter(({ name }) => name === 'mirror')
+    .map(({ value }) =>
+      problem(
+        'mirrors',
+        value,
+        'these may be the last copies. See "If the source is rebuilt" in docs/operate/datacenters.md'
+      )
+    )
 
 function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice }: Finding): string {
   const line = `${warning ? 'warning' : isUnknown ? 'unknown' : ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}`

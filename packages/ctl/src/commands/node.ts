@@ -5,6 +5,7 @@ import {
   logLevels,
   type MirrorStatus,
   mirrorCodec,
+  mirrorDecisions,
   peerInfoCodec,
   reloadOutcomeCodec
 } from '@quorate/client'
@@ -22,6 +23,8 @@ const mirrorRow = ({ from, state, lagMs, copied, removed, refused, error }: Mirr
   String(refused),
   error
 ]
+
+const FATES = { keep: 'are kept', release: 'are being removed' } as const
 
 const consulLevels: ReadonlyMap<string, string> = new Map([
   ['trace', 'debug'],
@@ -84,10 +87,29 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'mirrors',
     describe: 'Show how far the pins of other datacenters are copied',
-    run: async (_args, context) => {
+    options: {
+      keep: {
+        type: 'string',
+        describe: 'Keep the copies of pins that this datacenter has lost in a rebuild, and end the alert'
+      },
+      release: { type: 'string', describe: 'Remove the copies of pins that this datacenter has lost in a rebuild' }
+    },
+    run: async (args, context) => {
+      const [decision, other] = mirrorDecisions.filter((name) => args.has(name))
+      if (other !== undefined) throw new CtlError('--keep and --release cannot be used together')
+      if (decision !== undefined) {
+        const from = args.text(decision)
+        if (from === '') throw new CtlError(`--${decision} needs the name of a datacenter`)
+        await context.client.decideMirror(from, decision, { signal: context.signal })
+        if (!context.json) await context.io.writeOut(`The orphaned copies of ${printable(from)} ${FATES[decision]}.\n`)
+        return
+      }
       const found = await Array.fromAsync(context.client.mirrors({ signal: context.signal }))
       const header = ['From', 'State', 'Lag', 'Copied', 'Removed', 'Refused', 'Error']
       await printColumns(context, mirrorCodec, found, header, mirrorRow)
+      for (const { from, orphaned, decision } of context.json ? [] : found)
+        if (decision !== undefined)
+          await context.io.writeOut(`The orphaned copies of ${printable(from)} (${orphaned}) ${FATES[decision]}.\n`)
     }
   },
   {

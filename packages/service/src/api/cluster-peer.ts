@@ -49,6 +49,7 @@ export interface ClusterPeerComponents
   readonly denials: Denials
   readonly search: ClusterPeer['takedown']['search']
   readonly erasures: ErasureLog
+  readonly mirrors: ClusterPeer['mirrors']
   readonly erasing: Pick<Erasing, 'progress' | 'refused'>
   readonly workers: Pick<Workers, 'list'>
 }
@@ -105,6 +106,13 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     id: init.id,
     version: init.version,
     health,
+    mirrors: {
+      identity: (call) => components.mirrors.identity(call),
+      async decide(from, decision, call) {
+        refuseFollower()
+        await components.mirrors.decide(from, decision, call)
+      }
+    },
     trash: {
       list: (selection, call) => components.trash.list(selection, call),
       async *restore(selection, call) {

@@ -40,7 +40,7 @@ export async function moveStrayData(config: ServiceConfig, log?: Logger): Promis
 
 /**
  * Takes the list of pins that this peer holds from the latest backup, if it is that of the same cluster. So the peer removes those that were unpinned
- * while it was not a member, and they do not use its disk forever.
+ * while it was not a member, and they do not use its disk forever. The caller has checked that the cluster was not rebuilt.
  */
 export async function takeTrackerBack({ folder, consensus }: ServiceConfig, clusterId: string): Promise<void> {
   const { tracker } = folderLayout(folder)

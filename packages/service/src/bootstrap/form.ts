@@ -1,5 +1,6 @@
 /** Forms a new cluster of this server alone (`--bootstrap-single`, or no option at all), or of the servers in `init_peerset`. */
 
+import { writeFoundingId } from '../data-folder/founding-file.ts'
 import {
   bootstrapGroup,
   clusterIdOfPeerset,
@@ -32,6 +33,7 @@ export async function formCluster(
   const clusterId = alone ? randomClusterId() : clusterIdOfPeerset(plan.voters)
   const group = alone ? newGroup(clusterId, network.id) : bootstrapGroup(clusterId)
   await moveStrayData(config, log)
+  await writeFoundingId(config.folder, undefined)
   await writeGroup(raft.dataFolder, group)
   log.info(
     { clusterId, voters: plan.voters },

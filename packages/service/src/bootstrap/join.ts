@@ -7,6 +7,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorCode, errorMessage, type Logger } from '@quorate/base'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
+import { writeFoundingId } from '../data-folder/founding-file.ts'
 import {
   type Group,
   nameIn,
@@ -22,10 +23,11 @@ import type { ClusterHost } from '../network/host.ts'
 import type { Network } from '../network/network.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import { backUpData, backUpImport, takeTrackerBack } from './back-up-data.ts'
+import { backUpData, backUpImport } from './back-up-data.ts'
 import type { BootstrapContext, ServerData } from './context.ts'
 import { listOldPins } from './old-pins.ts'
 import type { Plan } from './plan.ts'
+import { keepContentOfServer } from './rebuilt-cluster.ts'
 
 /** An answer to a join comes after the target has found its leader and committed a change. */
 export const JOIN_MARGIN_MS = 5_000
@@ -162,9 +164,10 @@ export async function startAsLearner(
   await writeMembership(config.folder, { clusterId, state: 'member' })
   await writeGroup(config.consensus.raft.dataFolder, group)
   if (backup !== undefined) await tellOldPins(backup, clusterId, log)
-  await takeTrackerBack(config, clusterId).catch((error: unknown) => {
+  await keepContentOfServer(config, answer, log).catch((error: unknown) => {
     log.warn({ error: errorMessage(error) }, 'pins that were removed while this peer was not a member stay on its disk')
   })
+  await writeFoundingId(config.folder, answer.founding?.id)
   log.info({ clusterId, peers: knownPeers.length }, 'joined as a learner: this peer votes once it has caught up')
   return { group, fresh: true, bootstrap: undefined, knownPeers, forming: false }
 }

@@ -7,6 +7,7 @@ import { agree, formCluster } from './form.ts'
 import { joinCluster } from './join.ts'
 import type { Plan } from './plan.ts'
 import { EMPTY_DISK, makePlan } from './read-folder.ts'
+import { refuseRebuiltCluster } from './rebuilt-cluster.ts'
 import { rejoinCluster } from './rejoin.ts'
 import { formOrJoin } from './wait-for-cluster.ts'
 
@@ -49,6 +50,7 @@ export async function bootstrapServer(context: BootstrapContext): Promise<Server
   if (data === 'removed') return { type: 'removed', clusterId: plan.type === 'rejoin' ? plan.clusterId : undefined }
   const { group, fresh, bootstrap, forming } = data
   context.setStep('it is starting')
+  if (plan.type === 'restart') await refuseRebuiltCluster(group, context)
   context.bootstrapExpect.setCluster(group.clusterId)
   await pool.setCluster(group.clusterId)
   if (isDamaged) {

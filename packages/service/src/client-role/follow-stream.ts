@@ -6,6 +6,7 @@
 import { pause, Wakeup } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
+import { foundingIn } from '../consensus/founding-id.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import { isInviteOnlyIn } from '../members/admissions.ts'
 import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
@@ -111,6 +112,7 @@ async function* follow(
   const hasDenials = (): boolean => which === 'own' && denialSender.hasNews(storedNames.denials.all)
   const unwatchDenials = storedNames.denials.watch(() => news.wake())
   let told: RowMembers | undefined
+  let toldFoundingId: string | undefined
   const tokenSender = new TokenSender(takesTokenChanges)
   try {
     while (!signal.aborted) {
@@ -122,12 +124,14 @@ async function* follow(
       const leader = consensus.leader()
       const isStoring = records.get(peer)?.storing !== undefined
       const tokens = (): TokenTable => (isStoring ? TokenTable.empty : readTokens())
+      const foundingId = foundingIn(records)?.id
       yield {
         // The state publishes its changes a moment before the raft package counts them as applied.
         index: Math.max(lastIndex, nextIndex === undefined ? appliedIndex : Math.min(appliedIndex, nextIndex - 1)),
         pinCount: pins.count(),
         ...(leader === undefined ? {} : { leader }),
         ...(isInviteOnlyIn(records) && { inviteOnly: true }),
+        ...(foundingId !== toldFoundingId && { foundingId }),
         changes,
         ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
         ...tokenSender.take(tokens()),
@@ -135,6 +139,7 @@ async function* follow(
         ...(hasDenials() && { denials: denialSender.take(storedNames.denials.all) })
       }
       told = members
+      toldFoundingId = foundingId
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
       const hasTokens = tokenSender.hasNews(tokens())
       if (queue.length === 0 && !hasNames() && !hasTokens && !hasDenials()) await news.wait(FOLLOW_INTERVAL_MS, signal)

@@ -33,6 +33,8 @@ export interface FollowerComponents {
   readonly onMembers: (members: readonly FollowedMember[]) => void
   /** The cluster admits by invitation only. Called after `onMembers`. */
   readonly onInviteOnly: () => void
+  /** Must not reject. */
+  readonly onFoundingId?: (id: string) => Promise<void>
   readonly onTokens: (news: TokenNews) => void
   readonly names: Pick<NameReceiver, 'receive'>
   readonly denials: Pick<DenialReceiver, 'receive' | 'isReceived'>
@@ -106,6 +108,7 @@ export class Follower {
         if (denials !== undefined) this.#parts.denials.receive(denials)
         isFirst = false
         onAnswer()
+        if (row.foundingId !== undefined) await this.#parts.onFoundingId?.(row.foundingId)
         // First, so that the tracker reads a state in which the changes are made.
         seen.through(row.index)
         if (row.members !== undefined) onMembers(row.members)

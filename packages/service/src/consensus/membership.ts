@@ -12,7 +12,7 @@
 
 import type { AbortOptions, Logger } from '@quorate/base'
 import { Lock, retry } from '@quorate/base'
-import { ApiError, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
+import { ApiError, type Founding, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
 import { notInvited, type Trust } from '../access/trust.ts'
 import { IdentityInUseError } from '../errors.ts'
@@ -20,6 +20,7 @@ import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { encodeOperation, type OpResult } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
+import { foundingIn } from './founding-id.ts'
 import type { Grants } from './grants.ts'
 import { namesIn, namesOf, peersOf } from './member-names.ts'
 import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'
@@ -59,6 +60,7 @@ export interface JoinRequest {
 
 export interface JoinAnswer {
   readonly clusterId: string
+  readonly founding?: Founding | undefined
   /** True if the joining peer already is a member and has its data. Nothing was changed. */
   readonly alreadyMember: boolean
   readonly peers: { id: string; peername: string; addresses: string[] }[]
@@ -133,7 +135,12 @@ export class Membership {
     }
     const index = this.parts.raft.status().commitIndex
     const proof = await this.parts.grants.issue(peer, index)
-    return { clusterId: this.clusterId, alreadyMember, peers: this.members(), index, proof }
+    return { clusterId: this.clusterId, founding: this.founding(), alreadyMember, peers: this.members(), index, proof }
+  }
+
+  /** According to the state of this server. */
+  founding(): Founding | undefined {
+    return foundingIn({ get: (id) => this.parts.records().find(({ peerId }) => peerId === id) })
   }
 
   /**

@@ -25,6 +25,7 @@ export interface ClusterWatchComponents {
   readonly members: Members
   readonly pins: Pick<PinsetReader, 'count'>
   readonly leader: () => PeerIdString | undefined
+  readonly foundingId?: (() => string | undefined) | undefined
   readonly logger: Logger
 }
 
@@ -50,8 +51,10 @@ export class ClusterWatch {
 
   /** What the reader of later events has to know. */
   state(): StateEvent {
+    const foundingId = this.#parts.foundingId?.()
     return {
       type: 'state',
+      ...(foundingId !== undefined && { foundingId }),
       pins: this.#parts.pins.count(),
       leader: this.#leader,
       members: [...this.#members.values()],

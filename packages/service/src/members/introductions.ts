@@ -84,6 +84,7 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
     const client = components.isClient(peer)
     const answer = {
       clusterId,
+      founding: membership.founding(),
       confirmed,
       member: names.length > 0,
       names,

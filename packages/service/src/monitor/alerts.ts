@@ -1,5 +1,5 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, or the cluster has no leader. The
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, a mirror has orphaned copies, or the cluster has no leader. The
  * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
  * can ask any of them. Read by `health.ts`.
  */
@@ -37,6 +37,7 @@ export interface Problem {
     | 'lost_writes'
     | 'leader'
     | 'backup'
+    | 'mirror'
   /** The affected peer. */
   readonly peer: PeerIdString
   readonly reason: string
@@ -54,6 +55,8 @@ export interface AlertsComponents {
   readonly electionProblem: () => string
   /** Undefined if no server has a schedule. */
   readonly backups?: () => BackupSchedule | undefined
+  /** What the mirrors need from an operator, according to the metric of a peer. Empty if nothing. */
+  readonly mirrorAlertOf?: (peer: PeerIdString) => string
   readonly logger: Logger
   /** @default the system's */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
@@ -69,6 +72,9 @@ export function findProblems(components: AlertsComponents): Problem[] {
     if (!isAlive(peer)) problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
     else for (const [name, reason] of reportedProblems(peer, monitor)) problems.push({ name, peer, reason })
   }
+  const leading = leader()
+  const ofMirrors = leading && components.mirrorAlertOf?.(leading)
+  if (ofMirrors) problems.push({ name: 'mirror', peer: leading, reason: ofMirrors })
   const schedule = backups?.()
   if (schedule !== undefined && backupsFail(schedule)) {
     // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.

@@ -1,7 +1,7 @@
 /** The parts of a peer, as the endpoints see them. */
 
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
+import type { ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
 import type { BackupApi } from './backups.ts'
 import type { ContentApi } from './content.ts'
 import type { PeersApi } from './members.ts'
@@ -12,6 +12,13 @@ import type { PinsApi, SizesApi } from './pins.ts'
 import type { DenialsApi, TakedownApi } from './takedown.ts'
 import type { TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
+
+export interface MirrorsApi {
+  /** What the mirrors of other datacenters recognize this cluster by. @throws if no majority confirms it */
+  identity(options?: AbortOptions): Promise<ClusterIdentity>
+  /** Decides about the orphaned copies of the datacenter `from`. @throws {BadRequestError} if there are none */
+  decide(from: string, decision: MirrorDecision, options?: AbortOptions): Promise<void>
+}
 
 /** What the endpoints call (`api/cluster-peer.ts`). */
 export interface ClusterPeer {
@@ -31,6 +38,7 @@ export interface ClusterPeer {
   readonly ownerClaims: OwnerClaims
   readonly denials: DenialsApi
   readonly takedown: TakedownApi
+  readonly mirrors: MirrorsApi
   /** The same peer as one owner sees it (`api/owner/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */

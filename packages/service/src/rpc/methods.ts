@@ -6,6 +6,7 @@
  * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
+import { mirrorDecisions } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
@@ -22,6 +23,7 @@ import {
   duplicate,
   encoded,
   followed,
+  founding,
   healthMetric,
   joined,
   joiner,
@@ -100,6 +102,7 @@ export const rpcMethods = {
       z.object({ name: nodeName, life: nodeStart.optional() }).nullable(),
       {
         clusterId: z.string(),
+        founding,
         /** Whether a leader has confirmed the answer, which takes a quorum. Otherwise it may be outdated. */
         confirmed: z.boolean(),
         member: z.boolean(),
@@ -155,6 +158,16 @@ export const rpcMethods = {
       'member',
       { after: count.optional(), knowsStoring: z.boolean().optional(), takesTokenChanges: z.boolean().optional() },
       followed
+    )
+  },
+  /** `MirrorsApi`. Clients ask a server, and a server passes a decision on to the leader. */
+  mirrors: {
+    identity: unary('Mirrors.identity', 'member', nothing, { clusterId: z.string(), founding }),
+    decide: unary(
+      'Mirrors.decide',
+      'member',
+      { from: z.string().max(1024), decision: z.enum(mirrorDecisions) },
+      nothing
     )
   },
   ...clientMethods,

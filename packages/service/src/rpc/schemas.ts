@@ -227,8 +227,12 @@ export const joiner = {
   returns: z.boolean().optional()
 }
 
+/** See `consensus/founding-id.ts`. Missing in older releases, and while the cluster has none. */
+export const founding = z.object({ id: z.string().max(128), foundedAtMs: count.exactOptional() }).optional()
+
 export const joined = z.object({
   clusterId: z.string(),
+  founding,
   alreadyMember: z.boolean(),
   peers: z.array(member),
   index: count,
@@ -293,6 +297,7 @@ export const followed = z.object({
   /** The number of pins there. */
   pinCount: count,
   leader: peerId.optional(),
+  foundingId: z.string().max(128).optional(),
   /** The cluster admits by invitation only. */
   inviteOnly: z.boolean().optional(),
   /** Changes of pins that the caller holds, or held before; of all pins for `Pins.changes`. */

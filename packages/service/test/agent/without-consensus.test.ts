@@ -127,6 +127,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
         } as unknown as ClusterPeer['denials'],
         serverSearch: {} as ServerSearch,
         erasures: {} as ErasureLog,
+        mirrors: {} as ClusterPeer['mirrors'],
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,

@@ -172,6 +172,7 @@ function setUp({
       >['denials'],
       search: () => ReadableStream.from([]),
       erasures: {} as Parameters<typeof createClusterPeer>[0]['erasures'],
+      mirrors: {} as ReturnType<typeof createClusterPeer>['mirrors'],
       erasing: { progress: () => assert.fail('not used'), refused: () => undefined },
       ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],

@@ -1,9 +1,9 @@
 /** The health of the cluster, its metrics and its background work. */
 
 import { alertsCodec, bandwidthCodec, connectGraphCodec, metricNamesCodec, peerMetricsCodec } from '../health-codec.ts'
-import { mirrorCodec } from '../mirror-codec.ts'
+import { clusterIdentityCodec, mirrorCodec } from '../mirror-codec.ts'
 import { workerCodec } from '../worker-codec.ts'
-import { objectOf, route, streamOf } from './declare.ts'
+import { nothing, objectOf, route, streamOf } from './declare.ts'
 import { nameParams } from './parameters.ts'
 
 export const healthRoutes = {
@@ -39,6 +39,26 @@ export const healthRoutes = {
     answer: streamOf(mirrorCodec),
     meaning:
       'How far this datacenter has [copied the pins of others](../operate/datacenters.md#mirrors). Not part of IPFS Cluster’s API.'
+  }),
+  mirrorKeep: route('POST', '/mirrors/:name/keep', {
+    role: 'admin',
+    params: nameParams,
+    answer: nothing,
+    meaning:
+      'Keeps the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) of the datacenter with this name, and ends their alert.'
+  }),
+  mirrorRelease: route('POST', '/mirrors/:name/release', {
+    role: 'admin',
+    params: nameParams,
+    answer: nothing,
+    meaning:
+      'Lets the mirror remove the orphaned copies of the datacenter with this name. It does so in the background.'
+  }),
+  identity: route('GET', '/identity', {
+    role: 'read',
+    answer: objectOf(clusterIdentityCodec),
+    meaning:
+      'The cluster ID and the [founding ID](../decisions/0072-the-founding-id.md), confirmed by a majority of the servers. Not part of IPFS Cluster’s API.'
   }),
   // Like the log, the errors may contain paths and addresses.
   workers: route('GET', '/workers', {

@@ -2,10 +2,11 @@
  * Creates the parts that only a client has. It has neither consensus nor the pinset, and asks a server instead (`client-role/`).
  */
 
-import { retry, untilAborted } from '@quorate/base'
+import { errorMessage, retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
 import type { ClientBootstrap } from '../../bootstrap/client.ts'
+import { isRebuilt, keepContentOfClient } from '../../bootstrap/rebuilt-cluster.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { DenialReceiver } from '../../client-role/followed-denials.ts'
@@ -16,6 +17,7 @@ import { Follower } from '../../client-role/follower.ts'
 import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { remoteDenials } from '../../client-role/remote-denials.ts'
 import { remoteErasures } from '../../client-role/remote-erasures.ts'
+import { remoteMirrors } from '../../client-role/remote-mirrors.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
 import { remoteOwnerClaims, remoteOwners } from '../../client-role/remote-owners.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
@@ -30,6 +32,7 @@ import { clusterClock } from '../../cluster-clock.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { ClockWatch } from '../../consensus/clock-watch.ts'
 import { WriteSession } from '../../consensus/write-session.ts'
+import { writeFoundingId } from '../../data-folder/founding-file.ts'
 import type { ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
@@ -53,8 +56,8 @@ export interface ClientInit extends ClientBootstrap, Pick<OpenNode, 'config' | '
   readonly signal: AbortSignal
   /** Called when the servers or their addresses have changed. */
   readonly onServers: (servers: readonly ServerAddresses[]) => void
-  /** A leader has confirmed that this peer is not a client of the cluster any more. */
-  readonly onRemoved: () => void
+  /** A leader has confirmed that this peer is not a client of the cluster any more. @param byRebuild - it is a new cluster with the same ID */
+  readonly onRemoved: (byRebuild: boolean) => void
 }
 
 /** @param parts - stops what this starts */
@@ -104,9 +107,9 @@ export async function openClientParts(
     onMembers,
     onInviteOnly: () => members.setInviteOnly(),
     onTokens: tokens.receive,
+    onFoundingId: (id) => noteFoundingId(init, id),
     onRefused: async (server, signal) => {
-      wasRemoved ||= await isRemoved(init, server, signal)
-      if (wasRemoved) init.onRemoved()
+      wasRemoved ||= await tellIfRemoved(init, server, signal)
     }
   })
   return {
@@ -122,6 +125,7 @@ export async function openClientParts(
       denials: remoteDenials({ rpc, link, seen, pins }, denials),
       serverSearch: remoteSearch(link),
       erasures: remoteErasures({ link, seen }),
+      mirrors: remoteMirrors(link),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
@@ -242,9 +246,12 @@ async function openPins(
   if (!joined) {
     // The servers let a storing member in only once all of them have started.
     const findMs = onlyStores ? Number.POSITIVE_INFINITY : JOIN_MS
-    numbers.opened(
-      await link.ask('join the cluster', { signal, findMs }, (server, signal) => join(server, false, signal))
-    )
+    const session = await link.ask('join the cluster', { signal, findMs }, async (server, signal) => {
+      // Before the join, so that a crash between the two cannot leave a member with the list of pins of an earlier cluster.
+      await keepContentOfClient(config, await askMembership(network, server, signal), logger('cluster'))
+      return await join(server, false, signal)
+    })
+    numbers.opened(session)
     logger('cluster').info({ clusterId }, 'joined the cluster as a client')
   }
   const openSession = (server: PeerIdString, signal: AbortSignal): Promise<number> => join(server, true, signal)
@@ -287,16 +294,26 @@ function answerMembership({ network, clusterId }: ClientInit, members: ClientMem
   }))
 }
 
-/** Whether a server has confirmed with the leader that this peer is not a client of the cluster any more. */
-async function isRemoved(
-  { network, clusterId }: ClientInit,
+const askMembership = ({ rpc }: ClientInit['network'], server: PeerIdString, signal: AbortSignal) =>
+  rpc.call(server, rpcMethods.cluster.membership, null, { signal, timeoutMs: MEMBERSHIP_TIMEOUT_MS })
+
+/** Calls `onRemoved` if a server has confirmed with the leader that this peer is not a client of the cluster any more. @returns whether it has */
+async function tellIfRemoved(
+  { config, network, clusterId, onRemoved }: ClientInit,
   server: PeerIdString,
   signal: AbortSignal
 ): Promise<boolean> {
-  const options = { signal, timeoutMs: MEMBERSHIP_TIMEOUT_MS }
-  const answer = await network.rpc.call(server, rpcMethods.cluster.membership, null, options)
-  return answer.clusterId === clusterId && answer.confirmed && answer.client === false
+  const answer = await askMembership(network, server, signal)
+  if (answer.clusterId !== clusterId || !answer.confirmed || answer.client !== false) return false
+  onRemoved(await isRebuilt(config.folder, answer.founding))
+  return true
 }
+
+/** A client must also follow on a full disk. It tries again with its next connection to a server. */
+const noteFoundingId = ({ config, logger }: ClientInit, id: string): Promise<void> =>
+  writeFoundingId(config.folder, id).catch((error: unknown) =>
+    logger('cluster').warn({ error: errorMessage(error) }, 'cannot store the founding ID of the cluster')
+  )
 
 /** For the tracker of a client that holds none. */
 const noPins: PinRecordReader = {

@@ -9,12 +9,17 @@ import type { OpenNode } from '../open-node.ts'
 import type { Role } from '../role.ts'
 import { openClientParts } from './parts.ts'
 
+const REBUILT =
+  'the cluster was rebuilt, and does not know this client. The client stops, and keeps its content, which may be the last copy. ' +
+  'Start it with --join <address of a node of the cluster>: it then keeps that content too, and the new cluster can pin it again'
+
 export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
   const { config, pool, logger } = node
   const { clusterId } = bootstrap
   const { folder } = config
   const log = logger('cluster')
   let saving = Promise.resolve()
+  let isRebuilt = false
   const onServers = (known: readonly ServerAddresses[]): void => {
     const addresses = known.map(({ id, addresses }) => ({ id, addresses: [...addresses] }))
     saving = saving
@@ -25,7 +30,10 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
     open(ipfs, parts, control) {
       parts.defer(() => saving)
       const { signal } = control
-      const onRemoved = (): void => control.finish({ type: 'removed' })
+      const onRemoved = (byRebuild: boolean): void => {
+        isRebuilt = byRebuild
+        control.finish({ type: 'removed' })
+      }
       return openClientParts({ ...node, ...bootstrap, signal, onServers, onRemoved }, ipfs, parts)
     },
     onError(error, { signal }) {
@@ -39,6 +47,7 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
         const known = (await readClientFile(folder).catch(() => undefined))?.servers ?? []
         await writeClientFile(folder, { clusterId, removed: true, servers: known })
         await pool.leave({ permanent: true })
+        if (isRebuilt) throw new StartError(REBUILT)
         log.info('this peer is no longer a client of the cluster and stops')
       } else log.info('the peer has stopped')
       return { exitCode: 0 }

@@ -11,6 +11,8 @@ import { removeClientFile } from '../../data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../data-folder/group-file.ts'
 import { isMigrated } from '../../data-folder/migration-file.ts'
 import { Mirrors } from '../../datacenters/mirrors/mirrors.ts'
+import { createMirrorsApi } from '../../datacenters/mirrors/mirrors-api.ts'
+import { MIRRORS_METRIC, mirrorAlertIn } from '../../datacenters/mirrors/mirrors-metric.ts'
 import { roleOfDatacenter } from '../../datacenters/policy.ts'
 import { RemoteIpfsNodes } from '../../datacenters/remote-ipfs-nodes.ts'
 import type { RaftMembers } from '../../members/raft-members.ts'
@@ -125,6 +127,10 @@ export async function openServerParts(
         state: server.stored,
         connector: ipfs.connector
       }),
+      mirrors: createMirrorsApi(
+        { ...server, rpc: network.rpc, mirrors },
+        { id: network.id, clusterId: group.clusterId }
+      ),
       isRemoved: () => isRemoved,
       pausedFor,
       informers: [
@@ -202,6 +208,7 @@ function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts
     names: server.ownNames,
     denials: server.denials,
     erasures: server.erasures,
+    foundingId: () => server.founding.known()?.id,
     holdsPins: true,
     pinset: server.pinset,
     monitor,
@@ -268,6 +275,7 @@ function createAlerts(
     members: server.members,
     leader: () => server.consensus.leader(),
     electionProblem: () => server.readiness.electionProblem(),
+    mirrorAlertOf: (peer) => mirrorAlertIn(parts.monitor.unexpired(MIRRORS_METRIC, peer)?.value),
     logger: logger('alerts')
   })
 }

@@ -10,9 +10,11 @@ import { clusterTokens, spendOnServer } from '../../access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../access/trust.ts'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
 import { resetMissingDigest } from '../../consensus/digest-reset.ts'
+import { FoundingKeeper } from '../../consensus/founding-id.ts'
 import { Leadership } from '../../consensus/leadership.ts'
 import { Membership } from '../../consensus/membership.ts'
 import { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import { writeFoundingId } from '../../data-folder/founding-file.ts'
 import { nameIn } from '../../data-folder/group-file.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
@@ -80,7 +82,16 @@ export interface ReplicatedState extends AsyncDisposable {
   /** The pinset together with the trash. */
   readonly stored: Pick<
     PinsetState,
-    'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series' | 'owners' | 'denials'
+    | 'peerRecords'
+    | 'withEntry'
+    | 'trashPages'
+    | 'get'
+    | 'claims'
+    | 'listClaims'
+    | 'names'
+    | 'series'
+    | 'owners'
+    | 'denials'
   >
   readonly shards: ShardClaims
   readonly ownerRequests: OwnerRequests
@@ -92,6 +103,7 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly republisher: Republisher
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
+  readonly founding: FoundingKeeper
   readonly readiness: Readiness
   /** Not started yet. */
   readonly expiry: Expiry
@@ -132,6 +144,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const { membership, consensus } = startConsensus(init, node, state, parts)
   const records = startMembership(init, node, { state, changes, membership, consensus }, parts)
   const { members, servers } = startMembers(init, raft, { state, consensus }, parts)
+  const founding = keepFounding(init, raft, { state, consensus }, parts)
   const { trust } = network
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
@@ -174,6 +187,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     tokens: tokensIn(state, consensus, pins),
     raft,
     consensus,
+    founding,
     readiness,
     ...sweepers,
     stateComplete: async () => {
@@ -235,6 +249,28 @@ async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal 
     signal?.throwIfAborted()
     return false
   }
+}
+
+/** Gives the cluster its founding ID, and notes that ID in the folder of this server. */
+function keepFounding(
+  { config, bootstrap, logger }: ReplicatedStateInit,
+  raft: Raft<OpResult>,
+  { state, consensus }: Pick<ConsensusParts, 'state' | 'consensus'>,
+  parts: AsyncDisposableStack
+): FoundingKeeper {
+  const keeper = new FoundingKeeper(
+    {
+      raft,
+      consensus,
+      records: state.peerRecords,
+      onKnown: ({ id }) => writeFoundingId(config.folder, id),
+      logger: logger('cluster')
+    },
+    bootstrap !== undefined && state.count() === 0
+  )
+  keeper.start()
+  parts.defer(() => keeper.stop())
+  return keeper
 }
 
 /** The members, and the operations that change them. */

@@ -102,6 +102,9 @@ export interface PeerSources {
   readonly ownerClaims: ClusterPeer['ownerClaims']
   readonly denials: Denials
   readonly erasures: ErasureLog
+  readonly mirrors: ClusterPeer['mirrors']
+  /** By the state of this peer. Missing on a client. */
+  readonly foundingId?: () => string | undefined
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState
@@ -148,8 +151,11 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
   const takedown = createTakedown(node, sources, { connector, tracker })
   const api = createApi(node, ipfs, sources, { tracker, calls, takedown, workers, onCollected })
   // Begins with the latest changes, which are in memory.
-  const { leader, followPins = async (listener) => pins.follow(listener, 0) } = sources
-  const events = new EventHub({ peer: api, members, pins, leader, tracker, followPins, logger: logger('events') }, id)
+  const { leader, foundingId, followPins = async (listener) => pins.follow(listener, 0) } = sources
+  const events = new EventHub(
+    { peer: api, members, pins, leader, foundingId, tracker, followPins, logger: logger('events') },
+    id
+  )
   return {
     api,
     events,

@@ -59,6 +59,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     peers: only(owner),
     backup: only(owner),
     health: only(owner),
+    mirrors: only(owner),
     denials: only(owner),
     takedown: only(owner),
     owners: only(owner),

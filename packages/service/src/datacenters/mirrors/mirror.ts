@@ -7,12 +7,15 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry, Wakeup } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import type { CidString, MirrorDecision, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
 import { MIRRORED_FROM } from '../../state/marks.ts'
+import { orphanAlert } from './mirrors-metric.ts'
 import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
+import { Source } from './source.ts'
+import type { SourceRecord, SourceRecordStore } from './source-record.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
 const GROUP_PINS = 500
@@ -29,13 +32,14 @@ const PAUSE_LONGEST_MS = 10_000
 const REFUSED_PAUSE_MS = 60_000
 
 /** What a mirror needs of the other datacenter. */
-export type MirroredPins = Pick<QuorateClient, 'agent' | 'events' | 'allocations' | 'allocation'>
+export type MirroredPins = Pick<QuorateClient, 'agent' | 'identity' | 'events' | 'allocations' | 'allocation'>
 
 export interface MirrorComponents {
   readonly theirs: MirroredPins
   readonly ours: Pick<Pins, 'get' | 'list' | 'pinMany' | 'follow'>
   /** Removes a pin of this datacenter, unless it has changed or is protected. @returns whether it was removed */
   readonly unpinUnchanged: (pin: Pin, options: AbortOptions) => Promise<boolean>
+  readonly record: SourceRecordStore
   readonly logger: Logger
   /** Called with the reason each time the mirror fails. */
   readonly onError?: (reason: string) => void
@@ -43,17 +47,26 @@ export interface MirrorComponents {
 
 /** Where the next leader continues. */
 export interface MirrorPosition {
+  /** The mark of the copies. A leader of an older release continues only if this is the ID of the other cluster. */
   readonly clusterId: string
+  /** The `SourceRecord` as JSON. Any change of the record needs a new comparison. Missing in older releases. */
+  readonly source?: string
   /** Everything up to this index of the other datacenter's log is copied. */
   readonly index: number
   /** The changes up to this index of the own log need no copies any more. */
   readonly ownIndex: number
 }
 
+/** The cluster that one run of the mirror follows. */
+interface Followed extends MirrorSource {
+  readonly record: SourceRecord
+}
+
 export class Mirror {
   readonly #parts: MirrorComponents
   readonly #from: string
   readonly #rules: readonly MirrorRule[]
+  readonly #source: Source
   #position: Omit<MirrorPosition, 'ownIndex'> | undefined
   #ownIndex: number
   #state: MirrorStatus['state'] = 'waiting'
@@ -71,6 +84,8 @@ export class Mirror {
   /** CIDs that were removed here, until the other datacenter has said whether it still pins them. */
   readonly #asking = new Set<CidString>()
   #mustCompare = false
+  /** The record of the source may be out of date. */
+  #mustIdentify = false
   /** There may be something to copy. */
   readonly #news = new Wakeup()
   /** The first time at which the other datacenter had changes that are not copied yet. */
@@ -82,6 +97,7 @@ export class Mirror {
     this.#parts = components
     this.#from = rules[0]!.from
     this.#rules = rules
+    this.#source = new Source(components, rules)
     this.#position = position
     this.#ownIndex = position?.ownIndex ?? 0
   }
@@ -93,6 +109,8 @@ export class Mirror {
   }
 
   status(): MirrorStatus {
+    const { orphaned, record } = this.#source
+    const orphans = orphaned === 0 ? {} : { orphaned, ...(record?.decision && { decision: record.decision }) }
     return {
       from: this.#from,
       state: this.#state,
@@ -100,8 +118,20 @@ export class Mirror {
       copied: this.#copied,
       removed: this.#removed,
       refused: this.#refused.size,
-      error: this.#error
+      ...orphans,
+      error: [this.#error, orphanAlert({ from: this.#from, ...orphans })].filter((text) => text !== '').join('; ')
     }
+  }
+
+  /** Records what the operator has decided about the orphaned copies. The next comparison removes those that are released. */
+  async decide(decision: MirrorDecision, options: AbortOptions): Promise<void> {
+    await this.#source.decide(decision, options)
+    this.#identifyAgain()
+  }
+
+  #identifyAgain(): void {
+    this.#mustIdentify = true
+    this.#news.wake()
   }
 
   /** Resolves when the signal aborts. Never rejects. */
@@ -115,6 +145,7 @@ export class Mirror {
       })
     ]
     void this.#probe(signal)
+    const counting = this.#source.keepCounting(() => this.#state !== 'comparing', signal)
     let pauseMs = 0
     while (!signal.aborted) {
       const beganMs = performance.now()
@@ -133,6 +164,7 @@ export class Mirror {
       await pause(pauseMs, signal)
     }
     for (const stop of unfollow) stop()
+    await counting
   }
 
   #onOwnChange(change: PinsetChange, index: number, signal: AbortSignal): void {
@@ -161,12 +193,12 @@ export class Mirror {
   }
 
   async #mirror(signal: AbortSignal): Promise<void> {
-    const { theirs, logger } = this.#parts
-    const { clusterId } = await theirs.agent({ signal })
-    if (clusterId === '') throw new Error(`datacenter '${this.#from}' has no cluster yet`)
-    const source = { name: this.#from, clusterId }
-    if (this.#position?.clusterId !== clusterId || this.#mustCompare) {
-      await this.#compare(source, signal)
+    const { logger } = this.#parts
+    this.#mustIdentify = false
+    const record = await this.#source.identify(signal)
+    const source = { name: this.#from, clusterId: record.mark, releasesOrphans: record.decision === 'release', record }
+    if (this.#position?.source !== JSON.stringify(record) || this.#mustCompare) {
+      await this.#compare(source, signal).finally(() => this.#source.countAgain())
       logger.info({ from: this.#from, copied: this.#copied, removed: this.#removed }, 'the mirror is complete')
     }
     this.#state = 'following'
@@ -176,7 +208,7 @@ export class Mirror {
     const reading = this.#read(either).finally(() => ending.abort())
     const retrying = setInterval(() => this.#retryRefused(), REFUSED_PAUSE_MS)
     try {
-      while (!either.aborted && !this.#mustCompare) {
+      while (!either.aborted && !this.#mustCompare && !this.#mustIdentify) {
         if (this.#waiting.size === 0 && this.#waitingIndex === undefined) await this.#news.wait(undefined, either)
         else await this.#copyWaiting(source, signal)
       }
@@ -189,7 +221,7 @@ export class Mirror {
   }
 
   /** Copies everything that is different. */
-  async #compare(source: MirrorSource, signal: AbortSignal): Promise<void> {
+  async #compare(source: Followed, signal: AbortSignal): Promise<void> {
     const { theirs, ours } = this.#parts
     this.#state = 'comparing'
     this.#mustCompare = false
@@ -209,18 +241,19 @@ export class Mirror {
       different = new Map()
     }
     await this.#copy(source, different, signal)
-    this.#advance({ clusterId: source.clusterId, index })
+    this.#advance(source, index)
   }
 
   /** Reads the changes into `#waiting`, until the signal aborts or changes are missing. */
   async #read(signal: AbortSignal): Promise<void> {
-    const events = this.#parts.theirs.events({ types: ['pin', 'unpin'], after: this.#position!.index, signal })
+    const events = this.#parts.theirs.events({ types: ['state', 'pin', 'unpin'], after: this.#position!.index, signal })
     try {
       for await (const { event, index } of events) {
         if (event.type === 'restored') {
           this.#mustCompare = true
           return
         }
+        if (event.type === 'state') this.#checkSender(event.foundingId)
         if (event.type !== 'pin' && event.type !== 'unpin') continue
         const cid = event.type === 'pin' ? event.pin.cid : event.cid
         this.#asking.delete(cid)
@@ -233,12 +266,22 @@ export class Mirror {
     }
   }
 
+  /** @throws if a server of another cluster sends the events, for example one that has outlived the cluster before a rebuild */
+  #checkSender(foundingId: string | undefined): void {
+    const known = this.#source.record?.foundingId
+    if (foundingId === undefined || known === undefined || foundingId === known) return
+    this.#identifyAgain()
+    // The source may have been upgraded just now.
+    if (known !== '')
+      throw new Error(`a server of datacenter '${this.#from}' has the founding ID ${foundingId} instead of ${known}`)
+  }
+
   #put(cid: CidString, pin: Pin | undefined): void {
     this.#waiting.set(cid, pin)
     this.#news.wake()
   }
 
-  async #copyWaiting(source: MirrorSource, signal: AbortSignal): Promise<void> {
+  async #copyWaiting(source: Followed, signal: AbortSignal): Promise<void> {
     const changes = this.#waiting
     const index = this.#waitingIndex
     this.#waiting = new Map()
@@ -251,7 +294,7 @@ export class Mirror {
       this.#waitingIndex ??= index
       throw error
     }
-    if (index !== undefined) this.#advance({ clusterId: source.clusterId, index })
+    if (index !== undefined) this.#advance(source, index)
   }
 
   #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
@@ -261,16 +304,13 @@ export class Mirror {
     return planSteps(cid, source, wanted, our)
   }
 
-  async #copy(
-    source: MirrorSource,
-    changes: ReadonlyMap<CidString, Pin | undefined>,
-    signal: AbortSignal
-  ): Promise<void> {
+  async #copy(source: Followed, changes: ReadonlyMap<CidString, Pin | undefined>, signal: AbortSignal): Promise<void> {
     const { ours, logger } = this.#parts
     const held = new Map(await Promise.all([...changes.keys()].map(async (cid) => [cid, await ours.get(cid)] as const)))
     const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, their, held.get(cid)))
     const removed = steps.flat().filter(({ type }) => type === 'unpin')
     const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
+    if (removed.length > 0) await this.#source.confirm(source.record, signal)
     const refusals = [
       ...(await Promise.all(removed.map(({ cid }) => this.#remove(held.get(cid)!, signal)))),
       ...(await this.#pin(requests, signal))
@@ -343,7 +383,9 @@ export class Mirror {
   /** The log index of the latest change in the other datacenter. */
   async #latestIndex(signal: AbortSignal): Promise<number> {
     for await (const { event, index } of this.#parts.theirs.events({ types: ['state'], signal })) {
-      if (event.type === 'state' && index !== undefined) return index
+      if (event.type !== 'state' || index === undefined) continue
+      this.#checkSender(event.foundingId)
+      return index
     }
     throw new Error(`datacenter '${this.#from}' does not say which changes it has`)
   }
@@ -363,8 +405,8 @@ export class Mirror {
     }
   }
 
-  #advance(position: Omit<MirrorPosition, 'ownIndex'>): void {
-    this.#position = position
-    if (this.#probed !== undefined && position.index >= this.#probed.index) this.#behindSinceMs = undefined
+  #advance({ clusterId, record }: Followed, index: number): void {
+    this.#position = { clusterId, source: JSON.stringify(record), index }
+    if (this.#probed !== undefined && index >= this.#probed.index) this.#behindSinceMs = undefined
   }
 }

@@ -25,3 +25,20 @@ export function mirrorsIn(
   const [latest] = [...metrics].sort((a, b) => b.receivedAtMs - a.receivedAtMs)
   return readMirrors(latest?.value).map(({ status }) => status)
 }
+
+/** What the operator is told about orphaned copies. Empty if there are none, or if the operator has decided. */
+export function orphanAlert({
+  from,
+  orphaned = 0,
+  decision
+}: Pick<MirrorStatus, 'from' | 'orphaned' | 'decision'>): string {
+  if (orphaned === 0 || decision !== undefined) return ''
+  const which = orphaned === 1 ? '1 pin' : `${orphaned} pins`
+  return `datacenter ${from} was rebuilt or recovered, and has lost ${which} that this datacenter still keeps. Restore the pins in ${from}, or run quorate-ctl mirrors with --keep ${from} or --release ${from}`
+}
+
+/** The alert for all mirrors in one metric. */
+export const mirrorAlertIn = (value: string | undefined): string =>
+  readMirrors(value)
+    .flatMap(({ status }) => orphanAlert(status) || [])
+    .join('; ')

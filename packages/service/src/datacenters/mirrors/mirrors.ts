@@ -3,19 +3,25 @@
  * the next leader continues there, and every server can tell. Called by `agent/server/parts.ts`.
  */
 
-import { Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
+import { type AbortOptions, Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
+import { ApiError, BadRequestError, type MirrorDecision } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { measured } from '../../monitor/informers/measured.ts'
 import type { Datacenters, Informer, Members, PeerMonitor } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
+import type { PeerRecords } from '../../state/pinset-state.ts'
 import { Mirror, type MirrorPosition } from './mirror.ts'
 import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'
 import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
+import { sourceRecordStore } from './source-record.ts'
 
 const METRIC_TTL_MS = 10_000
 
 export interface MirrorsComponents extends MirrorClaimsComponents {
+  readonly state: MirrorClaimsComponents['state'] & { readonly peerRecords: PeerRecords }
+  readonly consensus: MirrorClaimsComponents['consensus'] & Pick<RaftConsensus, 'readBarrier' | 'commit'>
   readonly datacenters: Pick<Datacenters, 'client'>
   readonly raft: Pick<Raft<OpResult>, 'on' | 'status'>
   readonly monitor: Pick<PeerMonitor, 'lastOf'>
@@ -68,6 +74,15 @@ export class Mirrors implements BackgroundWorker {
     }
   }
 
+  /** Leader only. See `MirrorsApi.decide`. */
+  async decide(from: string, decision: MirrorDecision, options: AbortOptions): Promise<void> {
+    if (!this.#rules.has(from))
+      throw new BadRequestError(`cluster.mirrors of the leader has no rule for datacenter ${JSON.stringify(from)}`)
+    const mirror = this.#mirrors.find((one) => one.status().from === from)
+    if (mirror === undefined) throw new ApiError('not-ready', 'the mirrors do not run yet: the leader has changed')
+    await mirror.decide(decision, options)
+  }
+
   #onRole(): void {
     const isLeader = this.#parts.raft.status().role === 'leader'
     if (isLeader === (this.#leading !== undefined) || this.#stopping.signal.aborted) return
@@ -80,13 +95,14 @@ export class Mirrors implements BackgroundWorker {
 
   async #lead(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
-    const { datacenters, logger } = this.#parts
+    const { datacenters, state, consensus, logger } = this.#parts
     this.#mirrors = [...this.#rules].map(
       ([from, rules]) =>
         new Mirror(
           {
             theirs: datacenters.client(from),
             ...claimsOfMirror(from, this.#parts),
+            record: sourceRecordStore(from, state.peerRecords, consensus),
             logger,
             onError: (reason) => this.#activity.noteError(`${from}: ${reason}`)
           },

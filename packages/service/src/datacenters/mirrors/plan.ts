@@ -15,8 +15,10 @@ import { MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../st
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
   readonly name: string
-  /** Another one if the datacenter was set up again. */
+  /** The mark of the copies of its present cluster (`source-record.ts`). Another one if the datacenter was set up again. */
   readonly clusterId: string
+  /** The operator has released the copies of its earlier clusters. */
+  readonly releasesOrphans?: boolean
 }
 
 export type Step =
@@ -91,12 +93,14 @@ export function planSteps(
   // This datacenter has pinned it itself, or it is the copy of another mirror.
   if (held !== undefined && held.metadata[MIRRORED_FROM] !== source.name) return []
   // A datacenter that has lost its pins and was set up again has not removed them.
-  if (wanted === undefined) return held?.metadata[MIRRORED_CLUSTER] === source.clusterId ? [{ type: 'unpin', cid }] : []
+  const mayRemove = held?.metadata[MIRRORED_CLUSTER] === source.clusterId || source.releasesOrphans === true
+  if (wanted === undefined) return held !== undefined && mayRemove ? [{ type: 'unpin', cid }] : []
   if (held === undefined) return [{ type: 'pin', cid, options: wanted }]
   if (isSame(wanted, held)) return []
   // A recursive pin cannot be changed to a direct one.
-  const first: Step[] = held.mode === 'recursive' && wanted.mode === 'direct' ? [{ type: 'unpin', cid }] : []
-  return [...first, { type: 'pin', cid, options: wanted }]
+  const pin: Step = { type: 'pin', cid, options: wanted }
+  if (held.mode !== 'recursive' || wanted.mode !== 'direct') return [pin]
+  return mayRemove ? [{ type: 'unpin', cid }, pin] : []
 }
 
 /** Whether the copy is up to date. */

@@ -196,6 +196,13 @@ export const metricTable: readonly MetricSpec[] = [
     'from',
     ({ mirrors }) => mirrors.map(({ from, refused }) => [from, refused])
   ),
+  labelled(
+    'gauge',
+    'quorate_mirror_orphaned_pins',
+    'Copies of pins that another datacenter has lost in a rebuild, until an operator keeps or releases them. Only the leader has this metric.',
+    'from',
+    ({ mirrors }) => mirrors.map(({ from, orphaned = 0, decision }) => [from, decision === undefined ? orphaned : 0])
+  ),
 
   ofOwners(
     'quorate_owner_bytes',

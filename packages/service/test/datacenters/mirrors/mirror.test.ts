@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
-import { ApiError, type Pin, PinNotFoundError } from '@quorate/client/api'
+import { ApiError, type Founding, type Pin, PinNotFoundError } from '@quorate/client/api'
 import { Mirror, type MirrorComponents, type MirrorPosition } from '../../../src/datacenters/mirrors/mirror.ts'
+import type { SourceRecord } from '../../../src/datacenters/mirrors/source-record.ts'
 import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import type { PinsetListener } from '../../../src/ports.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
@@ -21,6 +22,13 @@ class Datacenter {
   isCut = false
   hasLeader = true
   listings = 0
+  clusterId = 'c1'
+  /** Undefined: it runs an older release. */
+  founding: Founding | undefined
+  /** What its mirror remembers of the other datacenter. */
+  record: SourceRecord | undefined
+  /** Called before the pins are listed. */
+  beforeList = (): void => undefined
   /** How far the clock of this cluster is ahead of the machine's. */
   aheadMs = 0
   /** Ends the stream that a mirror reads. */
@@ -52,6 +60,15 @@ class Datacenter {
     return isUnchanged
   }
 
+  /** Loses all pins, and begins a new log with the same cluster ID. */
+  rebuild(founding: Founding | undefined): void {
+    this.founding = founding
+    this.pins.clear()
+    this.feed = new ChangeFeed(0, 20)
+    this.index = 0
+    for (const stream of this.#streams) stream.abort()
+  }
+
   cut(): void {
     this.isCut = true
     for (const stream of this.#streams) stream.abort()
@@ -66,7 +83,12 @@ class Datacenter {
     return {
       agent: async () => {
         answer()
-        return { clusterId: 'c1' } as Awaited<ReturnType<MirrorComponents['theirs']['agent']>>
+        return { clusterId: this.clusterId } as Awaited<ReturnType<MirrorComponents['theirs']['agent']>>
+      },
+      identity: async () => {
+        answer()
+        if (this.founding === undefined) throw new ApiError('route-not-found', 'not found')
+        return { clusterId: this.clusterId, founding: this.founding }
       },
       async allocation(cid) {
         answer()
@@ -76,17 +98,17 @@ class Datacenter {
       },
       async *allocations() {
         answer()
+        datacenter.beforeList()
         datacenter.listings++
         if (!datacenter.hasLeader) throw new ApiError('no-leader', 'no leader')
         yield* sorted(datacenter.pins)
       },
       async *events({ types, after, signal } = {}) {
         answer()
-        if ([...types!].includes('state')) {
-          const event = { type: 'state', pins: 0, leader: undefined, members: [], alerts: [] } as const
-          yield { event, index: datacenter.index }
-          return
-        }
+        const ofCluster = datacenter.founding && { foundingId: datacenter.founding.id }
+        const event = { type: 'state', pins: 0, leader: undefined, members: [], alerts: [], ...ofCluster } as const
+        yield { event, index: datacenter.index }
+        if (![...types!].includes('pin')) return
         datacenter.followed = signal
         const stream = new AbortController()
         datacenter.#streams.add(stream)
@@ -135,7 +157,11 @@ async function* sorted(pins: ReadonlyMap<string, Pin>): AsyncGenerator<Pin> {
 function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: MirrorPosition, names = ['']): Mirror {
   const rules = names.map((name) => ({ from: 'dc1', name, metadata: {} }))
   const { unpinUnchanged } = ours
-  const parts = { theirs: theirs.theirs(), ours: ours.ours(), unpinUnchanged, logger: silent }
+  const record = {
+    read: async () => ours.record,
+    write: async (written: SourceRecord) => void Object.assign(ours, { record: written })
+  }
+  const parts = { theirs: theirs.theirs(), ours: ours.ours(), unpinUnchanged, record, logger: silent }
   const mirror = new Mirror(parts, rules, position)
   const stopping = new AbortController()
   const running = mirror.run(stopping.signal)
@@ -148,6 +174,8 @@ function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: 
 
 const copies = ({ pins }: Datacenter): string[] =>
   [...pins.values()].filter(({ metadata }) => metadata[MIRRORED_FROM] === 'dc1').map(({ cid }) => cid)
+
+const ofFirstCluster = { clusterId: 'c1', source: JSON.stringify({ clusterId: 'c1', foundingId: '', mark: 'c1' }) }
 
 describe('a running mirror', () => {
   it('copies what is there, and then each change and removal', async (t) => {
@@ -237,7 +265,7 @@ describe('a running mirror', () => {
     const [theirs, ours] = [new Datacenter(), new Datacenter()]
     theirs.set(testPin(1))
     theirs.set(testPin(2))
-    const mirror = start(t, theirs, ours, { clusterId: 'c1', index: 1, ownIndex: 0 })
+    const mirror = start(t, theirs, ours, { ...ofFirstCluster, index: 1, ownIndex: 0 })
     await until(() => mirror.position?.index === 2)
     assert.deepEqual([copies(ours), theirs.listings], [[testCid(2)], 0])
   })
@@ -362,8 +390,120 @@ describe('a running mirror', () => {
     theirs.set(testPin(1))
     ours.set(testPin(1, { name: 'own' }))
     ours.delete(testCid(1))
-    start(t, theirs, ours, { clusterId: 'c1', index: 1, ownIndex: 1 })
+    start(t, theirs, ours, { ...ofFirstCluster, index: 1, ownIndex: 1 })
     await until(() => copies(ours).length === 1)
     assert.equal(theirs.listings, 0)
+  })
+})
+
+describe('a mirror of a datacenter that is rebuilt', { concurrency: true }, () => {
+  const founded = (id: string): Founding => ({ id, foundedAtMs: Date.now() })
+  /** A copy that a mirror of an older release has made an hour ago. */
+  const oldCopy = (number: number): Pin =>
+    testPin(number, {
+      metadata: { [MIRRORED_FROM]: 'dc1', 'mirrored-cluster': 'c1' },
+      timestampMs: Date.now() - 3_600_000
+    })
+
+  async function mirrored(t: TestContext, founding: Founding | undefined) {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.founding = founding
+    for (const number of [1, 2, 3]) theirs.set(testPin(number))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 3 && mirror.status().state === 'following')
+    return { theirs, ours, mirror }
+  }
+
+  const rebuilds = {
+    'another founding ID': [founded('f1'), founded('f2')],
+    'no founding ID any more': [{ id: 'f1' }, undefined],
+    'an ID from its bootstrap, after it has answered without one': [undefined, founded('f2')]
+  } as const
+  for (const [what, [before, after]] of Object.entries(rebuilds))
+    it(`keeps its copies and follows if the source has ${what}`, async (t) => {
+      const { theirs, ours, mirror } = await mirrored(t, before)
+      theirs.rebuild(after)
+      await until(() => mirror.status().orphaned === 3)
+      assert.match(mirror.status().error, /dc1 was rebuilt or recovered, and has lost 3 pins/)
+      theirs.set(testPin(1))
+      theirs.set(testPin(2, { mode: 'direct' }))
+      await until(() => mirror.status().orphaned === 2)
+      assert.equal(ours.pins.get(testCid(2))?.mode, 'recursive')
+      theirs.delete(testCid(1))
+      theirs.delete(testCid(2))
+      await until(() => mirror.position?.index === theirs.index)
+      assert.deepEqual(copies(ours), [2, 3].map(testCid))
+    })
+
+  it('takes the first founding ID for no rebuild, rewrites nothing, and still protects the copies', async (t) => {
+    const { theirs, ours, mirror } = await mirrored(t, undefined)
+    theirs.founding = { id: 'f1' }
+    theirs.delete(testCid(1))
+    await until(() => copies(ours).length === 2 && ours.record?.foundingId === 'f1')
+    assert.deepEqual([mirror.status().copied, mirror.status().orphaned], [3, undefined])
+    theirs.rebuild(undefined)
+    await until(() => mirror.status().orphaned === 2)
+  })
+
+  it('tells by the age of the copies of an older release whether they precede the cluster', async (t) => {
+    for (const [foundedAtMs, left] of [
+      [Date.now(), [1, 2]],
+      [1_000, [1]]
+    ] as const) {
+      const [theirs, ours] = [new Datacenter(), new Datacenter()]
+      theirs.founding = { id: 'f1', foundedAtMs }
+      theirs.set(testPin(1))
+      for (const number of [1, 2]) ours.set(oldCopy(number))
+      const mirror = start(t, theirs, ours)
+      await until(() => mirror.status().state === 'following')
+      assert.deepEqual(copies(ours), left.map(testCid))
+    }
+  })
+
+  it('removes nothing if the source is rebuilt between the question for its IDs and the list', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.founding = { id: 'f1' }
+    theirs.beforeList = () => Object.assign(theirs, { founding: founded('f2') })
+    ours.set(oldCopy(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => mirror.status().orphaned === 1)
+  })
+
+  it('raises the alert after a restart while the source is down', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.cut()
+    ours.record = { clusterId: 'c1', foundingId: 'f2', mark: 'c1-2' }
+    ours.set(oldCopy(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => mirror.status().orphaned === 1)
+  })
+
+  it('keeps or releases the copies as the operator decides, and asks again after the next rebuild', async (t) => {
+    const { theirs, ours, mirror } = await mirrored(t, founded('f1'))
+    await assert.rejects(mirror.decide('release', {}), { code: 'bad-request' })
+    theirs.rebuild(founded('f2'))
+    theirs.set(testPin(1))
+    await until(() => mirror.status().orphaned === 2)
+    await mirror.decide('keep', {})
+    await until(() => mirror.position?.source?.includes('keep') === true)
+    assert.deepEqual([mirror.status().error, copies(ours).length], ['', 3])
+    await mirror.decide('release', {})
+    await until(() => mirror.status().orphaned === undefined)
+    assert.deepEqual(copies(ours), [testCid(1)])
+    theirs.rebuild(founded('f3'))
+    await until(() => mirror.status().orphaned === 1 && mirror.status().decision === undefined)
+  })
+
+  it('raises no alert after a recovery that has lost no pin', async (t) => {
+    const { theirs, ours, mirror } = await mirrored(t, founded('f1'))
+    theirs.clusterId = 'c2'
+    theirs.delete(testCid(1))
+    theirs.set(testPin(1))
+    theirs.cut()
+    theirs.isCut = false
+    await until(() => mirror.position?.clusterId === 'c2')
+    theirs.delete(testCid(2))
+    await until(() => copies(ours).length === 2)
+    assert.equal(mirror.status().error, '')
   })
 })

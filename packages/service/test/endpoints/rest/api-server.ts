@@ -138,6 +138,10 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       blocks: () => [],
       watch: () => () => undefined
     } as unknown as ClusterPeer['denials'],
+    mirrors: {
+      identity: async () => ({ clusterId: 'c1', founding: { id: 'f1', foundedAtMs: 1000 } }),
+      decide: async () => undefined
+    },
     takedown: {
       search: () => ReadableStream.from([{ found: [], searched: 1, total: 1, unasked: [], done: true }]),
       erase: () => ReadableStream.from([{ removed: [], erasedAt: [], outstanding: [], done: true }])
@@ -261,6 +265,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     owners: flat.owners,
     denials: flat.denials,
     takedown: flat.takedown,
+    mirrors: flat.mirrors,
     ownerClaims: flat.ownerClaims,
     ofOwner: flat.ofOwner,
     pins: flat,

@@ -1,4 +1,4 @@
-/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`, and `/mirrors`, which the leader measures. */
+/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`, `/identity`, and `/mirrors`, which the leader measures. */
 
 import { ApiError, routes } from '@quorate/client/api'
 import { MIRRORS_METRIC, mirrorsIn } from '../../../datacenters/mirrors/mirrors-metric.ts'
@@ -27,4 +27,7 @@ export function healthRoutes(server: RouteServer, peer: ClusterPeer, healthProbl
   server.stream(routes.mirrors, async function* ({ signal }) {
     yield* mirrorsIn((await health.report(MIRRORS_METRIC, { signal })).metrics)
   })
+  server.none(routes.mirrorKeep, ({ params, signal }) => peer.mirrors.decide(params.name, 'keep', { signal }))
+  server.none(routes.mirrorRelease, ({ params, signal }) => peer.mirrors.decide(params.name, 'release', { signal }))
+  server.object(routes.identity, ({ signal }) => peer.mirrors.identity({ signal }))
 }

@@ -1,0 +1,137 @@
+/** A mirror keeps what its source keeps, and what its source has lost. So do the clients and servers that outlive a cluster. */
+
+import assert from 'node:assert/strict'
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { inlineCid, untilStatus } from './support/content.ts'
+import { Daemon, run, until } from './support/daemon.ts'
+import {
+  addFile,
+  assertStored,
+  editConfig,
+  isPinned,
+  joinWan,
+  startDatacenter,
+  untilMirror
+} from './support/datacenters.ts'
+import { makeLeader } from './support/released-folders.ts'
+import { collectAll, succeed } from './support/sharded.ts'
+
+/** What `docs/operate/after-total-loss.md` tells the operator to keep. */
+const SAVED = ['service.json', 'identity.json', 'peerstore']
+
+async function loseData({ folder }: Daemon): Promise<void> {
+  for (const name of await readdir(folder))
+    if (!SAVED.includes(name)) await rm(join(folder, name), { recursive: true, force: true })
+}
+
+const hasAlert = async ({ client }: Daemon): Promise<boolean> =>
+  (await client.healthAlerts()).some(({ name }) => name === 'mirror')
+
+it('nobody drops the last copies when a datacenter with a fixed list of peers is rebuilt', async () => {
+  await using parts = new AsyncDisposableStack()
+  const dc1 = await startDatacenter(parts, 'dc1', 3)
+  const dc2 = await startDatacenter(parts, 'dc2', 2, { mirrors: ['dc1'] })
+  const [first, second, survivor] = dc1.servers as [Daemon, Daemon, Daemon]
+  const [mirror, nextLeader] = dc2.servers as [Daemon, Daemon]
+  const client = await Daemon.init({ name: 'client', env: dc1.env })
+  parts.defer(() => client.remove())
+  await client.start(['--client', '--bootstrap', first.address]).ready()
+  await joinWan(dc1, dc2)
+  const all = [...dc1.servers, ...dc2.servers, client]
+  const [restored, lost] = [await addFile(first), await addFile(first)]
+  for (const { cid } of [restored, lost]) await untilStatus(all, cid, 'pinned')
+  const before = await first.client.identity()
+  assert.deepEqual(await client.client.identity(), before)
+  assert.match((await nextLeader.ctl('mirrors', '--release', 'dc1')).stdout, /Code: 400.*has no orphaned copies/s)
+
+  // The third server stays down, so the new cluster does not reach the feature level of founding IDs.
+  await Promise.all(dc1.servers.map((server) => server.stop('SIGKILL')))
+  const clientEnds = client.exited(180_000)
+  for (const server of [first, second]) await loseData(server)
+  await Promise.all([first, second].map((server) => server.start().ready()))
+  await joinWan(dc1, dc2)
+  const after = await first.client.identity()
+  assert.equal(after.clusterId, before.clusterId)
+  assert.notEqual(after.founding!.id, before.founding!.id)
+  await untilMirror(mirror, 'the mirror has two orphaned copies', ({ orphaned }) => orphaned === 2)
+  await until('there is an alert', () => hasAlert(nextLeader))
+  assert.match((await mirror.ctl('mirrors')).stdout, /dc1 was rebuilt or recovered, and has lost 2 pins/)
+  assert.match((await nextLeader.ctl('doctor')).stdout, /^PROBLEM mirrors +datacenter dc1 was rebuilt/m)
+
+  assert.equal(await clientEnds, 1)
+  assert.match(client.log, /the cluster was rebuilt, and does not know this client/)
+  await client.start(['--client', '--bootstrap', first.address]).ready()
+
+  assert.equal(await survivor.start().exited(), 1)
+  assert.match(survivor.log, /this server has the data of an earlier cluster/)
+  const cleanup = await run(survivor.programs.service, ['--config', survivor.folder, 'state', 'cleanup', '--force'])
+  assert.equal(cleanup.code, 0, cleanup.stderr)
+  await survivor.start().ready()
+
+  await first.client.pin(restored.cid)
+  await untilStatus([first], restored.cid, 'pinned')
+  await untilMirror(mirror, 'one orphaned copy is left', ({ orphaned }) => orphaned === 1)
+  for (const server of dc2.servers) await makeLeader(server, dc2.servers)
+  await untilMirror(mirror, 'the next leader knows it', ({ orphaned, copied }) => orphaned === 1 && copied === 0)
+  await Promise.all(dc2.servers.map((server) => server.stop('SIGKILL')))
+  await Promise.all(dc2.servers.map((server) => server.start().ready()))
+  await until('the alert is back', () => hasAlert(mirror))
+
+  await first.client.pin(inlineCid(1))
+  await until('the mirror copies a new pin', () => isPinned(mirror, { cid: inlineCid(1) }))
+  await first.client.unpin(inlineCid(1))
+  await until('the mirror removes it', async () => !(await isPinned(mirror, { cid: inlineCid(1) })))
+  await collectAll([...dc1.servers, client])
+  await collectAll(dc2.servers)
+  for (const peer of [mirror, nextLeader, client, survivor]) await assertStored(peer, all, [restored, lost])
+
+  assert.match((await mirror.ctl('mirrors', '--keep', 'dc3')).stdout, /no rule for datacenter "dc3"/)
+  await succeed(mirror, 'mirrors', '--keep', 'dc1')
+  await until('the alert has ended', async () => !(await hasAlert(mirror)))
+  await untilMirror(mirror, 'the copy is kept', ({ orphaned, decision }) => orphaned === 1 && decision === 'keep')
+  assert.ok(await isPinned(mirror, lost))
+  await succeed(nextLeader, 'mirrors', '--release', 'dc1')
+  await until('the copy is released', async () => !(await isPinned(mirror, lost)))
+  assert.ok(await isPinned(mirror, restored))
+})
+
+it('a mirror keeps pins past their expiry while their source does, and the copies of a removed rule', async () => {
+  await using parts = new AsyncDisposableStack()
+  const rules = ['photos/', 'videos/'].map((name) => ({ from: 'dc1', name }))
+  const [dc1, dc2] = [
+    await startDatacenter(parts, 'dc1', 1),
+    await startDatacenter(parts, 'dc2', 1, { mirrors: rules })
+  ]
+  const [source, mirror] = [dc1.servers[0]!, dc2.servers[0]!]
+  await joinWan(dc1, dc2)
+  const video = await addFile(source, { name: 'videos/a' })
+  await untilStatus([mirror], video.cid, 'pinned')
+  const expireAtMs = Date.now() + 15_000
+  const add = (name: string) => addFile(source, { name, expireAtMs })
+  const [guarded, extended, expiring] = [await add('photos/a'), await add('photos/b'), await add('photos/c')]
+  for (const { cid } of [guarded, extended, expiring]) await untilStatus([mirror], cid, 'pinned')
+  await mirror.client.pin(inlineCid(1), { expireAtMs })
+
+  // The mirror learns of these changes only after the expiry.
+  await mirror.stop()
+  await succeed(source, 'pin', 'protect', guarded.cid)
+  await source.client.pin(extended.cid, { name: 'photos/b', expireAtMs: expireAtMs + 3_600_000 })
+  await source.stop()
+  await editConfig(mirror, ({ cluster }) => Object.assign(cluster, { mirrors: [rules[0]] }))
+  await mirror.start().ready()
+  await until('an own pin of the mirror has expired', async () => !(await isPinned(mirror, { cid: inlineCid(1) })))
+  await collectAll([mirror])
+  await assertStored(mirror, [], [video, guarded, extended, expiring])
+
+  await source.start().ready()
+  await source.client.unpin(video.cid)
+  await until('the expired pin is removed', async () => !(await isPinned(mirror, expiring)))
+  await untilMirror(mirror, 'the mirror has caught up', ({ lagMs }) => lagMs === 0)
+  await collectAll([mirror])
+  await assertStored(mirror, [source], [video, guarded, extended])
+  await succeed(source, 'pin', 'unprotect', guarded.cid)
+  await until('the unprotected pin is removed', async () => !(await isPinned(mirror, guarded)))
+  assert.ok(await isPinned(mirror, video))
+})

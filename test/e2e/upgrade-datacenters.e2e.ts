@@ -1,0 +1,92 @@
+/** Upgrades a datacenter of release 0.12.2 with a client, and then the datacenter that mirrors it, one peer at a time. */
+
+import assert from 'node:assert/strict'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { untilStatus } from './support/content.ts'
+import { Daemon, defaultPrograms, until } from './support/daemon.ts'
+import {
+  type AddedFile,
+  addFile,
+  assertStored,
+  isPinned,
+  joinWan,
+  startDatacenter,
+  untilMirror
+} from './support/datacenters.ts'
+import { makeLeader } from './support/released-folders.ts'
+import { buildRelease } from './support/releases.ts'
+import { collectAll } from './support/sharded.ts'
+
+/** The last release without founding IDs. */
+const RELEASE = 'aa158102'
+
+it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all peers are upgraded`, async () => {
+  await using parts = new AsyncDisposableStack()
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
+  parts.defer(() => rm(folder, { recursive: true, force: true }))
+  const programs = buildRelease(folder, RELEASE)
+  const dc1 = await startDatacenter(parts, 'dc1', 3, { programs })
+  const dc2 = await startDatacenter(parts, 'dc2', 2, { programs, mirrors: ['dc1'] })
+  const source = dc1.servers[0]!
+  const [mirror, oldMirror] = dc2.servers as [Daemon, Daemon]
+  const client = await Daemon.init({ name: 'client', programs, env: dc1.env })
+  parts.defer(() => client.remove())
+  await client.start(['--client', '--bootstrap', source.address]).ready()
+  await joinWan(dc1, dc2)
+  const followers = [client, ...dc2.servers]
+
+  const files: AddedFile[] = []
+  /** Adds two files through the client and removes one. The client and the mirror must follow both changes. */
+  async function assertFollowed(): Promise<void> {
+    const [kept, removed] = [await addFile(client), await addFile(client)]
+    for (const { cid } of [kept, removed]) await untilStatus(followers, cid, 'pinned')
+    await client.client.unpin(removed.cid)
+    await untilStatus(followers, removed.cid, 'unpinned')
+    files.push(kept)
+  }
+  async function assertNothingLost(): Promise<void> {
+    await collectAll([...dc1.servers, client])
+    await collectAll(dc2.servers)
+    for (const peer of followers) await assertStored(peer, [...dc1.servers, ...followers], files)
+  }
+  async function upgrade(peer: Daemon, args: readonly string[] = []): Promise<void> {
+    assert.equal(await peer.stop(), 0)
+    await Object.assign(peer, { programs: defaultPrograms }).start(args).ready()
+    await assertFollowed()
+  }
+  const copiesOfFiles = () => Promise.all(files.slice(0, 3).map(({ cid }) => mirror.client.allocation(cid)))
+
+  await assertFollowed()
+  await upgrade(source)
+  await makeLeader(source, dc1.servers)
+  await upgrade(dc1.servers[1]!)
+  const copies = await copiesOfFiles()
+
+  // A new mirror follows a source that has no founding ID yet, and then hands over to the old one.
+  await upgrade(mirror)
+  await makeLeader(mirror, dc2.servers)
+  await assertFollowed()
+  assert.equal((await source.client.identity()).founding, undefined)
+  await makeLeader(oldMirror, dc2.servers)
+
+  await upgrade(dc1.servers[2]!)
+  const founding = await until('the source has a founding ID', async () => (await source.client.identity()).founding)
+  assert.equal(founding.foundedAtMs, undefined)
+  await assertFollowed()
+  await assertNothingLost()
+
+  // The mirror misses this removal, and must not take the first founding ID for a rebuild.
+  const missed = files.pop()!
+  assert.equal(await oldMirror.stop(), 0)
+  await source.client.unpin(missed.cid)
+  await Object.assign(oldMirror, { programs: defaultPrograms }).start().ready()
+  await until('the mirror has removed the copy', async () => !(await isPinned(mirror, missed)))
+  await upgrade(client, ['--client'])
+  await assertNothingLost()
+  const status = await untilMirror(mirror, 'the mirror has caught up', ({ lagMs }) => lagMs === 0)
+  assert.deepEqual([status.orphaned, status.error], [undefined, ''])
+  assert.deepEqual(await copiesOfFiles(), copies, 'the upgrade has rewritten copies')
+})
