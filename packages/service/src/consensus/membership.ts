@@ -135,7 +135,15 @@ export class Membership {
     }
     const index = this.parts.raft.status().commitIndex
     const proof = await this.parts.grants.issue(peer, index)
-    return { clusterId: this.clusterId, founding: this.founding(), alreadyMember, peers: this.members(), index, proof }
+    const founding = this.founding()
+    return {
+      clusterId: this.clusterId,
+      ...(founding && { founding }),
+      alreadyMember,
+      peers: this.members(),
+      index,
+      proof
+    }
   }
 
   /** According to the state of this server. */

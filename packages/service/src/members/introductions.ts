@@ -82,9 +82,10 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
     // A member writes its record, with addresses, when it first takes part.
     const tookPart = seen.knowsPeer(peer) || peers.some(({ id, addresses }) => id === peer && addresses.length > 0)
     const client = components.isClient(peer)
+    const founding = membership.founding()
     const answer = {
       clusterId,
-      founding: membership.founding(),
+      ...(founding && { founding }),
       confirmed,
       member: names.length > 0,
       names,
