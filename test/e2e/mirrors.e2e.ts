@@ -95,6 +95,13 @@ it('nobody drops the last copies when a datacenter with a fixed list of peers is
   await succeed(nextLeader, 'mirrors', '--release', 'dc1')
   await until('the copy is released', async () => !(await isPinned(mirror, lost)))
   assert.ok(await isPinned(mirror, restored))
+
+  // What the client has kept is deleted once the new cluster has pinned and unpinned it.
+  await first.client.unpin(restored.cid)
+  await untilStatus([client], restored.cid, 'unpinned')
+  await until('the client deletes the content', async () =>
+    /^ +- \w+$/m.test((await succeed(client, 'ipfs', 'gc', '--local')).stdout)
+  )
 })
 
 it('a mirror keeps pins past their expiry while their source does, and the copies of a removed rule', async () => {
@@ -134,4 +141,42 @@ it('a mirror keeps pins past their expiry while their source does, and the copie
   await succeed(source, 'pin', 'unprotect', guarded.cid)
   await until('the unprotected pin is removed', async () => !(await isPinned(mirror, guarded)))
   assert.ok(await isPinned(mirror, video))
+})
+
+it('recover keeps the founding ID, and a cluster that is made from an export gets a new one', async () => {
+  await using parts = new AsyncDisposableStack()
+  const [dc1, dc2] = [
+    await startDatacenter(parts, 'dc1', 1),
+    await startDatacenter(parts, 'dc2', 1, { mirrors: ['dc1'] })
+  ]
+  const [source, mirror] = [dc1.servers[0]!, dc2.servers[0]!]
+  async function service(...words: string[]): Promise<void> {
+    const { code, stderr } = await run(source.programs.service, ['--config', source.folder, ...words])
+    assert.equal(code, 0, stderr)
+  }
+  await joinWan(dc1, dc2)
+  const [saved, unpinned] = [await addFile(source), await addFile(source)]
+  await untilStatus([mirror], unpinned.cid, 'pinned')
+  const { clusterId, founding } = await source.client.identity()
+
+  await source.stop()
+  await service('recover', '--yes')
+  await source.start().ready()
+  const recovered = await source.client.identity()
+  assert.deepEqual([recovered.clusterId === clusterId, recovered.founding], [false, founding])
+  await untilMirror(mirror, 'the mirror has taken its copies over', ({ copied }) => copied === 4)
+  await source.client.unpin(unpinned.cid)
+  await until('the mirror follows', async () => !(await isPinned(mirror, unpinned)))
+
+  const file = join(source.folder, 'pins.json')
+  await service('state', 'export', '-f', file)
+  const unsaved = await addFile(source)
+  await untilStatus([mirror], unsaved.cid, 'pinned')
+  await source.stop()
+  await service('state', 'cleanup', '--force')
+  await service('state', 'import', '--force', file)
+  await source.start().ready()
+  assert.notEqual((await source.client.identity()).founding!.id, founding!.id)
+  await untilMirror(mirror, 'only the pin that the export lacks is orphaned', ({ orphaned }) => orphaned === 1)
+  assert.deepEqual([await isPinned(mirror, saved), await isPinned(mirror, unsaved)], [true, true])
 })
