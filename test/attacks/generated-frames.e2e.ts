@@ -71,6 +71,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Pins.changes': { after: 1 },
     'Pins.get': { cid, after: 1 },
     'Pins.list': { after: 1, own: true },
+    'Pins.replacements': { after: 1 },
     'Pins.search': { query: { name: 'a', prefix: '', metadata: {}, limit: 1 }, after: 1 },
     'Pins.refresh': { consistency: 'linearizable', after: 1 },
     'Pins.plan': { options: defaultPinOptions, after: 1 },

@@ -359,7 +359,7 @@ export class QuorateClient {
    * @returns the pin as it was submitted
    * @throws {SyntaxError} if `content` is neither
    */
-  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.Pin> {
+  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.ChangedPin> {
     const { namespace, path } = pathOf(content)
     // Plain CIDs use the route for paths as well, because IPFS Cluster ignores `mode` on the other route.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
@@ -395,13 +395,18 @@ export class QuorateClient {
     return await this.#send.object(routes.pinClaims, { cid: parseCid(cid) }, {}, options)
   }
 
+  /** Yields the replaced pins that the cluster keeps until their successors have their copies. */
+  async *replacements(options: AbortOptions = {}): AsyncGenerator<api.Replacement> {
+    yield* this.#send.stream(routes.replacements, {}, {}, options)
+  }
+
   /** Lets nobody remove a pin until it is unprotected. @throws {PinNotFoundError} */
   async protect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.protect, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Lets a protected pin be removed again. @throws {PinNotFoundError} */
-  async unprotect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
+  async unprotect(cid: string, options: AbortOptions = {}): Promise<api.ChangedPin> {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 

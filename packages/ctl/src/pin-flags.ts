@@ -4,9 +4,9 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import {
+  type ChangedPin,
   type GlobalPinInfo,
   globalPinInfoCodec,
-  type Pin,
   type PinOptions,
   parseDuration,
   parsePeerId,
@@ -17,7 +17,7 @@ import type { Options } from 'yargs'
 import { type Arguments, parseOption, readExpiry } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, exitCodes } from './io.ts'
-import { layoutPin, layoutStatus } from './layout.ts'
+import { layoutPin, layoutStatus, printable } from './layout.ts'
 import { watchStuckCopies } from './stuck-copies.ts'
 
 export const expiryFlag: Record<string, Options> = {
@@ -139,9 +139,10 @@ export async function waitForCopies(
 export async function finishChange(
   args: Arguments,
   context: Context,
-  pin: Pin,
+  pin: ChangedPin,
   target: 'pinned' | 'unpinned'
 ): Promise<void> {
+  if (pin.warning !== undefined) await context.warn(printable(pin.warning))
   let info: GlobalPinInfo | undefined
   if (args.flag('wait')) {
     const limit = args.integer('wait-limit') || (target === 'pinned' ? pin.replicationFactorMin : 0)

@@ -27,7 +27,9 @@ const addedOutput = {
   size: s.omitEmpty(s.integer),
   allocations: s.omitEmpty(s.strings(s.peerId)),
   /** Only on the root, if the upload has ended with fewer copies than it should have. The peers go on trying. */
-  shortfall: s.optional(shortfallCodec)
+  shortfall: s.optional(shortfallCodec),
+  /** Only on the root, if the content was pinned before, and the upload has given it an earlier expiry or fewer copies. */
+  warning: s.optional(s.text)
 }
 export interface AddedOutput extends s.Shape<typeof addedOutput> {}
 export const addedOutputCodec: Codec<AddedOutput> = s.object('added', addedOutput)

@@ -14,10 +14,11 @@ const pinClaim = {
     | 'root'
     | 'upload'
     | 'trash'
-    | `owner${'' | '-series' | '-upload' | '-trash'}`
+    | 'superseded'
+    | `owner${'' | '-series' | '-upload' | '-trash' | '-superseded'}`
     | (string & {})
   >,
-  /** The label of the name, the followed path, the datacenter, the CID of the sharded root, the owner, or who has removed the pin. Otherwise empty. */
+  /** The label of the name, the followed path, the datacenter, the CID of the sharded root or of the successor, the owner, or who has removed the pin. Otherwise empty. */
   id: s.text,
   /** The pin as it would be with only this claim. A claim of the trash keeps the content until the expiry, but makes no pin. */
   pin: pinCodec
@@ -36,3 +37,18 @@ const pinClaims = {
 /** Who needs a CID. */
 export interface PinClaims extends s.Shape<typeof pinClaims> {}
 export const pinClaimsCodec: Codec<PinClaims> = s.object('claims', pinClaims)
+
+const replacement = {
+  /** The pin that was replaced. */
+  cid: s.cid,
+  name: s.text,
+  /** The pin that has replaced it. It may have been replaced in turn. */
+  successor: s.cid,
+  /** Empty unless the pins are an owner's. */
+  owner: s.omitEmpty(s.text),
+  /** Whether the pinset still lists `cid`, because an owner or another holder needs it too. */
+  isListed: s.named('listed', s.boolean)
+}
+/** A replaced pin that is kept until its successor has its copies. */
+export interface Replacement extends s.Shape<typeof replacement> {}
+export const replacementCodec: Codec<Replacement> = s.object('replacement', replacement)

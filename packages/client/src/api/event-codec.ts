@@ -91,7 +91,8 @@ const changes = {
   restored: {},
   /** A new or changed pin. */
   pin: { pin: pinCodec },
-  unpin: { cid: s.text, name: s.text },
+  /** `successor`: the CID that has replaced the pin, if this peer knows one. */
+  unpin: { cid: s.text, name: s.text, successor: s.optional(s.text) },
   /** The copy on the peer that sends the events has another status. */
   copy: { cid: s.text, name: s.text, peer: s.peerId, status: s.oneOf(trackerStatuses), error: s.omitEmpty(s.text) },
   member: { member: memberCodec },

@@ -124,3 +124,17 @@ export const pinCodec: Codec<Pin> = {
     return isComplete ? pin : { ...pin, ...readDepth(json as JsonObject, pin.type) }
   }
 }
+
+/** The answer to a request that changes a pin. */
+export interface ChangedPin extends Pin {
+  /** Set if the change keeps the content less safely than before, for example because it has added an expiry. */
+  readonly warning?: string
+}
+
+const warned = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection, warning: s.optional(s.text) })
+
+export const changedPinCodec: Codec<ChangedPin> = {
+  encode: warned.encode,
+  schema: warned.schema,
+  decode: (json) => ({ ...warned.decode(json), ...pinCodec.decode(json) })
+}

@@ -112,7 +112,9 @@ const pinAnswer = {
   /** Empty if the line contains no CID. */
   cid: s.converted(s.unlessBlank(s.cid), (found) => found ?? ''),
   /** The reason if the pin was refused. Otherwise empty. */
-  error: s.omitEmpty(s.text)
+  error: s.omitEmpty(s.text),
+  /** Set if the CID was pinned before, and the line has given it an earlier expiry or fewer copies. */
+  warning: s.optional(s.text)
 }
 /** The answer to one line of `POST /pins`. */
 export interface PinAnswer extends s.Shape<typeof pinAnswer> {}

@@ -5,7 +5,7 @@ import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
-import { lackingCopies, nameContents, pinsText } from '../doctor/content.ts'
+import { lackingCopies, nameContents, pinsText, waitingReplacements } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
@@ -78,6 +78,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ...unasked.map(({ name }) => name)
     ]),
     ...orphanedCopies(facts),
+    ...waitingReplacements(facts),
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),

@@ -22,6 +22,7 @@ export const pinImport: Command = {
     let [pinned, refused] = [0, 0]
     for await (const received of client.pinMany(request.lines(path), { signal, merge: true })) {
       const answer = { ...received, ...request.takeCorrection(received.line) }
+      if (!json && answer.warning !== undefined) await context.warn(`line ${answer.line}: ${printable(answer.warning)}`)
       if (answer.error === '') pinned++
       else refused++
       if (json) await context.print(pinAnswerCodec, answer, () => '')

@@ -13,6 +13,8 @@ export function describeHolder({ holder, id }: PinClaim): string {
     ['mirror', `the mirror of datacenter ${id}`],
     ['root', `the sharded root ${id}`],
     ['upload', 'an upload that is not complete'],
+    ['superseded', `the replacement by ${id}, which does not have its copies yet`],
+    ['owner-superseded', `a replacement of the owner ${id}, whose new content does not have its copies yet`],
     ['owner', `the owner ${id}`],
     ['owner-series', `a version or a follow of the owner ${id}`],
     ['owner-upload', `an upload without a pin of the owner ${id}`],

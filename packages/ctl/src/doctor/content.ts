@@ -1,6 +1,6 @@
 /** Judges what the peers count of their copies, and the content of the cluster's names. */
 
-import type { Facts } from './facts.ts'
+import { type Facts, MAX_REPLACEMENTS } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
@@ -28,6 +28,20 @@ export function lackingCopies({ count, failedPins = [], alerts }: Facts): Findin
   const failed = count?.copies.pin_error ?? 0
   const isTold = failed === 0 || named.length > 0 || alerts.some(({ name }) => name === 'pin_errors')
   return [...unconfirmed, ...named, ...(isTold ? [] : [problem('pins', `${copies(failed)} failed`, SEE_FAILURES)])]
+}
+
+/** Nothing if no replacement waits. One that waits is no fault, but it takes space, and its new content may be unavailable. */
+export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
+  const warning = (message: string, advice: string): Finding => ({ ...fine('pins', message), warning: true, advice })
+  return replacements.map(({ cid, name, successor, owner }, at) => {
+    if (at === MAX_REPLACEMENTS)
+      return warning('more replacements are waiting', 'the route GET /replacements lists all')
+    const ctl = owner === '' ? 'quorate-ctl' : `quorate-ctl --owner ${owner}`
+    return warning(
+      `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has its copies`,
+      `see what it waits for: ${ctl} status ${successor}. To go back: ${ctl} pin restore ${cid}`
+    )
+  })
 }
 
 /** What `doctor` says if it has found no problem with the pins. */

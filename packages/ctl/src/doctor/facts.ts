@@ -18,6 +18,7 @@ import {
   publicDetailsMetric,
   publicReachMetric,
   type RaftPeer,
+  type Replacement,
   type WorkerStatus
 } from '@quorate/client'
 import type { Context } from '../context.ts'
@@ -32,6 +33,7 @@ const RATE_LIMITED_ATTEMPTS = 5
 /** Gossip and consensus learn of a new member one after the other. */
 const SETTLE_MS = 3_000
 const MAX_FAILED_PINS = 3
+export const MAX_REPLACEMENTS = 5
 
 type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names'
 
@@ -52,6 +54,8 @@ export interface Facts {
   readonly count?: GlobalStatusCount | undefined
   /** The first pins with a failed copy, and only those copies. */
   readonly failedPins?: readonly GlobalPinInfo[]
+  /** The first replaced pins that wait for their successors. */
+  readonly replacements?: readonly Replacement[]
   /** False also if the caller may not list them. */
   readonly hasOwners?: boolean
   readonly names?: readonly ClusterName[]
@@ -120,6 +124,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     publicDetails,
     [count],
     failedPins,
+    replacements,
     names,
     [workers],
     owners,
@@ -139,6 +144,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     ask(undefined, (options) =>
       collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
     ),
+    ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
     ask('names', (options) => client.names.list(options)),
     ask(undefined, async (options) => [await collect(client.workers(options))]),
     ask(undefined, (options) => collect(client.owners(options), 1)),
@@ -170,6 +176,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     publicDetails,
     count,
     failedPins,
+    replacements,
     names,
     hasOwners: owners.length > 0,
     workers

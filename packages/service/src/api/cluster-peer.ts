@@ -22,6 +22,7 @@ import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { denialOperations } from './denials.ts'
 import { guardOwners } from './guard-owners.ts'
 import { Holders, type HoldersInit } from './holders.ts'
+import { listedPins, listedStatus } from './listed-pins.ts'
 import { NameContents } from './name-content.ts'
 import { guardNames } from './names.ts'
 import { ownerView } from './owner/owner-view.ts'
@@ -91,6 +92,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const backup = backupOperations({ ...components, refuseFollower, onRefused }, init.id)
   const nameContents = new NameContents({
     ...components,
+    pins: listedPins(pins),
     versions: components.series.versions,
     blocks: (cids, signal) => backup.blocks(cids, signal),
     survey: (call) => status.survey(call)
@@ -125,7 +127,14 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       }
     },
     names: guardNames(components.names, nameContents, refuseFollower),
-    pins: pinOperations({ pins, status, connector: refusing, denyList, refuseFollower, advised }),
+    pins: pinOperations({
+      pins: listedPins(pins),
+      status: listedStatus(pins, status),
+      connector: refusing,
+      denyList,
+      refuseFollower,
+      advised
+    }),
     takedown: {
       search: components.search,
       async *erase(request, call) {
@@ -134,7 +143,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
         yield* erase({ ...components, id: init.id, readBlocks }, request, call)
       }
     },
-    sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
+    sizes: new SizeOperations({ members, pins: listedPins(pins), connector, rpc }, init.id),
     peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
     content: {
       add: content.add.bind(content),

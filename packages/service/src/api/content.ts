@@ -61,6 +61,7 @@ interface PinningOfUpload {
   readonly car: CarBlocks | undefined
   readonly pinRoot: AddCall['pinRoot']
   readonly keeper: AddCall['keeper']
+  readonly warn: AddCall['warn']
 }
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
@@ -111,7 +112,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, keeper, ...call }: AddCall
+    { onBlock: watch, pinRoot, keeper, warn, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -146,7 +147,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper }, call)
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper, warn }, call)
         else await keeper?.keep(rootsOf(upload), options)
       } finally {
         upload.release()
@@ -160,7 +161,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, car, pinRoot, keeper }: PinningOfUpload,
+    { plan, car, pinRoot, keeper, warn }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
@@ -176,8 +177,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const pin = await pinRoot(root, plan.pinOptions)
       // The cluster may have the content in shards already.
       if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
-    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call)
-    else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call, warn)
+    else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
     const damage = await repair?.()
     // Its numbers are those of the cluster's pin, which would tell an owner about other holders.
     return keeper === undefined ? worse(shortfall, damage) : shortfall
@@ -195,7 +196,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     roots: readonly CidString[],
     blocks: CarBlocks,
     plan: CopyPlan,
-    call: AbortOptions
+    call: AbortOptions,
+    warn: AddCall['warn']
   ): Promise<Shortfall | undefined> {
     const { pins, connector } = this.#parts
     const parts = this.#carParts
@@ -212,12 +214,16 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       hasParts ||= PARTS_UNTIL in ((await pins.get(root))?.metadata ?? {})
       connector.wakePin?.(root)
     }
-    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call)
+    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call, warn)
     if (hasParts && shortfall === undefined) await parts.drop(roots, call)
     return shortfall
   }
 
-  async #pinAll(cids: readonly CidString[], options: PinOptions, call: AbortOptions): Promise<void> {
+  async #pinAll(
+    cids: readonly CidString[],
+    options: PinOptions,
+    call: Pick<AddCall, 'signal' | 'warn'>
+  ): Promise<void> {
     if (cids.length === 0) return
     const refusals = await this.#parts.pins.pinMany(
       cids.map((cid) => ({ cid, options })),
@@ -232,11 +238,12 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     root: CidString,
     others: readonly CidString[],
     options: PinOptions,
-    call: AbortOptions
+    call: AbortOptions,
+    warn: AddCall['warn']
   ): Promise<Shortfall | undefined> {
     const { pins, copies } = this.#parts
-    await this.#pinAll(others, options, call)
-    let shortfall = await copies.wait(await pins.pin(root, options, call), call)
+    await this.#pinAll(others, options, { ...call, warn })
+    let shortfall = await copies.wait(await pins.pin(root, options, { ...call, warn }), call)
     for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
       const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
         const pin = await pins.get(cid)

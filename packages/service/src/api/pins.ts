@@ -1,12 +1,20 @@
 /** The operations of the API on the pinset and on the status of its copies. */
 
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
-import { type CidString, PinNotFoundError, type PinPage, type PinRequest, type PinSearch } from '@quorate/client/api'
+import {
+  type CidString,
+  type Pin,
+  PinNotFoundError,
+  type PinPage,
+  type PinRequest,
+  type PinSearch
+} from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
+import { isExpired } from '../pins/requests/local-pins.ts'
 import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
-import type { Pins, PinsApi } from '../ports.ts'
+import type { ListOptions, Pins, PinsApi, WarnOptions } from '../ports.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
 import { approximateBytes } from '../state/recent-list.ts'
@@ -19,7 +27,13 @@ const SEARCH_STATUS_MS = 250
 const PINS_PER_TURN = 32
 
 export interface PinOperationsComponents {
-  readonly pins: Pick<Pins, 'pin' | 'pinMany' | 'unpin' | 'protect' | 'get' | 'list' | 'search' | 'claims' | 'refresh'>
+  readonly pins: Pick<
+    Pins,
+    'pin' | 'pinMany' | 'unpin' | 'protect' | 'search' | 'claims' | 'replacements' | 'refresh'
+  > & {
+    get(cid: CidString, call?: ListOptions): Promise<Pin | undefined>
+    list(call?: ListOptions): AsyncIterable<Pin>
+  }
   readonly status: Pick<ClusterStatus, 'one' | 'all' | 'count' | 'recover' | 'recoverAll'>
   /** As in `pinLines`. @default its own */
   readonly batchSlots?: Semaphore
@@ -34,7 +48,7 @@ export interface PinOperationsComponents {
 export function pinOperations(components: PinOperationsComponents): PinsApi {
   const { pins, status, connector, refuseFollower, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
   const { denyList } = components
-  async function pinAllowed(requests: readonly PinRequest[], call: AbortOptions) {
+  async function pinAllowed(requests: readonly PinRequest[], call: WarnOptions) {
     const refusals = requests.map(({ cid }) => refusalOf(denyList, cid))
     const allowed = requests.filter((_request, at) => refusals[at] === undefined)
     const results = (allowed.length === 0 ? [] : await pins.pinMany(allowed, call)).values()
@@ -52,7 +66,7 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
     },
     async *pinMany(lines, call = {}) {
       refuseFollower()
-      yield* pinLines(lines, (requests) => pinAllowed(requests, call), batchSlots)
+      yield* pinLines(lines, (requests, warn) => pinAllowed(requests, { ...call, warn }), batchSlots)
     },
     pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
     async unpin(cid, call = {}) {
@@ -62,17 +76,29 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
     unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
     async protect(cid, isProtected, call = {}) {
       refuseFollower()
-      return await pins.protect(cid, isProtected, call)
+      const pin = await pins.protect(cid, isProtected, call)
+      if (isExpired(pin)) {
+        const expiry = new Date(pin.expireAtMs!).toISOString()
+        call.warn?.(
+          `${cid} expired at ${expiry}, so the cluster will now remove it. To keep it: quorate-ctl pin add ${cid}`,
+          cid
+        )
+      }
+      return pin
     },
     async allocation(cid, consistency, call = {}) {
       const stale = await pins.refresh(consistency, call)
-      const pin = await pins.get(cid)
+      const pin = await pins.get(cid, call)
       if (pin === undefined) throw new PinNotFoundError()
       return { pin, stale }
     },
     async claims(cid, call = {}) {
       await pins.refresh('default', call)
       return await pins.claims(cid, call)
+    },
+    async *replacements(call = {}) {
+      await pins.refresh('default', call)
+      yield* pins.replacements(call)
     },
     async *allocations(consistency, call = {}) {
       await pins.refresh(consistency, call)

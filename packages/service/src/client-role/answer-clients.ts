@@ -27,7 +27,13 @@ import type { OpResult } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
-import { type AnswerOwnersComponents, answerOwners, type ClientChecks, checkedHandlers } from './answer-owners.ts'
+import {
+  type AnswerOwnersComponents,
+  answerOwners,
+  type ClientChecks,
+  checkedHandlers,
+  collectWarnings
+} from './answer-owners.ts'
 import { answerTrash } from './answer-trash.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
@@ -189,7 +195,14 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   const handle = checkedHandlers(rpc, checks)
   handle(rpcMethods.pins.get, async ({ cid }) => {
     const { pin, kept } = await components.trash.lookUp(cid)
-    return { pin: pin && encodePin(pin), kept }
+    return { pin: pin && encodePin(pin), kept, ...(pin && (await pins.isHidden(cid)) && { isHidden: true }) }
+  })
+  rpc.handleStream(rpcMethods.pins.replacements, async function* ({ after }, { peer, signal }) {
+    await caughtUp(after, signal)
+    // A member that only stores must not learn the names of owners.
+    const isStoring = components.records.get(peer)?.storing !== undefined
+    for await (const page of pins.replacements({ signal }))
+      yield* page.filter(({ owner }) => !isStoring || owner === '')
   })
   rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own }, { peer, signal }) {
     await caughtUp(after, signal)
@@ -213,17 +226,24 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options)
     return { replicationFactorMin, replicationFactorMax, allocations: [...allocations] }
   })
-  handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again }, { signal }) => {
-    const pin = await pins.pin(cid, options, { signal, stamp })
+  handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, replaces, by }, { peer, signal }) => {
+    const { warnings, warn } = collectWarnings()
+    const pin = await pins.pin(cid, options, { signal, stamp, replaces, warn, by: by ?? `peer ${nameOfPeer(peer)}` })
     const stored = again ? await pins.get(cid) : undefined
-    return { pin: encodePin(stored ?? pin), index: raft.status().appliedIndex }
+    return {
+      pin: encodePin(stored ?? pin),
+      hasReplaced: replaces !== undefined,
+      warnings,
+      index: raft.status().appliedIndex
+    }
   })
   handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
-    const results = await pins.pinMany(requests, { signal, stamp, ...(isUpload && { holder: UPLOAD }) })
+    const { warnings, warn } = collectWarnings()
+    const results = await pins.pinMany(requests, { signal, stamp, warn, ...(isUpload && { holder: UPLOAD }) })
     const refusals = results.flatMap((error, at) =>
       error === undefined ? [] : [{ at, code: String(errorCode(error) ?? ''), message: error.message }]
     )
-    return { refusals, index: raft.status().appliedIndex }
+    return { refusals, warnings, index: raft.status().appliedIndex }
   })
   handle(rpcMethods.pins.unpin, async ({ cid, stamp, by, isUpload }, { peer, signal }) => {
     const call = { signal, stamp, by: by ?? `peer ${nameOfPeer(peer)}` }

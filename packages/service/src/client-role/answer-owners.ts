@@ -1,7 +1,7 @@
 /** The server's side of `remote-owners.ts`. Registered by `answer-clients.ts`. */
 
 import { errorCode, pause } from '@quorate/base'
-import type { OwnerChanges } from '@quorate/client/api'
+import type { CidString, OwnerChanges } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi } from '../ports.ts'
 import { type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
@@ -41,6 +41,12 @@ export const checkedHandlers =
       return await handler(request, context)
     })
 
+/** Collects the warnings of a write for its answer. */
+export function collectWarnings() {
+  const warnings: [message: string, cid: CidString][] = []
+  return { warnings, warn: (message: string, cid: CidString): void => void warnings.push([message, cid]) }
+}
+
 const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })
 const writeOf = (signal: AbortSignal, stamp: SessionStamp) => ({ signal, stamp })
 
@@ -76,10 +82,11 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
       yield* page.map(encodeOwned)
   })
   handle(methods.claim, async ({ owner, requests, stamp }, { signal }) => {
-    const results = (await claims.claim(owner, requests, writeOf(signal, stamp))).map((result) =>
+    const { warnings, warn } = collectWarnings()
+    const results = (await claims.claim(owner, requests, { ...writeOf(signal, stamp), warn })).map((result) =>
       result instanceof Error ? { code: String(errorCode(result) ?? ''), message: result.message } : encodeOwned(result)
     )
-    return withIndex({ results })
+    return withIndex({ results, warnings })
   })
   handle(methods.release, async ({ owner, cid, by, stamp }, { signal }) =>
     withIndex({ pin: encodePin(await claims.release(owner, cid, { ...writeOf(signal, stamp), by })) })

@@ -197,7 +197,7 @@ class ChangeQueue {
       else {
         const pin = encodePin(change.pin)
         bytes += pin.length
-        changes.push({ type: change.type, pin })
+        changes.push({ type: change.type, pin, ...(change.hidden && { hidden: change.hidden }) })
       }
     }
     for (const taken of this.#waiting.splice(0, changes.length)) this.#bytes -= taken.bytes

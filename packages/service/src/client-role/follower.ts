@@ -140,5 +140,6 @@ export function publishChange(
     return
   }
   const { pin } = decodePin(change.pin)
-  listener(change.type === 'pin' ? { type: 'pin', pin } : { type: 'unpin', cid: pin.cid, pin }, index)
+  const common = { pin, ...(change.hidden && { hidden: change.hidden }) }
+  listener(change.type === 'pin' ? { type: 'pin', ...common } : { type: 'unpin', cid: pin.cid, ...common }, index)
 }

@@ -110,6 +110,7 @@ export function remoteOwnerClaims(parts: RemoteOwnersComponents): OwnerClaims {
       for (let from = 0; from < all.length; from += MAX_PINS_AT_ONCE) {
         const requests = all.slice(from, from + MAX_PINS_AT_ONCE)
         const answer = await write(parts, 'pin', methods.claim, { owner, requests }, call)
+        for (const warning of answer.warnings ?? []) call?.warn?.(...warning)
         for (const row of answer.results)
           results.push('code' in row ? asApiError(row.code, row.message) : decodeOwned(row))
       }

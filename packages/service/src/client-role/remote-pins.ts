@@ -15,13 +15,15 @@ import {
   type PinOptions,
   type PinPage,
   type PinSearch,
-  pinClaimsCodec
+  pinClaimsCodec,
+  type Replacement
 } from '@quorate/client/api'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import { clusterClock } from '../cluster-clock.ts'
 import type { WriteSession } from '../consensus/write-session.ts'
 import type {
   ClaimOptions,
+  PinCall,
   PinRecord,
   PinRecordReader,
   Pins,
@@ -80,9 +82,32 @@ export class RemotePins implements Pins {
   }
 
   async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
-    const { link, seen } = this.#parts
-    const { pin } = await link.call('read a pin', methods.get, () => ({ cid, after: seen.index }), call)
+    const { pin } = await this.#read(cid, call)
     return pin && decodePin(pin).pin
+  }
+
+  async listed(cid: CidString): Promise<Pin | undefined> {
+    const { pin, isHidden } = await this.#read(cid, {})
+    return pin === undefined || isHidden === true ? undefined : decodePin(pin).pin
+  }
+
+  async isHidden(cid: CidString): Promise<boolean> {
+    return (await this.#read(cid, {})).isHidden === true
+  }
+
+  #read(cid: CidString, call: AbortOptions) {
+    const { link, seen } = this.#parts
+    return link.call('read a pin', methods.get, () => ({ cid, after: seen.index }), call)
+  }
+
+  /** Asks only the server in use, because every list waits for this. A server of an earlier release refuses the call, and has none. */
+  async *replacements(call: AbortOptions = {}): AsyncGenerator<readonly Replacement[]> {
+    const { link, rpc, seen } = this.#parts
+    yield await link.ask('list the replacements', { ...call, findMs: 0 }, (server, signal) =>
+      Array.fromAsync(rpc.stream(server, methods.replacements, { after: seen.index }, { signal })).catch(
+        (error: unknown) => (errorCode(error) === 'forbidden' ? [] : Promise.reject(error))
+      )
+    )
   }
 
   list(options: AbortOptions = {}): AsyncIterable<Pin> {
@@ -118,16 +143,27 @@ export class RemotePins implements Pins {
     return this.#parts.seen.pinCount
   }
 
-  async pin(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
+  async pin(cid: CidString, options: PinOptions, { replaces, warn, ...call }: PinCall = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
-    const { pin } = await this.write('pin', call, async (server, stamp, again, limits) => {
+    const {
+      pin,
+      hasReplaced,
+      warnings = []
+    } = await this.write('pin', call, async (server, stamp, again, limits) => {
       try {
-        return await rpc.call(server, methods.pin, { cid, options, stamp, again, after: seen.index }, limits)
+        return await rpc.call(
+          server,
+          methods.pin,
+          { cid, options, stamp, again, after: seen.index, replaces, by: call.by },
+          limits
+        )
       } catch (error) {
         // The server refuses before it looks whether an earlier attempt was applied.
         throw again && isRefusal(error) ? unknownOutcome(error) : error
       }
     })
+    if (replaces !== undefined && hasReplaced !== true) await this.unpin(replaces, call)
+    for (const warning of warnings) warn?.(...warning)
     return decodePin(pin).pin
   }
 
@@ -138,9 +174,10 @@ export class RemotePins implements Pins {
     // In turn, because a later request may be about the same CID.
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
-      const { refusals } = await this.write('pin', call, (server, stamp, _again, limits) =>
+      const { refusals, warnings = [] } = await this.write('pin', call, (server, stamp, _again, limits) =>
         rpc.call(server, methods.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
       )
+      for (const warning of warnings) call.warn?.(...warning)
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       results.push(...some.map((_, at) => errors.get(at)))
     }

@@ -10,7 +10,7 @@ import {
   type Pin
 } from '@quorate/client/api'
 import { clusterClock } from '../cluster-clock.ts'
-import type { RemovalOptions, TrashEntry } from '../ports.ts'
+import type { Measurement, RemovalOptions, TrashEntry } from '../ports.ts'
 import { ownerHolder } from '../state/claims.ts'
 import type { Operation, OpResult } from '../state/ops.ts'
 import { type OwnedContent, ownClaim } from '../state/owned-content.ts'
@@ -22,7 +22,10 @@ import { purgeEntries } from './purge.ts'
 import type { RaftConsensus, WriteOptions } from './raft-consensus.ts'
 
 export interface OwnerLogComponents {
-  readonly consensus: Pick<RaftConsensus, 'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal'>
+  readonly consensus: Pick<
+    RaftConsensus,
+    'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
+  >
   readonly state: Pick<PinsetState, 'owners' | 'names'>
 }
 
@@ -107,7 +110,10 @@ export class OwnerLog {
   ): Promise<readonly (Error | undefined)[]> {
     for (const { pin } of claims) checkPin(pin)
     const removal = this.#parts.consensus.removal({ by: call.by ?? 'replacement' })
-    const result = await this.#commit({ kind: 'owner-claim', owner, claims, isUnlimited, removal }, call)
+    const result = await this.#commit(
+      { kind: 'owner-claim', owner, claims: claims.map((claim) => this.#superseding(claim)), isUnlimited, removal },
+      call
+    )
     if (!result.ok || result.kind !== 'claims')
       throw new ConsensusUnavailableError('the pins were committed, but their results are no longer stored')
     const errors: (Error | undefined)[] = claims.map(() => undefined)
@@ -120,14 +126,9 @@ export class OwnerLog {
    *
    * @param pin - the pending pin, with the allocations that it is to get
    */
-  async settle(
-    owner: string,
-    pin: Pin,
-    result: { bytes: number } | { error: string },
-    call: AbortOptions = {}
-  ): Promise<void> {
+  async settle(owner: string, pin: Pin, result: Measurement, call: AbortOptions = {}): Promise<void> {
     const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
-    const claim = { pin, replaces, bytes: 'bytes' in result ? result.bytes : undefined }
+    const claim = this.#superseding({ pin, replaces, ...('bytes' in result && result) })
     const error = 'error' in result ? result.error.slice(0, MAX_ERROR_LENGTH).toWellFormed() : ''
     const removal = this.#parts.consensus.removal({ by: 'replacement' })
     await this.#parts.consensus.commit({ kind: 'owner-settle', owner, claim, error, removal }, call)
@@ -136,6 +137,11 @@ export class OwnerLog {
   /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */
   async purge(owner: string, removed: readonly TrashEntry[], call: AbortOptions = {}): Promise<void> {
     await purgeEntries(this.#parts.consensus, removed, call, owner)
+  }
+
+  /** Lets a claim keep the pin that it replaces, if all servers can. */
+  #superseding({ sharedBytes = 0, ...claim }: NewClaim): NewClaim {
+    return claim.replaces !== undefined && this.#parts.consensus.hasSuperseded() ? { ...claim, sharedBytes } : claim
   }
 
   async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {

@@ -223,7 +223,7 @@ export class RaftConsensus {
    */
   async logSeries(
     write: SeriesWrite,
-    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'replaces'> = {}
+    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'replaces'> = {}
   ): Promise<OpResult> {
     if (!this.#knows('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
@@ -245,15 +245,20 @@ export class RaftConsensus {
     return this.#knows('claims')
   }
 
+  /** False while a member does not know superseded claims. */
+  hasSuperseded(): boolean {
+    return this.#knows('supersededClaims')
+  }
+
   /** @throws {ApiError} `not-ready` while a member does not know owners, because it would apply the log differently */
   requireOwners(): void {
     if (!this.#knows('owners')) throw new ApiError('not-ready', OWNERS_ARE_OFF)
   }
 
-  #scope({ holder = OPERATORS, replaces, reference, bytes }: Partial<ClaimScope>): ClaimScope | undefined {
+  #scope({ holder = OPERATORS, replaces, reference, bytes, sharedBytes }: Partial<ClaimScope>): ClaimScope | undefined {
     if (isOfOwner({ holder })) {
       this.requireOwners()
-      return { holder, replaces, bytes }
+      return { holder, replaces, bytes, ...(this.hasSuperseded() && { sharedBytes }) }
     }
     return this.hasClaims() ? { holder, replaces, reference } : undefined
   }

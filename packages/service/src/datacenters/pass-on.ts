@@ -26,6 +26,9 @@ const ROLE_HEADER = 'x-quorate-role'
 export const roleOfPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>, ofDatacenter: AccessRole): AccessRole =>
   accessRoles.find((role) => role === ofDatacenter || role === headers[ROLE_HEADER])!
 
+/** Releases up to 0.12.2 leave the header out for an admin, who then sees what a mirror sees. */
+export const isPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>): boolean => ROLE_HEADER in headers
+
 /** Those of one connection. */
 const connectionHeaders: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding', 'date'])
 
@@ -102,7 +105,7 @@ export async function askDatacenter(
         const value = headers[header]
         return typeof value === 'string' ? [[header, value]] : []
       }),
-      ...(sender === undefined || sender.role === 'admin' ? [] : [[ROLE_HEADER, sender.role]]),
+      [ROLE_HEADER, sender?.role ?? 'admin'],
       // The other datacenter then answers in a way that passes a proxy, see `rest/stream-answer.ts`.
       ...(mayBeForwarded(request) ? [['via', '1.1 quorate']] : [])
     ]),

@@ -36,7 +36,7 @@ import { knowNames } from '../peer-names.ts'
 import { createDatacenterClient } from './api-client.ts'
 import { logFailures } from './failure-log.ts'
 import type { AnswerRequest, DatacenterApi, DatacenterRequest, HttpDatacenters } from './http-datacenters.ts'
-import { otherDatacenter, roleOfPassedOn } from './pass-on.ts'
+import { isPassedOn, otherDatacenter, roleOfPassedOn } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
 import { roleOfDatacenter } from './policy.ts'
 import { IPFS_NODES_PATH } from './remote-ipfs-nodes.ts'
@@ -401,7 +401,7 @@ export class WideArea implements HttpDatacenters {
         new ApiError('not-ready', `this server of datacenter '${this.local}' is starting, or does not serve this API`)
       )
     } else {
-      rememberSender(request, { name, role: roleOfPassedOn(request, role), datacenter })
+      rememberSender(request, { name, role: roleOfPassedOn(request, role), datacenter, isMirror: !isPassedOn(request) })
       answer(request, response)
     }
   }

@@ -6,13 +6,13 @@
  */
 
 import { Wakeup } from '@quorate/base'
-import { ApiError, type ClusterEvent, type EventsQuery } from '@quorate/client/api'
-import type { ClusterEvents, FollowPins, SentEvent } from '../ports.ts'
+import { ApiError, type EventsQuery } from '@quorate/client/api'
+import type { ClusterEvents, FollowedEvents, FollowPins, SentEvent } from '../ports.ts'
 import type { LocalPinTracker } from '../tracker/tracker.ts'
 import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
 import { EventLog } from './event-log.ts'
 import { OwnerEvents, type OwnerEventsComponents } from './owner-events.ts'
-import { eventOf, SILENCE_MS, sent } from './sent-event.ts'
+import { eventOf, listedEventOf, SILENCE_MS, sent } from './sent-event.ts'
 
 /** Each reader has a connection, which takes a file descriptor. */
 const MAX_READERS = 256
@@ -56,7 +56,7 @@ export class EventHub implements ClusterEvents {
     this.#ofOwners = new OwnerEvents(components)
   }
 
-  async *follow(query: EventsQuery, signal: AbortSignal, owner?: string): AsyncGenerator<readonly SentEvent[]> {
+  async *follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncGenerator<readonly SentEvent[]> {
     if (owner !== undefined) return yield* this.#ofOwners.follow(owner, query, signal)
     if (this.#readers.size >= MAX_READERS)
       throw new ApiError('too-many-streams', `this peer already sends events to ${MAX_READERS} clients`)
@@ -76,7 +76,7 @@ export class EventHub implements ClusterEvents {
   async *#read(
     log: EventLog,
     watch: ClusterWatch,
-    { types, after }: EventsQuery,
+    { types, after, withHidden }: FollowedEvents,
     signal: AbortSignal
   ): AsyncGenerator<readonly SentEvent[]> {
     const isWanted = ({ type }: Pick<SentEvent, 'type'>): boolean =>
@@ -98,8 +98,11 @@ export class EventHub implements ClusterEvents {
       for (const event of events) {
         if (characters >= BLOCK_CHARACTERS) break
         position++
-        if (!isWanted(event)) continue
-        const { type, data, index, isLast } = event
+        const { hidden, index, isLast } = event
+        const shown =
+          hidden === undefined || withHidden === true ? event : hidden.instead && sent(hidden.instead, index)
+        if (shown === undefined || !isWanted(shown)) continue
+        const { type, data } = shown
         characters += data.length
         block.push({ type, data, index: isLast ? index : undefined })
       }
@@ -120,8 +123,8 @@ export class EventHub implements ClusterEvents {
   async #begin(after: number | undefined): Promise<Source> {
     const log = new EventLog()
     const changes: ChangeCounts = { pins: 0, unpins: 0 }
-    const publish = (event: ClusterEvent, index?: number): void => {
-      log.push(event, index)
+    const publish = (...logged: Parameters<EventLog['push']>): void => {
+      log.push(...logged)
       if (this.#waiting.size === 0) return
       this.#wake ??= setTimeout(() => {
         this.#wake = undefined
@@ -133,9 +136,12 @@ export class EventHub implements ClusterEvents {
     try {
       const watch = new ClusterWatch(this.#parts, publish, changes)
       const unfollow = await this.#parts.followPins((change, index) => {
-        if (change.type === 'pin') changes.pins++
-        else if (change.type === 'unpin') changes.unpins++
-        publish(eventOf(change), index)
+        const event = eventOf(change)
+        const isHidden = change.type !== 'restored' && change.hidden !== undefined
+        const listed = isHidden ? listedEventOf(change) : event
+        if (listed?.type === 'pin') changes.pins++
+        else if (listed?.type === 'unpin') changes.unpins++
+        publish(event, index, isHidden ? { instead: listed } : undefined)
       }, after)
       signal.addEventListener('abort', unfollow)
       const unfollowCopies = this.#parts.tracker.follow((copy) => publish({ type: 'copy', peer: this.#id, ...copy }))

@@ -20,6 +20,8 @@ export interface LoggedEvent {
   readonly isLast: boolean
   /** As JSON. */
   readonly data: string
+  /** Set for the change of a hidden pin, which only mirrors get. Other readers get this event instead, or none. */
+  readonly hidden?: { readonly instead: ClusterEvent | undefined } | undefined
 }
 
 /** The total size of the encoded events. */
@@ -32,6 +34,7 @@ class Entry implements LoggedEvent, Sized {
   readonly type: EventType
   readonly index: number | undefined
   isLast = true
+  hidden: LoggedEvent['hidden']
   readonly bytes: number
   readonly #event: ClusterEvent
   readonly #budget: Budget
@@ -84,8 +87,9 @@ export class EventLog {
   }
 
   /** @param index - the log index if the event is a change of the pinset */
-  push(event: ClusterEvent, index?: number): void {
+  push(event: ClusterEvent, index?: number, hidden?: LoggedEvent['hidden']): void {
     const entry = new Entry(event, index, this.#budget)
+    entry.hidden = hidden
     if (index !== undefined) {
       if (this.#lastChange?.index === index) this.#lastChange.isLast = false
       this.#lastChange = entry

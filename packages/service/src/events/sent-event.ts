@@ -8,7 +8,19 @@ export const SILENCE_MS = 15_000
 
 export function eventOf(change: PinsetChange): ClusterEvent {
   if (change.type === 'pin') return { type: 'pin', pin: change.pin }
-  return change.type === 'unpin' ? { type: 'unpin', cid: change.cid, name: change.pin.name } : change
+  return change.type === 'unpin'
+    ? {
+        type: 'unpin',
+        cid: change.cid,
+        name: change.pin.name,
+        ...(change.successor && { successor: change.successor })
+      }
+    : change
+}
+
+/** A hidden pin leaves the lists when it is replaced, and nothing that happens to it later is an event. Mirrors get `eventOf` instead. */
+export function listedEventOf(change: Exclude<PinsetChange, { type: 'restored' }>): ClusterEvent | undefined {
+  return change.hidden === 'now' ? { type: 'unpin', cid: change.pin.cid, name: change.pin.name } : undefined
 }
 
 export const sent = (event: ClusterEvent, index: number | undefined): SentEvent => ({

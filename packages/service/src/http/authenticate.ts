@@ -41,6 +41,8 @@ export interface Sender {
   readonly names?: readonly string[] | undefined
   /** Set if the request comes from this other datacenter. */
   readonly datacenter?: string
+  /** Whether that datacenter asks for itself, as its mirror does, and does not pass on the request of a caller. */
+  readonly isMirror?: boolean
   /** Set if the sender has an access token: whether it is valid now. */
   readonly hasValidToken?: () => boolean
   /** Set if the sender has an access token: where it is kept, and when it expires. */

@@ -212,7 +212,9 @@ export class FetchWorker extends LoopWorker {
     const settle = (result: Parameters<PendingClaims['settle']>[2]): Promise<void> =>
       pending.settle(owner, pin, result, { signal: this.tasks.signal })
     try {
-      const held = await contentOf(owner).measure({ cid, mode }, (bytes) => settle({ bytes }), call)
+      const replaces = await pending.replacedBy(owner, cid)
+      const claim = (bytes: number, sharedBytes: number) => settle({ bytes, sharedBytes })
+      const held = await contentOf(owner).measure({ cid, mode }, claim, { ...call, replaces })
       this.activity.advance()
       return held
     } catch (error) {

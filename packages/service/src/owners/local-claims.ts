@@ -4,6 +4,7 @@ import { type AbortOptions, errorMessage, Wakeup } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinOptions, TrashOutcome, TrashSelection } from '@quorate/client/api'
 import type { RaftConsensus, WriteOptions } from '../consensus/raft-consensus.ts'
 import { isExpired } from '../pins/requests/local-pins.ts'
+import { weakening } from '../pins/requests/pin-request.ts'
 import type { KeptContent } from '../pins/trash/kept-content.ts'
 import { failure, isSelected, renewed } from '../pins/trash/local-trash.ts'
 import type {
@@ -15,7 +16,8 @@ import type {
   PageOptions,
   PendingClaims,
   ReadConsistency,
-  RemovalOptions
+  RemovalOptions,
+  WarnOptions
 } from '../ports.ts'
 import { ownerHolder } from '../state/claims.ts'
 import { splitBatch } from '../state/ops.ts'
@@ -63,7 +65,7 @@ export class LocalOwnerClaims implements OwnerClaims {
   async claim(
     name: string,
     requests: readonly OwnerRequest[],
-    call: WriteOptions = {}
+    { warn, ...call }: WriteOptions & WarnOptions = {}
   ): Promise<readonly (OwnedPin | Error)[]> {
     const { state, consensus, owners } = this.#parts
     // A pin that another peer has acknowledged must be seen here, or it would be replaced.
@@ -92,6 +94,12 @@ export class LocalOwnerClaims implements OwnerClaims {
     const outcomes = prepared.map((claim) =>
       claim === undefined || claim instanceof Error ? claim : (refusals.next().value ?? claim)
     )
+    for (const claim of outcomes) {
+      if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
+      const [content] = found.get(claim.pin.cid)!
+      const warning = weakening(content && ownClaim(content, ownerHolder(name)), claim.pin)
+      if (warning !== undefined) warn?.(warning, claim.pin.cid)
+    }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
   }
 
@@ -263,16 +271,22 @@ export class LocalOwnerClaims implements OwnerClaims {
   /** For the fetch worker. */
   pending(): PendingClaims {
     const { state, log, requests } = this.#parts
+    const replacedBy: PendingClaims['replacedBy'] = async (owner, cid) =>
+      (await state.owners.content(owner, cid))?.request?.replaces
     return {
       owners: () => state.owners.withPending(),
       of: async (owner, limit, call) =>
         (await state.owners.pending(owner, limit, call)).map(({ request }) => request!.pin),
       settle: async (owner, pin, result, call) => {
         const holders = await this.#holdersOf(pin.cid)
+        // The holders of a replaced pin have most of the blocks.
+        const replaced = holders.length === 0 ? await replacedBy(owner, pin.cid) : undefined
+        const placed = replaced === undefined ? [] : await this.#holdersOf(replaced)
         // The request was checked against the peers when it was made. Repair adds the copies that are missing now.
-        const settled = 'bytes' in result ? requests.allocated(pin, holders, { isLenient: true }) : pin
+        const settled = 'bytes' in result ? requests.allocated(pin, holders, { placed, isLenient: true }) : pin
         await log.settle(owner, settled, result, call)
       },
+      replacedBy,
       onChange: (listener) => state.owners.onPending(listener)
     }
   }

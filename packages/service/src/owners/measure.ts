@@ -40,11 +40,15 @@ const MAX_LINK_MEMORY_BYTES = 100 * 1024 * 1024
 /** A larger block waits for its turn on the main thread before it is decoded. */
 const SMALL_BLOCK_BYTES = 16 * 1024
 const STALL_MS = 30_000
+/** The leaves of an older version are not read. This stands in for their length, which only decides how many steps the walk may take. */
+const LEAF_BYTES = 1024
 
 export interface MeasureInit extends AbortOptions {
   readonly getBlock: (cid: CidString, call: AbortOptions) => ReturnType<IpfsConnector['getBlock']>
-  /** Gets the length of each distinct block, and ends the walk by throwing. */
-  readonly count: (bytes: number) => Promise<void> | void
+  /** Gets the length of each distinct block, and whether `older` has it too. It ends the walk by throwing. */
+  readonly count: (bytes: number, isShared: boolean) => Promise<void> | void
+  /** The version that this DAG replaces. If a part of it cannot be read, the blocks below that part do not count as shared. */
+  readonly older?: PinRoot | undefined
   /** The length of a block that is known to have no links. It is not read. */
   readonly leafBytes?: ((cid: CID) => number | undefined) | undefined
   /** How long no block may arrive. @default 30000 */
@@ -59,7 +63,15 @@ export interface MeasureInit extends AbortOptions {
  * @throws {IpfsRequestError} if the links of a block cannot be read
  */
 export async function measureDag(root: PinRoot, init: MeasureInit): Promise<number> {
-  const walk = new Walk(root, init)
+  const olderBlocks = new MultihashSet()
+  if (init.older !== undefined) {
+    const listing = { ...init, count: () => {}, leafBytes: (cid: CID) => (isLeafCodec(cid) ? LEAF_BYTES : undefined) }
+    await run(new Walk(init.older, listing, olderBlocks)).catch(() => init.signal?.throwIfAborted())
+  }
+  return await run(new Walk(root, init, new MultihashSet(), olderBlocks))
+}
+
+async function run(walk: Walk): Promise<number> {
   walks.add(walk)
   try {
     return await walk.run()
@@ -86,19 +98,23 @@ class Walk {
   readonly #init: MeasureInit
   readonly #stopped = new AbortController()
   readonly #seen = new NodeSet()
-  readonly #counted = new MultihashSet()
+  readonly #counted: MultihashSet
+  readonly #older: MultihashSet | undefined
   #bytes = 0
   #steps = 0
   #linkBytes = 0
 
-  constructor(root: PinRoot, init: MeasureInit) {
+  /** @param counted - gets the blocks of this DAG @param older - the blocks of an older version */
+  constructor(root: PinRoot, init: MeasureInit, counted: MultihashSet, older?: MultihashSet) {
+    this.#counted = counted
+    this.#older = older
     this.#root = root
     this.#init = init
   }
 
   get memoryBytes(): number {
     const links = Math.min(LINK_MEMORY_FACTOR * this.#linkBytes, MAX_LINK_MEMORY_BYTES)
-    return links + SET_ENTRY_BYTES * (this.#seen.size + this.#counted.size)
+    return links + SET_ENTRY_BYTES * (this.#seen.size + this.#counted.size + (this.#older?.size ?? 0))
   }
 
   stop(reason: Error): void {
@@ -154,7 +170,7 @@ class Walk {
     if (isNew) {
       const length = known ?? bytes!.length
       this.#bytes += length
-      await count(length)
+      await count(length, this.#older?.has(cid) === true)
     }
     return bytes
   }

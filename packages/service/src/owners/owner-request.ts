@@ -64,7 +64,7 @@ export class OwnerRequests {
       const keepsCopies = !stated.some((name) => name.startsWith('replicationFactor'))
       pin = preparePin(cid, keepsCopies ? merged : this.capped(owner, merged), own, replication, clusterClock.now())
     } else if (source !== undefined)
-      pin = this.capped(owner, prepareUpdate(cid, options, source, own, clusterClock.now()))
+      pin = this.capped(owner, prepareUpdate(cid, options, source, own, clusterClock.now(), own))
     else if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     else pin = preparePin(cid, this.capped(owner, options), own, replication, clusterClock.now())
     checkPin(pin)

@@ -19,14 +19,15 @@ export class NoRoomError extends ApiError {
   /** The content would have fitted so far, without the owner's other uploads and fetches. */
   readonly isShared: boolean
 
-  constructor({ name, bytes, quotaBytes }: Owner, ownBytes: number, otherBytes: number) {
+  constructor({ name, bytes, quotaBytes }: Owner, ownBytes: number, otherBytes: number, replacedBytes = 0) {
     const text = (count: number): string => `${formatBytes(count, 'si')} (${count} bytes)`
     const others = otherBytes > 0 ? `, ${text(otherBytes)} more are arriving` : ''
+    const replacing = replacedBytes > 0 ? ` in place of ${text(replacedBytes)}` : ''
     super(
       'over-quota',
-      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this content has at least ${text(ownBytes)}`
+      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this content has at least ${text(ownBytes)}${replacing}`
     )
-    this.isShared = bytes + ownBytes <= quotaBytes
+    this.isShared = bytes + ownBytes - replacedBytes <= quotaBytes
   }
 }
 
@@ -90,6 +91,8 @@ export class Room implements Disposable {
   #takenBytes = 0
   #claimedBytes = 0
   #failure: NoRoomError | undefined
+  /** The size of the version that the content replaces. This much may arrive without room, because the log judges the usage after the replacement. */
+  replacedBytes = 0
 
   constructor(account: Account, read: () => Promise<Owner>, onClosed: (unclaimedBytes: number) => void) {
     this.#account = account
@@ -112,7 +115,10 @@ export class Room implements Disposable {
    * @param isStored - whether the cluster has the block already. If so, it may pass the limit, because the owner may be sending content again
    * @throws {NoRoomError}
    */
-  async take(bytes: number, isStored?: () => Promise<boolean>): Promise<void> {
+  async take(length: number, isStored?: () => Promise<boolean>): Promise<void> {
+    const bytes = Math.min(length, Math.max(0, this.#bytes + length - this.replacedBytes))
+    this.#bytes += length - bytes
+    if (bytes === 0 && this.replacedBytes > 0) return
     const account = this.#account
     const fits = (): boolean =>
       this.owner.quotaBytes === 0 || this.owner.bytes + account.takenBytes + bytes <= this.owner.quotaBytes
@@ -121,7 +127,12 @@ export class Room implements Disposable {
     // The owner may have removed something, or got a larger quota.
     if (!isAgain && !fits() && this.#failure === undefined) account.owner = await this.#read()
     if (!isAgain && !fits())
-      this.#failure ??= new NoRoomError(this.owner, this.#bytes + bytes, account.takenBytes - this.#takenBytes)
+      this.#failure ??= new NoRoomError(
+        this.owner,
+        this.#bytes + bytes,
+        account.takenBytes - this.#takenBytes,
+        this.replacedBytes
+      )
     if (this.#failure !== undefined) {
       // At once, so that the others do not fail too.
       this.#giveBack()

@@ -13,6 +13,7 @@ import type {
 } from '@quorate/client/api'
 import type { AddEntry, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
+import type { WarnOptions } from './pins.ts'
 
 /** The IPFS node of a member, as `/routing/v1` tells it to anybody. */
 export interface PublicNode {
@@ -23,7 +24,7 @@ export interface PublicNode {
   readonly addresses: readonly MultiaddrString[]
 }
 
-export interface AddCall extends AbortOptions {
+export interface AddCall extends WarnOptions {
   /** Called with the size of each block of an upload that is not sharded. */
   readonly onBlock?: (bytes: number) => void
   /** Pins the root in another way. The upload must have exactly one. `bytes`: its measured size, in the view of an owner. */
@@ -49,6 +50,8 @@ export interface MeasureCall extends AbortOptions {
   readonly stallMs?: number
   /** Share it between the attempts for one DAG, so that the blocks which they leave count once. */
   readonly progress?: { bytes: number }
+  /** The owner's pin that the DAG replaces. */
+  readonly replaces?: CidString | undefined
 }
 
 /** Content within the quota of one owner. Calls reject with `over-quota` as soon as it does not fit. */
@@ -56,13 +59,13 @@ export interface OwnedContent {
   /** Stores a block, and claims it: with `isPinned` its whole DAG, otherwise the block alone, for an hour. */
   putBlock(block: IpfsBlock, isPinned: boolean, call?: AbortOptions): Promise<void>
   /**
-   * Fetches and measures a DAG, and then calls `claim`, which commits a claim with that size.
+   * Fetches and measures a DAG, and then calls `claim`, which commits a claim with that size. `sharedBytes` is the part of it that the replaced pin has too.
    *
    * @returns its result. This peer keeps the blocks until it is disposed of, which should be when a holder has them
    */
   measure<T>(
     root: PinRoot,
-    claim: (bytes: number) => Promise<T>,
+    claim: (bytes: number, sharedBytes: number) => Promise<T>,
     call?: MeasureCall
   ): Promise<Disposable & { readonly value: T }>
   /** Waits a while for the copies of the owner's pin. Resolves if a holder has one, or if there is no such pin. */

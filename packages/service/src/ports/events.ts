@@ -11,6 +11,11 @@ export interface SentEvent {
   readonly index: number | undefined
 }
 
+export interface FollowedEvents extends EventsQuery {
+  /** For mirrors: a replaced pin is not reported as removed until its successor has its copies. */
+  readonly withHidden?: boolean | undefined
+}
+
 /** What happens in the cluster (`events/`). */
 export interface ClusterEvents {
   /**
@@ -20,5 +25,5 @@ export interface ClusterEvents {
    * @param owner - only the events of this owner's pins
    * @throws {ApiError} `too-many-streams`
    */
-  follow(query: EventsQuery, signal: AbortSignal, owner?: string): AsyncIterable<readonly SentEvent[]>
+  follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncIterable<readonly SentEvent[]>
 }

@@ -12,7 +12,7 @@ import type {
   TrashOutcome,
   TrashSelection
 } from '@quorate/client/api'
-import type { PageOptions, PinsetChange, ReadConsistency } from './pins.ts'
+import type { PageOptions, PinsetChange, ReadConsistency, WarnOptions } from './pins.ts'
 import type { RemovalOptions, TrashEntry } from './trash.ts'
 
 /** Calls reject with an `ApiError`: `owner-not-found`, `owner-exists`, `owner-in-use`, or `not-ready` while a server is too old. */
@@ -52,8 +52,8 @@ export interface OwnerRequest extends PinRequest {
   /** The owner has stored these blocks without a pin. They count until the claim expires, and are in no list. It needs `bytes` and an expiry. */
   readonly isUnpinned?: boolean | undefined
   /**
-   * Another pin of the owner. The command that makes this one pinned also releases that one, which stays while this one is pending or failed.
-   * Until then the owner may have one pin more than `maxPins`.
+   * Another pin of the owner. It stays listed while this one is pending or has failed, and its content is kept until this one has its copies.
+   * While this one is pending, the owner may have one pin more than `maxPins`.
    */
   readonly replaces?: CidString | undefined
 }
@@ -81,7 +81,7 @@ export interface OwnerClaims {
    *
    * @returns the result of each request, in their order
    */
-  claim(owner: string, requests: readonly OwnerRequest[], call?: AbortOptions): Promise<readonly (OwnedPin | Error)[]>
+  claim(owner: string, requests: readonly OwnerRequest[], call?: WarnOptions): Promise<readonly (OwnedPin | Error)[]>
   /** Ends the owner's pin and versions of a CID, into its trash. @returns the owner's pin as it was @throws {PinNotFoundError} */
   release(owner: string, cid: CidString, call?: RemovalOptions): Promise<Pin>
   /** These three are as in `TrashApi`. Content that the trash keeps counts for the quota. */
@@ -92,6 +92,9 @@ export interface OwnerClaims {
   changes(owner: string, after: number | undefined, signal: AbortSignal): AsyncIterable<readonly OwnedChange[]>
 }
 
+/** `sharedBytes`: the part of `bytes` that the replaced pin has too. */
+export type Measurement = { readonly bytes: number; readonly sharedBytes?: number } | { readonly error: string }
+
 /** The pins that wait to be measured, on a server. `owners/fetch-worker.ts` works through them. */
 export interface PendingClaims {
   /** The owners that have some. Answers from memory. */
@@ -99,7 +102,9 @@ export interface PendingClaims {
   /** Some of them, without reading the owner's other claims. */
   of(owner: string, limit: number, call?: AbortOptions): Promise<readonly Pin[]>
   /** Makes it pinned or failed, unless the owner has changed or removed it since. A size beyond the quota makes it failed. */
-  settle(owner: string, pin: Pin, result: { bytes: number } | { error: string }, call?: AbortOptions): Promise<void>
+  settle(owner: string, pin: Pin, result: Measurement, call?: AbortOptions): Promise<void>
+  /** The pin that a pending pin replaces. */
+  replacedBy(owner: string, cid: CidString): Promise<CidString | undefined>
   /** @param listener - is called when a pending pin is added, changed or removed @returns stops the calls */
   onChange(listener: (owner: string, cid: CidString) => void): () => void
 }

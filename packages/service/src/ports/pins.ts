@@ -13,6 +13,7 @@ import type {
   PinPage,
   PinRequest,
   PinSearch,
+  Replacement,
   SizedPin,
   SizesQuery,
   TrackerStatus
@@ -60,8 +61,12 @@ export interface ReplicatedPinset {
   reaches(index: number, options?: AbortOptions): Promise<boolean>
 }
 
-/** Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, the CID of a sharded root, or the name of an owner. That is followed by `/upload`, `/trash` or `/series:<hash>`, unless it is the owner's own pin. */
-export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'owner'}:${string}`
+/**
+ * Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, the CID of a sharded root, the CID that
+ * replaces this one, or the name of an owner. The name of an owner is followed by `/upload`, `/trash`, `/series:<hash>` or `/superseded:<CID>`, unless it is
+ * the owner's own pin.
+ */
+export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner'}:${string}`
 
 export interface Claim {
   readonly holder: Holder
@@ -69,10 +74,29 @@ export interface Claim {
   readonly pin: Pin
 }
 
+/**
+ * A pin that has only superseded claims is hidden: the peers keep and repair it, but the API does not list it. `now`: this change hides the pin.
+ * `already`: it was hidden before the change, and is still hidden or gone afterwards.
+ */
+export type Hidden = 'now' | 'already'
+
 export type PinsetChange =
   /** `before`: the pin of the same CID that it replaces. `claims`: on a server, unless only the operators have one. */
-  | { readonly type: 'pin'; readonly pin: Pin; readonly before?: Pin; readonly claims?: readonly Claim[] }
-  | { readonly type: 'unpin'; readonly cid: CidString; readonly pin: Pin }
+  | {
+      readonly type: 'pin'
+      readonly pin: Pin
+      readonly before?: Pin
+      readonly claims?: readonly Claim[]
+      readonly hidden?: Hidden
+    }
+  /** `successor`: on a server, the CID that has replaced the pin. */
+  | {
+      readonly type: 'unpin'
+      readonly cid: CidString
+      readonly pin: Pin
+      readonly hidden?: Hidden
+      readonly successor?: CidString
+    }
   /** Changes are missing before this point, because the state was replaced or too much time has passed: compare everything. */
   | { readonly type: 'restored' }
 
@@ -94,15 +118,30 @@ export interface PinsetRequest extends PinRequest {
   readonly part?: PinPart | undefined
 }
 
-export interface ClaimOptions extends AbortOptions {
+export interface ClaimOptions extends WarnOptions {
   /** Whose claims the call changes. A client can only name `upload`. @default the operators */
   readonly holder?: Holder
+}
+
+export interface WarnOptions extends AbortOptions {
+  /** Is told when a request succeeds, but may keep the content less safely than the caller expects. */
+  readonly warn?: ((message: string, cid: CidString) => void) | undefined
+}
+
+export interface PinCall extends RemovalOptions, WarnOptions {
+  /** Another pin, which this one replaces. Its content is kept until this one has its copies (decision 0071). */
+  readonly replaces?: CidString | undefined
 }
 
 /** Reads and changes the pinset of the cluster. `pins/requests/local-pins.ts` is the one of a server. */
 export interface Pins extends PinsetReader {
   /** Validates, allocates and commits. Resolves with the pin once this node can read it. @throws {BadRequestError} beyond `pinLimits` */
-  pin(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<Pin>
+  pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
+  /** The same as `get`, but undefined for a pin that is {@link Hidden}. */
+  listed(cid: CidString): Promise<Pin | undefined>
+  isHidden(cid: CidString): Promise<boolean>
+  /** The superseded claims, many at a time. There are usually none. */
+  replacements(call?: AbortOptions): AsyncIterable<readonly Replacement[]>
   /**
    * Does the same for many pins, in a few commits.
    *
@@ -137,9 +176,9 @@ export interface Pins extends PinsetReader {
   follow(listener: PinsetListener, after?: number): () => void
 }
 
-export interface PinCall extends AbortOptions {
-  /** Only for the peer of an owner: see `OwnerRequest`. */
-  readonly replaces?: CidString | undefined
+export interface ListOptions extends AbortOptions {
+  /** For mirrors, which must keep the {@link Hidden} pins too. */
+  readonly withHidden?: boolean | undefined
 }
 
 /** The pinset and the status of its copies (`api/pins.ts`). */
@@ -148,12 +187,13 @@ export interface PinsApi {
   pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
   /** Pins many CIDs while their lines arrive. Yields the answers in the order of the lines. */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
-  pinPath(path: string, options: PinOptions, call?: AbortOptions): Promise<Pin>
+  pinPath(path: string, options: PinOptions, call?: WarnOptions): Promise<Pin>
   unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
   unpinPath(path: string, call?: RemovalOptions): Promise<Pin>
-  protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
-  allocation(cid: CidString, consistency: ReadConsistency, call?: AbortOptions): Promise<{ pin: Pin; stale: boolean }>
-  allocations(consistency: ReadConsistency, call?: AbortOptions): AsyncIterable<Pin>
+  protect(cid: CidString, isProtected: boolean, call?: WarnOptions): Promise<Pin>
+  allocation(cid: CidString, consistency: ReadConsistency, call?: ListOptions): Promise<{ pin: Pin; stale: boolean }>
+  allocations(consistency: ReadConsistency, call?: ListOptions): AsyncIterable<Pin>
+  replacements(call?: AbortOptions): AsyncIterable<readonly Replacement[]>
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
   searchPins(query: PinSearch, call?: AbortOptions): Promise<PinPage>
   status(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>

@@ -24,6 +24,7 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     cluster.follow,
     pins.get,
     pins.list,
+    pins.replacements,
     pins.search,
     pins.changes,
     pins.refresh,

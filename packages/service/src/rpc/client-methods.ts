@@ -23,7 +23,8 @@ import {
   stamp,
   statedOptions,
   storingCopies,
-  tokenRecord
+  tokenRecord,
+  warnings
 } from './schemas.ts'
 
 /** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
@@ -52,10 +53,20 @@ export const clientMethods = {
       'Pins.get',
       'member',
       { cid, after },
-      { pin: pinRecord.optional(), kept: z.object({ untilMs: count, mode: pinMode }).optional() }
+      {
+        pin: pinRecord.optional(),
+        kept: z.object({ untilMs: count, mode: pinMode }).optional(),
+        isHidden: z.boolean().optional()
+      }
     ),
     /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */
     list: stream('Pins.list', 'member', { after, own: z.boolean() }, pinRecord),
+    replacements: stream(
+      'Pins.replacements',
+      'member',
+      { after },
+      { cid, name: z.string(), successor: cid, owner: z.string(), isListed: z.boolean() }
+    ),
     search: unary(
       'Pins.search',
       'member',
@@ -91,8 +102,16 @@ export const clientMethods = {
         allocations: z.array(peerId)
       }
     ),
-    /** `again`: an earlier attempt may have been applied, with other allocations. The answer has the stored pin. */
-    pin: unary('Pins.pin', 'member', { cid, options: pinOptions, stamp, again: z.boolean(), after }, writtenPin),
+    /**
+     * `again`: an earlier attempt may have been applied, with other allocations. The answer has the stored pin.
+     * Servers up to 0.12.2 ignore `replaces`, and their answer lacks `hasReplaced`.
+     */
+    pin: unary(
+      'Pins.pin',
+      'member',
+      { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by: asker },
+      writtenPin.extend({ hasReplaced: z.boolean().optional(), warnings })
+    ),
     /** Who needs a CID, in the JSON of `pinClaimsCodec`. */
     claims: unary('Pins.claims', 'member', { cid, after }, { json: z.string() }),
     /** One command for all. Returns the reason of each refusal, by the position of the request. `isUpload`: the claims are those of an upload. */
@@ -109,6 +128,7 @@ export const clientMethods = {
       },
       {
         refusals: z.array(z.object({ at: count, code: z.string(), message: z.string() })),
+        warnings,
         index: count
       }
     ),

@@ -12,7 +12,8 @@ import {
   pinOptions,
   pinRecord,
   stamp,
-  statedOptions
+  statedOptions,
+  warnings
 } from './schemas.ts'
 
 const owner = z.string().max(64)
@@ -74,7 +75,11 @@ export const ownerMethods = {
       stamp,
       after
     },
-    { results: z.array(z.union([ownedPin, z.object({ code: z.string(), message: z.string() })])), index: count }
+    {
+      results: z.array(z.union([ownedPin, z.object({ code: z.string(), message: z.string() })])),
+      warnings,
+      index: count
+    }
   ),
   release: unary(
     'Owners.release',

@@ -291,6 +291,12 @@ const memberState = member.extend({
 })
 
 /** What happened since the previous row. */
+/** What a write has warned of. Servers up to 0.12.2 send none. */
+export const warnings = z.array(z.tuple([z.string(), cid])).optional()
+
+/** See `Hidden` in `ports/pins.ts`. */
+const hidden = z.enum(['now', 'already']).optional()
+
 export const followed = z.object({
   /** The server has applied the log up to this index. */
   index: count,
@@ -303,8 +309,8 @@ export const followed = z.object({
   /** Changes of pins that the caller holds, or held before; of all pins for `Pins.changes`. */
   changes: z.array(
     z.discriminatedUnion('type', [
-      z.object({ type: z.literal('pin'), pin: pinRecord }),
-      z.object({ type: z.literal('unpin'), pin: pinRecord }),
+      z.object({ type: z.literal('pin'), pin: pinRecord, hidden }),
+      z.object({ type: z.literal('unpin'), pin: pinRecord, hidden }),
       /** Changes are missing: the caller has to compare everything. */
       z.object({ type: z.literal('restored') })
     ])

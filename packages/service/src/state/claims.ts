@@ -16,14 +16,17 @@ export const OPERATORS = 'operators'
 export const UPLOAD = 'upload'
 
 /** The pin has the name and the metadata of the first holder in this order. */
-const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD, 'owner']
+const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD, 'superseded', 'owner']
 
 const rankOf = (holder: string): number => KINDS.indexOf(holder.split(':', 1)[0]!)
 
 export const isHolder = (text: string): text is Holder =>
-  text === OPERATORS || text === UPLOAD || /^(?:series|mirror|root):./s.test(text) || ownerOf(text) !== undefined
+  text === OPERATORS ||
+  text === UPLOAD ||
+  /^(?:series|mirror|root|superseded):./s.test(text) ||
+  ownerOf(text) !== undefined
 
-const OWNER_HOLDER = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}))?$/
+const OWNER_HOLDER = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}|superseded:\w+))?$/
 
 /** The holder of an owner's own pin, of its blocks that have no pin, or of what its trash keeps. `series.ts` has that of its versions. */
 export const ownerHolder = (owner: string, use?: 'upload' | 'trash'): Holder =>
@@ -47,8 +50,22 @@ export const bare = (pin: Pin): Pin => ({
 export const rootHolder = (root: CidString): Holder => `root:${root}`
 export const mirrorHolder = (datacenter: string): Holder => `mirror:${datacenter}`
 
+/** The holder of a claim that keeps a replaced CID until its successor has its copies (decision 0071). */
+export const supersededHolder = (successor: CidString, owner?: string): Holder =>
+  owner === undefined ? `superseded:${successor}` : `owner:${owner}/superseded:${successor}`
+
+/** The CID that a superseded claim waits for, also if it is an owner's. Undefined for any other claim. */
+export const successorOf = ({ holder }: Pick<Claim, 'holder'>): CidString | undefined =>
+  /^(?:owner:[^/]+\/)?superseded:(.+)$/s.exec(holder)?.[1]
+
+/** Whether it is a superseded claim of the operators or of a mirror. */
+export const isSuperseded = ({ holder }: Pick<Claim, 'holder'>): boolean => holder.startsWith('superseded:')
+
+/** Whether it is a claim of the operators, or of a feature that works for them. These are the claims that `pin rm` ends. */
+export const isOfOperators = (claim: Pick<Claim, 'holder'>): boolean => !isOfOwner(claim) && !isSuperseded(claim)
+
 /** What follows the colon, if the holder is of this kind. */
-export const idIn = (holder: Holder, kind: 'series' | 'mirror' | 'root'): string | undefined =>
+export const idIn = (holder: Holder, kind: 'series' | 'mirror' | 'root' | 'superseded'): string | undefined =>
   holder.startsWith(`${kind}:`) ? holder.slice(kind.length + 1) : undefined
 
 export interface ClaimedPin {
@@ -155,9 +172,32 @@ function allocationsFor({ holder, pin }: Claim, needed: Pin): readonly PeerIdStr
 export const withoutClaim = (claimed: ClaimedPin, holder: Holder): ClaimedPin | undefined =>
   withOnly(claimed, (claim) => claim.holder !== holder)
 
-/** The pin as it would be without owners. @returns undefined if only owners have claims */
+/** The pin as it would be without owners and without superseded claims. @returns undefined if it has no other claims */
 export const withoutOwners = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
-  claimed?.claims.some(isOfOwner) === true ? withOnly(claimed, (claim) => !isOfOwner(claim)) : claimed
+  claimed?.claims.every(isOfOperators) === false ? withOnly(claimed, isOfOperators) : claimed
+
+/** Why the operators cannot remove or replace a pin. */
+export function onlyOwnersHave({ claims }: ClaimedPin): string {
+  const owners = [...new Set(claims.flatMap(({ holder }) => ownerOf(holder) ?? []))]
+  const more = owners.length > 1 ? `, and ${owners.length - 1} more` : ''
+  return `only owners have it (${owners[0]}${more}). Use quorate-ctl --owner ${owners[0]} pin rm`
+}
+
+/** The pin as the API lists it. @returns undefined if it has only superseded claims */
+export const unlessHidden = (claimed: ClaimedPin | undefined): Pin | undefined =>
+  claimed?.claims.every(isSuperseded) === true ? undefined : claimed?.pin
+
+/**
+ * Turns claims into one superseded claim, which keeps the same content with the same copies. It has no expiry, because it ends with its successor.
+ *
+ * @param isReplaced - must be true for at least one claim
+ */
+export function superseded(before: ClaimedPin, holder: Holder, isReplaced: (claim: Claim) => boolean): ClaimedPin {
+  const isMerged = (claim: Claim): boolean => claim.holder === holder || isReplaced(claim)
+  const pin = merge(before.claims.filter(isMerged).map((claim) => claim.pin))
+  const others = before.claims.filter((claim) => !isMerged(claim))
+  return derivePin([{ holder, pin: { ...pin, expireAtMs: undefined } }, ...others], before.pin)
+}
 
 /**
  * Changes the claims of one owner. A protection does not bind an owner, so the operators get a claim if a protected pin would lose content.

@@ -35,6 +35,8 @@ export interface ClaimScope {
   readonly reference?: CidString | undefined
   /** The measured size of what a series of an owner claims. Only for groups of feature level 9, as are the holders of owners. */
   readonly bytes?: number | undefined
+  /** With `bytes`, for the successor of a follow: the size of the blocks that its current content has too. Only for groups of feature level 10. */
+  readonly sharedBytes?: number | undefined
 }
 
 interface WithScope {
@@ -59,6 +61,16 @@ export type Operation =
   | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
   /** Removes a claim, unless it has changed. Only for groups of feature level 3. */
   | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
+  /**
+   * Supersedes the claims of the scope on `old`, which then wait for `successor`. `pin` is the new claim on the successor, unless that was made before.
+   * Both changes are made, or neither. Only for groups of feature level 10.
+   */
+  | ({
+      readonly kind: 'replace'
+      readonly old: CidString
+      readonly successor: CidString
+      readonly pin?: Pin | undefined
+    } & WithRemoval)
   /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. Only the trash of an owner has a scope. */
   | ({ readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] } & WithScope)
   /** Moves a pin to other peers, unless its allocations are no longer `from`. */
@@ -232,7 +244,9 @@ export const KIND = {
   'deny-restore': 45,
   'erase-begin': 46,
   'erase-list': 47,
-  erase: 48
+  erase: 48,
+  replace: 49,
+  withSharedScope: 50
 } as const
 
 /**
@@ -266,6 +280,9 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
       return writer.u8(KIND.unpin).raw(cidToBytes(operation.cid))
     case 'unpin-unchanged':
       return writer.u8(KIND.unpinUnchanged).raw(encodePin(operation.pin))
+    case 'replace':
+      writer.u8(KIND.replace).bytes(cidToBytes(operation.old)).bytes(cidToBytes(operation.successor))
+      return operation.pin === undefined ? writer : writer.raw(encodePin(operation.pin))
     case 'purge':
       writer.u8(KIND.purge).varint(operation.entries.length)
       for (const { cidBytes, removedAtMs } of operation.entries) writer.bytes(cidBytes).varint(removedAtMs)
@@ -341,8 +358,10 @@ function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter 
   return writer
 }
 
-function writeScope(writer: ByteWriter, { holder, replaces = holder, reference = '', bytes }: ClaimScope): void {
+function writeScope(writer: ByteWriter, scope: ClaimScope): void {
+  const { holder, replaces = holder, reference = '', bytes, sharedBytes } = scope
   if (bytes === undefined) writer.u8(KIND.withScope)
-  else writer.u8(KIND.withMeasuredScope).varint(bytes)
+  else if (sharedBytes === undefined) writer.u8(KIND.withMeasuredScope).varint(bytes)
+  else writer.u8(KIND.withSharedScope).varint(bytes).varint(sharedBytes)
   for (const text of [holder, replaces, reference]) writer.string(text)
 }

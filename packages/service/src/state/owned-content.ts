@@ -7,7 +7,7 @@
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claim, Holder, OwnedPin, TrashEntry } from '../ports.ts'
-import { merge, ownerHolder, ownerOf } from './claims.ts'
+import { merge, ownerHolder, ownerOf, successorOf } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
 import { OWNED_PREFIX, PENDING_PREFIX } from './state-store.ts'
@@ -35,9 +35,15 @@ export interface OwnedContent {
   readonly bytes: number
   readonly request?: OwnedRequest | undefined
   readonly removed?: OwnedTrashEntry | undefined
+  /** The CID that has replaced this one, and the size of the blocks that both have. Those count only once, for as long as the owner keeps both CIDs. */
+  readonly newer?: { readonly cid: CidString; readonly sharedBytes: number } | undefined
+  /** The CIDs whose `newer` may name this one. They count in full again when this one has no claims left. */
+  readonly older?: readonly CidString[] | undefined
 }
 
 const RECORD_VERSION = 1
+/** The same, with `newer` and `older` at the beginning. It needs feature level 10, and is written only if one of them is set. */
+const LINKED_VERSION = 2
 
 export const ownedKey = (owner: string, cid: CidString): string => `${OWNED_PREFIX}${owner}/${idOfCid(cidToBytes(cid))}`
 export const pendingKey = (owner: string, cid: CidString): string =>
@@ -47,8 +53,8 @@ export const noContent = (owner: string, cid: CidString): OwnedContent => ({ own
 
 export const isPending = ({ request }: OwnedContent): boolean => request?.error === ''
 
-/** Whether it is the claim of a pin, a version or a follow. Those of uploads and of the trash are in no list. */
-export const isListed = ({ holder }: Claim): boolean => !/\/(?:upload|trash)$/.test(holder)
+/** Whether it is the claim of a pin, a version or a follow. Those of uploads and of the trash, and superseded ones, are in no list. */
+export const isListed = ({ holder }: Claim): boolean => !/\/(?:upload$|trash$|superseded:)/.test(holder)
 
 export const ownClaim = ({ claims }: OwnedContent, holder: Holder): Pin | undefined =>
   claims.find((claim) => claim.holder === holder)?.pin
@@ -71,10 +77,14 @@ export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): Owne
 }
 
 export function usageOf(content: OwnedContent): Usage {
-  const { owner, claims, bytes, request, removed } = content
+  const { owner, claims, request, removed, newer } = content
+  const bytes = content.bytes - Math.min(content.bytes, newer?.sharedBytes ?? 0)
+  const isLeaving = claims.every(successorOf)
   return {
     pins: Number(request !== undefined || claims.some(isListed)),
-    bytes,
+    bytes: isLeaving ? 0 : bytes,
+    superseded: Number(claims.some(successorOf)),
+    supersededBytes: isLeaving ? bytes : 0,
     pending: Number(isPending(content)),
     failed: Number(request !== undefined && !isPending(content)),
     unpinned: Number(ownClaim(content, ownerHolder(owner, 'upload')) !== undefined),
@@ -91,13 +101,37 @@ export function adding(content: OwnedContent, claim: Claim, bytes: number): Owne
 
 export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
   const claims = content.claims.filter((claim) => !hasEnded(claim))
-  return { ...content, claims, bytes: claims.length === 0 ? 0 : content.bytes }
+  return claims.length > 0
+    ? { ...content, claims }
+    : { ...content, claims, bytes: 0, newer: undefined, older: undefined }
+}
+
+/** Lets the owner's trash keep a removed pin until `keptUntilMs`, or for longer if it does already. */
+export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedContent {
+  const holder = ownerHolder(content.owner, 'trash')
+  const earlierMs = ownClaim(content, holder) && content.removed?.keptUntilMs
+  const keptUntilMs = Math.max(entry.keptUntilMs ?? 0, earlierMs ?? 0) || undefined
+  const trashed = { ...content, removed: { ...entry, keptUntilMs } }
+  if (keptUntilMs === undefined) return trashed
+  // Records have whole seconds.
+  const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
+  const pin = { ...entry.pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
+  return adding(trashed, { holder, pin }, entry.bytes)
 }
 
 /** @returns undefined if there is nothing to store */
-export function encodeOwned({ owner, cid, claims, bytes, request, removed }: OwnedContent): Uint8Array | undefined {
+export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
+  const { owner, cid, claims, bytes, request, removed, newer, older = [] } = content
   if (claims.length === 0 && request === undefined && removed === undefined) return undefined
-  const writer = new ByteWriter().u8(RECORD_VERSION).string(owner).bytes(cidToBytes(cid))
+  const writer = new ByteWriter()
+  if (newer === undefined && older.length === 0) writer.u8(RECORD_VERSION)
+  else {
+    writeCid(writer.u8(LINKED_VERSION), newer?.cid)
+      .varint(newer?.sharedBytes ?? 0)
+      .varint(older.length)
+    for (const one of older) writeCid(writer, one)
+  }
+  writer.string(owner).bytes(cidToBytes(cid))
   writer.varint(bytes).varint(claims.length)
   for (const { holder, pin } of claims) writer.string(holder).bytes(encodePin(pin))
   writer.u8(Number(request !== undefined))
@@ -110,7 +144,9 @@ export function encodeOwned({ owner, cid, claims, bytes, request, removed }: Own
 export function decodeOwned(record: Uint8Array): OwnedContent {
   const reader = new ByteReader(record)
   const version = reader.u8()
-  if (version !== RECORD_VERSION) throw new MalformedError(`the claims of an owner have the unknown version ${version}`)
+  if (version !== RECORD_VERSION && version !== LINKED_VERSION)
+    throw new MalformedError(`the claims of an owner have the unknown version ${version}`)
+  const links = version === LINKED_VERSION && readLinks(reader)
   const readPin = (): Pin => decodePin(reader.bytes()).pin
   const [owner, cid, bytes] = [readOwnerName(reader), cidFromBytes(reader.bytes()), reader.varint()]
   const claims = Array.from({ length: reader.count(2) }, () => ({ holder: readHolder(reader), pin: readPin() }))
@@ -122,7 +158,13 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
   reader.end()
   if ([request, removed].some((part) => part !== undefined && part.pin.cid !== cid))
     throw new MalformedError(`the record of ${cid} of the owner ${owner} has a pin of another CID`)
-  return { owner, cid, claims, bytes, request, removed }
+  return { owner, cid, claims, bytes, request, removed, ...links }
+}
+
+function readLinks(reader: ByteReader): Pick<OwnedContent, 'newer' | 'older'> {
+  const [cid, sharedBytes] = [readCid(reader), reader.varint()]
+  const older = Array.from({ length: reader.count(1) }, () => cidFromBytes(reader.bytes()))
+  return { older, newer: cid === undefined ? undefined : { cid, sharedBytes } }
 }
 
 export const writeCid = (writer: ByteWriter, cid: CidString | undefined): ByteWriter =>

@@ -14,6 +14,11 @@ export interface NewClaim {
   readonly isUnpinned?: boolean | undefined
   /** Another pin of the owner, which ends when this one is pinned. */
   readonly replaces?: CidString | undefined
+  /**
+   * With `replaces`: the size of the blocks that both CIDs have, or 0 if it is not known. Only for groups of feature level 10. Without it, the replaced pin
+   * is not kept until this one has its copies, and the quota must have room for both.
+   */
+  readonly sharedBytes?: number | undefined
 }
 
 export type OwnerOperation = { readonly owner: string } & (
@@ -36,6 +41,10 @@ export type OwnerErrorCode =
   /** It lacks a size or an expiry, or is not one that an owner can make. */
   | 'INVALID_CLAIM'
 
+/** The flags of a claim. An upload without a pin replaces nothing, so they never occur together. */
+const UNPINNED = 1
+const WITH_SHARED_BYTES = 2
+
 /** Longer errors are cut off, because each failed pin stores one. */
 export const MAX_ERROR_LENGTH = 1000
 
@@ -56,8 +65,11 @@ export function writeOwnerOperation(writer: ByteWriter, operation: OwnerOperatio
   if (operation.kind === 'owner-create') writer.varint(operation.createdMs)
   if (operation.kind === 'owner-claim') writer.u8(Number(operation.isUnlimited)).varint(operation.claims.length)
   if (operation.kind === 'owner-settle') writer.string(operation.error)
-  for (const { pin, bytes, isUnpinned = false, replaces } of claimsIn(operation))
-    writeCid(writeOptional(writer.bytes(encodePin(pin)), bytes).u8(Number(isUnpinned)), replaces)
+  for (const { pin, bytes, isUnpinned, replaces, sharedBytes } of claimsIn(operation)) {
+    const flags = isUnpinned === true ? UNPINNED : sharedBytes === undefined ? 0 : WITH_SHARED_BYTES
+    writeCid(writeOptional(writer.bytes(encodePin(pin)), bytes).u8(flags), replaces)
+    if (flags === WITH_SHARED_BYTES) writer.varint(sharedBytes!)
+  }
   return writer
 }
 
@@ -90,9 +102,8 @@ function readLimits(reader: ByteReader): OwnerChanges {
   return Object.fromEntries(limits.filter(([, limit]) => limit !== undefined))
 }
 
-const readClaim = (reader: ByteReader): NewClaim => ({
-  pin: decodePin(reader.bytes()).pin,
-  bytes: readOptional(reader),
-  isUnpinned: reader.u8() === 1,
-  replaces: readCid(reader)
-})
+function readClaim(reader: ByteReader): NewClaim {
+  const [{ pin }, bytes, flags] = [decodePin(reader.bytes()), readOptional(reader), reader.u8()]
+  const claim = { pin, bytes, isUnpinned: flags === UNPINNED, replaces: readCid(reader) }
+  return flags === WITH_SHARED_BYTES ? { ...claim, sharedBytes: reader.varint() } : claim
+}

@@ -5,7 +5,7 @@
 
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claim, Holder, OwnedPin, Removal } from '../ports.ts'
-import { merge, ownerHolder } from './claims.ts'
+import { merge, ownerHolder, successorOf, supersededHolder } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { unmanaged } from './marks.ts'
 import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
@@ -17,6 +17,7 @@ import {
   ending,
   isListed,
   isPending,
+  keeping,
   listedPin,
   noContent,
   type OwnedContent,
@@ -44,6 +45,8 @@ import {
 
 /** No claim makes the record of an owner larger than this, so that it fits into a snapshot. */
 const MAX_OWNED_BYTES = 512 * 1024
+/** If one CID replaces more pins than this, the earliest of them count in full again. */
+const MAX_OLDER = 16
 const NOTHING = new Uint8Array(0)
 
 /** The change of one CID for one owner. `pin` is undefined if the owner has none. */
@@ -147,7 +150,8 @@ export class OwnerWrites {
   }
 
   #remove(step: Step, owner: StoredOwner): Performed {
-    const { name, pins, unpinned, trashed } = owner
+    const { name, pins, unpinned } = owner
+    const trashed = Math.max(owner.trashed, owner.superseded)
     const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
     const left =
       pins + names > 0 ? `pins (${pins}) or names (${names})` : `uploads or removed pins (${unpinned + trashed})`
@@ -170,9 +174,10 @@ export class OwnerWrites {
     step: Step,
     name: string,
     holder: Holder,
-    { pin, bytes, replaces }: NewClaim,
+    claim: NewClaim,
     how: { readonly isUnlimited?: boolean; readonly takesOver?: Holder | undefined } = {}
   ): Planned | Refused {
+    const { pin, bytes, sharedBytes } = claim
     const owner = this.get(name)
     if (owner === undefined) return missing(name)
     if (this.#batch.isErased(pin.cid)) return { code: 'CONTENT_ERASED', message: erasedMessage(pin.cid) }
@@ -183,32 +188,76 @@ export class OwnerWrites {
     if (!isListed({ holder, pin }) && pin.expireAtMs === undefined) return invalid('an upload needs an expiry')
     const before = this.#read(name, pin.cid)
     const isPin = holder === ownerHolder(name)
-    const size = bytes ?? (before.claims.some((claim) => keepsAllOf(claim.pin, pin)) ? before.bytes : undefined)
+    const size = bytes ?? (before.claims.some((one) => keepsAllOf(one.pin, pin)) ? before.bytes : undefined)
     if (size === undefined && !isPin) return invalid('its size is not measured')
-    const replaced = isPin && replaces !== undefined && replaces !== pin.cid ? this.#read(name, replaces) : undefined
-    const after =
-      size === undefined
-        ? { ...before, request: { pin, error: '', replaces: replaced?.cid } }
-        : ending(claiming(before, { holder, pin }, size), (other) => other.holder === how.takesOver)
-    const limits = how.isUnlimited === true ? { quotaBytes: 0, maxPins: 0 } : {}
-    const grown = withUsage(owner, usageOf(before), usageOf(after))
-    const replacedPins = Number(replaced !== undefined && endsWithPin(replaced))
-    // Several pending pins may replace the same one, so they get one spare pin together.
-    const excess =
-      size === undefined
-        ? excessOf({ ...owner, ...limits }, grown, replacedPins)
-        : excessOf({ ...owner, ...limits }, { ...grown, pins: grown.pins - replacedPins }, 0)
-    if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
-    const planned = this.#plan(step, before, after)
-    if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }
-    return {
-      write: () => {
-        planned.write()
-        if (replaced === undefined || size === undefined) return
-        const ended = this.#removing(step, { ...replaced, request: undefined }, (other) => other.holder === holder)
-        this.#plan(step, replaced, ended).write()
+    const { replaced, skipped } = this.#replacedBy(name, holder, claim)
+    const limited = { ...owner, ...(how.isUnlimited === true && { quotaBytes: 0, maxPins: 0 }) }
+    const rest = skipped ? withUsage(owner, usageOf(skipped), usageOf({ ...skipped, request: undefined })) : owner
+    const replacedPins = Number(isPin && replaced !== undefined && endsWithPin(replaced))
+    const attempt = (after: OwnedContent, excess: string | undefined, old?: OwnedContent): Planned | Refused => {
+      if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
+      const planned = this.#plan(step, before, after)
+      if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }
+      return {
+        write: () => {
+          planned.write()
+          if (old !== undefined) this.#plan(step, replaced!, old).write()
+          if (skipped !== undefined) this.#change(step, name, skipped.cid, { request: undefined })
+        }
       }
     }
+    const asPending = (): Planned | Refused => {
+      const after = { ...before, request: { pin, error: '', replaces: replaced?.cid } }
+      // Several pending pins may replace the same one, so they get one spare pin together.
+      return attempt(after, excessOf(limited, withUsage(rest, usageOf(before), usageOf(after)), replacedPins))
+    }
+    if (size === undefined) return asPending()
+    let after = ending(claiming(before, { holder, pin }, size), (other) => other.holder === how.takesOver)
+    const grown = withUsage(rest, usageOf(before), usageOf(after))
+    let old = replaced && (isPin ? this.#replacing(step, replaced, claim) : replaced)
+    if (replaced === undefined || old === undefined || sharedBytes === undefined)
+      return attempt(after, excessOf(limited, { ...grown, pins: grown.pins - replacedPins }, 0), old)
+    if (old.claims.length > 0 && sharedBytes > 0) [old, after] = linked(old, after, Math.min(sharedBytes, size))
+    // A follow keeps its current content until the successor has its copies. The quota judges what is left after that.
+    const isLeaving =
+      !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.holder === holder)
+    const usage = withUsage(grown, usageOf(replaced), usageOf(old))
+    const excess = excessOf(limited, usage, 0, isLeaving ? usageOf(old).bytes : 0)
+    // It may fit once the leader has measured what the two have in common.
+    return excess !== undefined && bytes === undefined && isPin ? asPending() : attempt(after, excess, old)
+  }
+
+  /** @returns `skipped`: a replacement that was itself pending or had failed. The new claim takes its place */
+  #replacedBy(
+    name: string,
+    holder: Holder,
+    { pin, replaces, sharedBytes }: NewClaim
+  ): { readonly replaced?: OwnedContent | undefined; readonly skipped?: OwnedContent } {
+    const read = (cid: CidString | undefined) =>
+      cid === undefined || cid === pin.cid ? undefined : this.#read(name, cid)
+    const isPin = holder === ownerHolder(name)
+    const replaced = isPin || sharedBytes !== undefined ? read(replaces) : undefined
+    const earlier = isPin && sharedBytes !== undefined ? replaced?.request?.replaces : undefined
+    return earlier === undefined || ownClaim(replaced!, holder) !== undefined
+      ? { replaced }
+      : { replaced: read(earlier), skipped: replaced! }
+  }
+
+  /** Ends the owner's own pin. From feature level 10 on, a superseded claim keeps its content until the successor has its copies. */
+  #replacing(step: Step, before: OwnedContent, { pin: successor, sharedBytes }: NewClaim): OwnedContent {
+    const own = ownerHolder(before.owner)
+    const pin = ownClaim(before, own)
+    const holder = supersededHolder(successor.cid, before.owner)
+    const kept =
+      pin === undefined || sharedBytes === undefined
+        ? before
+        : adding(before, { holder, pin: { ...pin, allocations: [], expireAtMs: undefined } }, 0)
+    return this.#removing(step, { ...kept, request: undefined }, (claim) => claim.holder === own)
+  }
+
+  #change(step: Step, name: string, cid: CidString, changes: Partial<OwnedContent>): void {
+    const before = this.#read(name, cid)
+    this.#plan(step, before, { ...before, ...changes }).write()
   }
 
   #settle(step: Step, name: string, claim: NewClaim, error: string): Performed {
@@ -249,8 +298,14 @@ export class OwnerWrites {
     if (pin === undefined)
       return this.#failed(step, own ? 'PIN_CHANGED' : 'PIN_NOT_FOUND', `cannot unpin ${cid}: it is not pinned`)
     const hasEnded = (claim: Claim): boolean =>
-      isTotal ? claim.holder !== ownerHolder(name, 'trash') : claim.holder === holder && isMeant(claim.pin)
-    const rest = request === undefined ? before : { ...before, request: undefined }
+      isTotal
+        ? claim.holder !== ownerHolder(name, 'trash') && successorOf(claim) === undefined
+        : claim.holder === holder && isMeant(claim.pin)
+    let rest = request === undefined ? before : { ...before, request: undefined }
+    // The retention period of a replaced pin begins again when it is released, unless its entry of the trash was purged.
+    const { keptUntilMs } = step.removal ?? {}
+    if (successorOf({ holder }) !== undefined && keptUntilMs !== undefined && rest.removed !== undefined)
+      rest = keeping(rest, { ...rest.removed, keptUntilMs })
     const planned = this.#plan(step, before, pin === own ? this.#removing(step, rest, hasEnded) : rest)
     planned.write()
     const allocations = (planned.shared?.allocations ?? []).slice(0, Math.max(0, pin.replicationFactorMax))
@@ -293,19 +348,12 @@ export class OwnerWrites {
     const after = ending(before, hasEnded)
     const listed = listedPin(before)
     if (removal === undefined || listed === undefined || keepsAllOf(listedPin(after), listed)) return after
-    const holder = ownerHolder(owner, 'trash')
-    const kept = ownClaim(before, holder)
-    const keptUntilMs = Math.max(removal.keptUntilMs ?? 0, (kept && earlier?.keptUntilMs) ?? 0) || undefined
+    const kept = ownClaim(before, ownerHolder(owner, 'trash'))
     // An entry that keeps content is always made. `excessOf` limits those, by refusing new pins.
-    if (keptUntilMs === undefined && earlier === undefined && this.get(owner)!.trashed >= MAX_RECORDS_OF_A_KIND)
+    if (removal.keptUntilMs === undefined && earlier === undefined && this.get(owner)!.trashed >= MAX_RECORDS_OF_A_KIND)
       return after
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
-    const trashed = { ...after, removed: { ...removal, keptUntilMs, pin, bytes } }
-    if (keptUntilMs === undefined) return trashed
-    // Records have whole seconds.
-    const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
-    const keeping = { ...pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
-    return adding(trashed, { holder, pin: keeping }, bytes)
+    return keeping(after, { ...removal, pin, bytes })
   }
 
   /** Nothing else may change this CID between the plan and its `write`. */
@@ -328,6 +376,9 @@ export class OwnerWrites {
         this.#batch.set(pendingKey(owner, cid), isPending(after) ? NOTHING : undefined)
       this.changed.set(owner, withUsage(this.get(owner)!, usageOf(before), usageOf(after)))
       this.#batch.chain(index, OUTCOME.owned, record ?? Buffer.from(key))
+      for (const older of before.older ?? [])
+        if (after.older?.includes(older) !== true && this.#read(owner, older).newer?.cid === cid)
+          this.#change({ index }, owner, older, { newer: undefined })
       const isChanged = (claim: Claim, other: OwnedContent): boolean => isListed(claim) && !other.claims.includes(claim)
       if (
         before.request !== after.request ||
@@ -357,12 +408,23 @@ const endsWithPin = (content: OwnedContent): boolean =>
   usageOf(content).pins === 1 &&
   content.claims.every((claim) => !isListed(claim) || claim.holder === ownerHolder(content.owner))
 
+/** Records that two versions share blocks, which then count for the newer one alone. */
+function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number): [OwnedContent, OwnedContent] {
+  const older = [...(successor.older ?? []).filter((cid) => cid !== old.cid), old.cid].slice(-MAX_OLDER)
+  return [
+    { ...old, newer: { cid: successor.cid, sharedBytes } },
+    { ...successor, older }
+  ]
+}
+
 /** The content with a measured claim. */
 function claiming(before: OwnedContent, claim: Claim, bytes: number): OwnedContent {
   const { owner, removed } = before
   // An upload does not shorten or narrow an earlier one of the same root.
   const earlier = isListed(claim) ? undefined : ownClaim(before, claim.holder)
   let after = adding(before, earlier === undefined ? claim : { ...claim, pin: merge([claim.pin, earlier]) }, bytes)
+  // So the links between versions never form a circle, in which shared blocks would count for none of them.
+  after = { ...after, newer: undefined }
   if (claim.holder === ownerHolder(owner)) after = { ...after, request: undefined }
   // An entry of the trash that a pin hides stays only while it keeps content, because the pin may be removed at a server that keeps nothing.
   const isHidden = removed !== undefined && isListed(claim) && keepsAllOf(claim.pin, removed.pin)

@@ -17,7 +17,7 @@ import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type Sess
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
 import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
-import { type BatchAccess, PinWrites } from './pin-writes.ts'
+import { type BatchAccess, linkedKeys, PinWrites } from './pin-writes.ts'
 import type { DecodedOperation } from './read-op.ts'
 import type { Series } from './series.ts'
 import {
@@ -99,9 +99,14 @@ export class PinBatch {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
       this.pins.addKeys(operation, keys)
     }
-    const list = [...keys]
-    const values = await store.getMany(list)
-    for (const [position, key] of list.entries()) this.#values.set(key, values[position])
+    await this.#read(store, [...keys])
+    const linked = new Set([...this.#values].flatMap(([key, value]) => linkedKeys(key, value)))
+    if (linked.size > 0) await this.#read(store, [...linked.difference(keys)])
+  }
+
+  async #read(store: StateStore, keys: string[]): Promise<void> {
+    const values = await store.getMany(keys)
+    for (const [position, key] of keys.entries()) this.#values.set(key, values[position])
   }
 
   /** Applies the command at `index`. If its session has already applied or rejected the command, this returns that result instead. */
@@ -157,6 +162,7 @@ export class PinBatch {
       case 'pin':
       case 'unpin':
       case 'unpin-unchanged':
+      case 'replace':
       case 'purge':
       case 'reallocate':
       case 'protect':

@@ -13,9 +13,16 @@ import {
   derivePin,
   handedOver,
   idIn,
+  isOfOperators,
   isOfOwner,
+  isSuperseded,
   OPERATORS,
+  onlyOwnersHave,
   ownerOf,
+  successorOf,
+  superseded,
+  supersededHolder,
+  unlessHidden,
   withClaim,
   withOnly,
   withOwnersClaims,
@@ -26,12 +33,12 @@ import { type Ending, erasedMessage } from './erase-ops.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
-import { ownedKey } from './owned-content.ts'
+import { decodeOwned, ownedKey } from './owned-content.ts'
 import { claimsIn } from './owner-ops.ts'
 import { missing, OwnerWrites, type SharedChange } from './owner-writes.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import type { DecodedOperation } from './read-op.ts'
-import { decodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
+import { decodeEntry, encodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
 import {
   cidsOf,
   encodeSeries,
@@ -44,13 +51,21 @@ import {
   seriesWith,
   withoutPin
 } from './series.ts'
-import { PIN_PREFIX, SERIES_PREFIX, TRASH_PREFIX } from './state-store.ts'
-import { decodeClaims, encodeClaims, hasClaims, isMarked, recordIn, recordWithoutOwners } from './stored-claims.ts'
+import { OWNED_PREFIX, PIN_PREFIX, SERIES_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
+import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
 import type { NameOperation, StoredNames } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
 
 export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
+export const supersededKey = (cidBytes: Uint8Array): string => SUPERSEDED_PREFIX + idOfCid(cidBytes)
 export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
+
+/** The keys that a command may need because a record that it reads refers to them. No command follows more than one such link. */
+export function linkedKeys(key: string, value: Uint8Array | undefined): readonly string[] {
+  if (value === undefined || !key.startsWith(OWNED_PREFIX)) return []
+  const { owner, older = [], request } = decodeOwned(value)
+  return [older, request?.replaces ?? []].flat().flatMap((cid) => [ownedKey(owner, cid), pinKey(cidToBytes(cid))])
+}
 
 /** Limit of a stored pin, so that its record fits into a snapshot. The operators' claim is never refused, and adds less than this. */
 const MAX_STORED_BYTES = 768 * 1024
@@ -60,7 +75,7 @@ const NOTHING = new Uint8Array(0)
 
 type Command<Kind> = Extract<DecodedOperation, { kind: Kind }>
 export type PinCommand = Command<
-  'pin' | 'unpin' | 'unpin-unchanged' | 'purge' | 'reallocate' | 'protect' | 'batch' | 'series-write'
+  'pin' | 'unpin' | 'unpin-unchanged' | 'replace' | 'purge' | 'reallocate' | 'protect' | 'batch' | 'series-write'
 >
 
 /** What the commands use of their batch. */
@@ -91,7 +106,7 @@ interface Stored extends ClaimedPin {
 export class PinWrites {
   pinCount: number
   series: ReadonlyMap<string, Series>
-  readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
+  readonly changes: { change: PinsetChange; readonly index: number }[] = []
   readonly owners: OwnerWrites
   readonly #batch: BatchAccess
 
@@ -125,6 +140,7 @@ export class PinWrites {
       for (const cid of pin === undefined ? listed : [pin.cid, ...listed]) keys.add(pinKey(cidToBytes(cid)))
       for (const cid of series.retired) keys.add(trashKey(cidToBytes(cid)))
     }
+    if (operation.kind === 'replace') keys.add(pinKey(cidToBytes(operation.successor)))
     const root = operation.scope && idIn(operation.scope.holder, 'root')
     if (root !== undefined) keys.add(pinKey(cidToBytes(root)))
     for (const change of operation.kind === 'batch' ? operation.changes : [operation]) {
@@ -144,6 +160,16 @@ export class PinWrites {
   }
 
   perform(index: number, command: PinCommand): Performed {
+    const first = this.changes.length
+    const performed = this.#perform(index, command)
+    const successor = command.kind === 'series-write' ? command.series.versions[0]?.cid : undefined
+    // The newest version of a series is the successor of what the series drops.
+    for (const entry of successor === undefined ? [] : this.changes.slice(first))
+      if (entry.change.type === 'unpin') entry.change = { ...entry.change, successor: successor! }
+    return performed
+  }
+
+  #perform(index: number, command: PinCommand): Performed {
     const step = { index, removal: command.removal, scope: command.scope }
     const owner = command.scope && ownerOf(command.scope.holder)
     if (owner !== undefined) return this.#performFor(owner, step, command.scope!, command)
@@ -153,6 +179,8 @@ export class PinWrites {
       case 'unpin':
       case 'unpin-unchanged':
         return this.#unpin(step, command)
+      case 'replace':
+        return this.#replace(step, command)
       case 'reallocate':
       case 'protect':
         return this.#changeShared(step, command)
@@ -180,8 +208,9 @@ export class PinWrites {
       return
     }
     const before = this.#read(step, cidBytes)
-    if (before?.claims.some((claim) => (holder === undefined ? !isOfOwner(claim) : claim.holder === holder)))
-      this.#release(step, before, holder)
+    const hasEnded = (claim: Pick<Claim, 'holder'>): boolean =>
+      holder === undefined ? !isOfOwner(claim) : claim.holder === holder
+    if (before?.claims.some(hasEnded)) this.#release(step, before, hasEnded)
     const entry = this.#batch.get(trashKey(cidBytes))
     if (entry === undefined) return
     this.#batch.set(trashKey(cidBytes), undefined)
@@ -205,7 +234,7 @@ export class PinWrites {
 
   /** As `#writeSeries` and `#retireClaims`, but the owner's own pin takes a claim over, and a protection keeps none. */
   #writeOwnedSeries(owner: string, step: Step, scope: ClaimScope, { series, pin, name }: SeriesWrite): Performed {
-    const { holder, bytes, replaces: takesOver } = scope
+    const { holder, bytes, sharedBytes, replaces: takesOver } = scope
     const before = this.series.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
@@ -213,7 +242,9 @@ export class PinWrites {
     if (needed.length > 0 && this.owners.get(owner) === undefined)
       return this.#failed(step, 'OWNER_NOT_FOUND', missing(owner).message)
     // Before the name changes, so that it does not point to content that is refused.
-    const planned = pin && this.owners.planClaim(step, owner, holder, { pin, bytes }, { takesOver })
+    const replaces = sharedBytes === undefined ? undefined : series.versions[0]?.cid
+    const planned =
+      pin && this.owners.planClaim(step, owner, holder, { pin, bytes, replaces, sharedBytes }, { takesOver })
     if (planned !== undefined && 'code' in planned) return this.#failed(step, planned.code, planned.message)
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
     if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
@@ -252,8 +283,8 @@ export class PinWrites {
     let refused: Performed | undefined
     for (const change of changes) {
       const value = untilMs === undefined ? undefined : this.#batch.get(pinKey(change.cidBytes))
-      const record = value && recordWithoutOwners(value)
-      if (record !== undefined && decodePin(record).pin.timestampMs > untilMs!) continue
+      const present = value && withoutOwners(decodeClaims(value, new Map()))
+      if (present !== undefined && present.pin.timestampMs > untilMs!) continue
       if (change.kind === 'unpin') this.#unpin(step, change)
       else {
         const performed = this.#claim(step, change)
@@ -280,28 +311,76 @@ export class PinWrites {
     return this.#store(step, cidBytes, value, changeOf(after, before))
   }
 
-  /** An `unpin` of the operators ends the claims of all holders but owners, unless a root is among them. Any other command ends one claim. */
   #unpin(step: Step, command: Command<'unpin' | 'unpin-unchanged'>): Performed {
+    const removable = this.#removable(step, command)
+    if ('result' in removable) return removable
+    const holder = step.scope?.holder ?? OPERATORS
+    return isSuperseded({ holder })
+      ? this.#endSuperseded(step, removable.before, holder)
+      : this.#release(step, removable.before, removable.hasEnded)
+  }
+
+  /** Makes every check of both pins before it changes one. */
+  #replace(step: Step, command: Command<'replace'>): Performed {
+    const removable = this.#removable(step, command)
+    if ('result' in removable) return removable
+    const { before, hasEnded } = removable
+    if (step.scope === undefined || isSuperseded(step.scope) || before.pin.type !== 'pin')
+      return this.#failed(
+        step,
+        'INVALID_CLAIM',
+        `this pin type cannot be updated: ${command.cid} is a ${before.pin.type}`
+      )
+    const after = superseded(before, supersededHolder(command.successor), hasEnded)
+    const { length } = encodeClaims(after)
+    if (length > Math.max(MAX_STORED_BYTES, before.value.length))
+      return this.#failed(step, 'TOO_MANY_CLAIMS', `the claims of ${command.cid} would have ${length} bytes`)
+    const claimed = command.claim && this.#claim(step, command.claim)
+    return claimed?.result.ok === false ? claimed : this.#release(step, before, hasEnded, after)
+  }
+
+  /**
+   * The pin went to the trash when it was replaced. Its retention period begins again now, unless the entry was purged meanwhile.
+   * The operators take the claim over if the pin was protected since, and would lose content.
+   */
+  #endSuperseded({ index, removal }: Step, before: Stored, holder: Holder): Performed {
+    const step = { index, removal: undefined, scope: { holder } }
+    const rest = withoutClaim(before, holder)
+    const after =
+      before.pin.protected === true && !keepsAllOf(rest?.pin, before.pin) ? handedOver(before, holder) : rest
+    const stored = removal?.keptUntilMs === undefined ? undefined : this.#batch.get(trashKey(before.cidBytes))
+    if (stored !== undefined) {
+      const { record, ...entry } = decodeEntry(stored)
+      const keptUntilMs = Math.max(entry.keptUntilMs ?? 0, removal!.keptUntilMs!)
+      const renewed = encodeEntry({ ...entry, keptUntilMs }, record)
+      this.#batch.set(trashKey(before.cidBytes), renewed)
+      this.#batch.chain(index, OUTCOME.trashed, renewed)
+    }
+    return this.#release(step, before, (claim) => claim.holder === holder, after)
+  }
+
+  /**
+   * An `unpin` or a `replace` of the operators ends the claims of all features, unless a root is among them. Any other command ends one claim.
+   *
+   * @returns the claims that the command ends, or its refusal
+   */
+  #removable(
+    step: Step,
+    command: Command<'unpin' | 'unpin-unchanged' | 'replace'>
+  ): { readonly before: Stored; readonly hasEnded: HasEnded } | Performed {
     const { holder = OPERATORS, reference } = step.scope ?? {}
     const failed = (code: OpErrorCode, why: string): Performed =>
-      this.#failed(step, code, `cannot unpin ${command.cid}: ${why}`)
+      this.#failed(step, code, `cannot ${command.kind === 'replace' ? 'replace' : 'unpin'} ${command.cid}: ${why}`)
     const before = this.#read(step, command.cidBytes)
-    const isTotal = command.kind === 'unpin' && holder === OPERATORS
-    const own = isTotal ? before?.pin : claimOf(before, holder)
+    const isTotal = command.kind !== 'unpin-unchanged' && holder === OPERATORS
+    const own = isTotal ? unlessHidden(before) : claimOf(before, holder)
     if (before === undefined || own === undefined) return failed('PIN_NOT_FOUND', 'it is not part of the pinset')
-    if (before.claims.every(isOfOwner)) {
-      const owners = [...new Set(before.claims.map((claim) => ownerOf(claim.holder)))]
-      const more = owners.length > 1 ? `, and ${owners.length - 1} more` : ''
-      return failed(
-        'PIN_NEEDED',
-        `only owners have it (${owners[0]}${more}). Use quorate-ctl --owner ${owners[0]} pin rm`
-      )
-    }
+    if (isTotal && !before.claims.some(isOfOperators)) return failed('PIN_NEEDED', onlyOwnersHave(before))
     if (command.kind === 'unpin-unchanged') {
       const record = usesClaims(step, before) ? encodePin(own) : before.value
       if (Buffer.compare(record, command.record) !== 0) return failed('PIN_CHANGED', 'it has changed')
     }
-    if (before.pin.protected === true)
+    if (before.pin.protected === true && !isSuperseded({ holder }))
       return failed('PIN_PROTECTED', 'it is protected. Remove the protection first: quorate-ctl pin unprotect')
     const [needing] = isTotal ? before.claims.flatMap((claim) => idIn(claim.holder, 'root') ?? []) : []
     if (needing !== undefined) return failed('PIN_NEEDED', `${needing} needs it. Unpin that instead`)
@@ -309,14 +388,18 @@ export class PinWrites {
     const current = root === undefined ? undefined : this.#read(step, cidToBytes(root))?.pin
     if (current?.type === 'meta-pin' && current.reference !== reference)
       return failed('PIN_NEEDED', `${root} was pinned again`)
-    return this.#release(step, before, isTotal ? undefined : holder)
+    return { before, hasEnded: isTotal ? isOfOperators : (claim) => claim.holder === holder }
   }
 
-  /** @param holder - undefined for all but owners */
-  #release(step: Step, before: Stored, holder: Holder | undefined): Performed {
+  /** @param after - what is left of the pin */
+  #release(
+    step: Step,
+    before: Stored,
+    hasEnded: HasEnded,
+    after = withOnly(before, (claim) => !hasEnded(claim))
+  ): Performed {
     const { index, removal } = step
     const { cidBytes } = before
-    const after = holder === undefined ? withOnly(before, isOfOwner) : withoutClaim(before, holder)
     // The trash does not rely on the claims of owners, because they may end without it.
     const { pin } = withoutOwners(before) ?? before
     const record = pin === before.pin ? recordIn(before.value) : encodePin(pin)
@@ -327,16 +410,33 @@ export class PinWrites {
     }
     if (after === undefined) this.#delete(step, before)
     else this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
-    const isTotal = after === undefined || holder === undefined
-    this.#leaveSeries(step, pin.cid, (other) => (isTotal ? !isOfOwner({ holder: other }) : other === holder))
+    this.#leaveSeries(step, pin.cid, (holder) => (after === undefined ? !isOfOwner({ holder }) : hasEnded({ holder })))
     this.#batch.chain(index, OUTCOME.unpin, record)
     return { result: { ok: true, kind: 'unpin', pin }, record }
   }
 
-  #delete({ index }: Step, { pin, cidBytes }: Stored): void {
+  #delete({ index }: Step, { pin, claims, cidBytes }: Stored): void {
     this.pinCount--
-    this.#batch.set(pinKey(cidBytes), undefined)
-    this.changes.push({ change: { type: 'unpin', cid: pin.cid, pin }, index })
+    const successor = claims.map(successorOf).find((cid) => cid !== undefined)
+    const change = { type: 'unpin', cid: pin.cid, pin, ...(successor && { successor }) } as const
+    this.#write(index, cidBytes, undefined, change)
+  }
+
+  /** Every change of a pin goes through here, which keeps the index of the superseded claims in step. */
+  #write(
+    index: number,
+    cidBytes: Uint8Array,
+    value: Uint8Array | undefined,
+    change: Exclude<PinsetChange, { type: 'restored' }>
+  ): void {
+    const key = pinKey(cidBytes)
+    const before = this.#batch.get(key)
+    this.#batch.set(key, value)
+    if (hasSuperseded(before) !== hasSuperseded(value))
+      this.#batch.set(supersededKey(cidBytes), hasSuperseded(value) ? NOTHING : undefined)
+    const staysHidden = isHidden(before) && (value === undefined || isHidden(value))
+    const hidden = staysHidden ? 'already' : isHidden(value) && 'now'
+    this.changes.push({ change: hidden ? { ...change, hidden } : change, index })
   }
 
   #leaveSeries(step: Step, cid: CidString, hasEnded: (holder: Holder) => boolean): void {
@@ -348,7 +448,8 @@ export class PinWrites {
   #changeShared(step: Step, command: Command<'reallocate' | 'protect'>): Performed {
     const cannot = `cannot ${command.kind === 'protect' ? 'protect' : 'move'} ${command.cid}`
     const before = this.#read(step, command.cidBytes)
-    if (before === undefined) return this.#failed(step, 'PIN_NOT_FOUND', `${cannot}: it is not part of the pinset`)
+    if (before === undefined || (command.kind === 'protect' && isHidden(before.value)))
+      return this.#failed(step, 'PIN_NOT_FOUND', `${cannot}: it is not part of the pinset`)
     if (command.kind === 'reallocate' && before.pin.allocations.join() !== command.from.join())
       return this.#failed(step, 'PIN_CHANGED', `${cannot}: its allocations have changed`)
     const changed = command.kind === 'protect' ? { protected: command.protected } : { allocations: [...command.to] }
@@ -395,7 +496,8 @@ export class PinWrites {
     for (const stored of unneeded) {
       const { cid } = stored.pin
       if (retired.includes(cid)) continue
-      if (series.retired.includes(cid) && stored.pin.protected !== true) this.#release(step, stored, holder)
+      if (series.retired.includes(cid) && stored.pin.protected !== true)
+        this.#release(step, stored, (claim) => claim.holder === holder)
       else {
         const after = handedOver(stored, holder)
         this.#store(step, stored.cidBytes, encodeClaims(after), changeOf(after, stored))
@@ -412,7 +514,7 @@ export class PinWrites {
       .filter(({ pin }) => !isNeeded(pin.cid) && pin.protected !== true && isManaged(pin))
     const retired = unneeded.map(({ pin }) => pin.cid).filter((cid) => isNamed(this.#batch.names(), cid, series))
     this.#setSeries(step, { ...series, retired })
-    for (const stored of unneeded) if (!retired.includes(stored.pin.cid)) this.#release(step, stored, undefined)
+    for (const stored of unneeded) if (!retired.includes(stored.pin.cid)) this.#release(step, stored, isOfOperators)
   }
 
   #setSeries({ index }: Step, changed: Series): void {
@@ -436,8 +538,7 @@ export class PinWrites {
 
   #store({ index }: Step, cidBytes: Uint8Array, value: Uint8Array, change: PinChange): Performed {
     if (change.before === undefined) this.pinCount++
-    this.#batch.set(pinKey(cidBytes), value)
-    this.changes.push({ change, index })
+    this.#write(index, cidBytes, value, change)
     this.#batch.chain(index, OUTCOME.pin, value)
     return { result: { ok: true, kind: 'pin' } }
   }
@@ -453,6 +554,7 @@ export class PinWrites {
   }
 }
 
+type HasEnded = (claim: Pick<Claim, 'holder'>) => boolean
 type PinChange = Extract<PinsetChange, { type: 'pin' }>
 
 /** A command without a scope may still arrive after the level has risen. It must not drop the claims that a pin has by then. */

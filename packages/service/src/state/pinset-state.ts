@@ -45,10 +45,11 @@ import {
   SERIES_PREFIX,
   SESSION_PREFIX,
   StateStore,
+  SUPERSEDED_PREFIX,
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
-import { decodeClaims, recordIn, recordWithoutOwners } from './stored-claims.ts'
+import { decodeClaims, hasSuperseded, isHidden, recordIn, recordWithoutOwners } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
 import { TokenTable } from './token-table.ts'
 
@@ -78,6 +79,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
   /** The same, with the pins as they would be without owners. */
   recordsWithoutOwners(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
+  /** Leaves out the pins that have only superseded claims. */
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
@@ -85,6 +87,11 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   claims(cid: CidString): Promise<ClaimedPin | undefined>
   /** The same as `list`, with the claims. */
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
+  /** Only the pins that have a superseded claim, many at a time. */
+  supersededPages(options?: AbortOptions): AsyncIterable<readonly ClaimedPin[]>
+  /** The same as `get`, but undefined for a pin that has only superseded claims. */
+  listed(cid: CidString): Promise<Pin | undefined>
+  isHidden(cid: CidString): Promise<boolean>
   withEntry(cid: CidString): Promise<PinAndEntry>
   /** All entries of the trash, also those that a pin hides, in the order of `list`. */
   trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
@@ -264,6 +271,28 @@ class LevelPinsetState implements PinsetState {
       for (const [, stored] of page) yield decodeClaims(stored, this.#series)
   }
 
+  async listed(cid: CidString): Promise<Pin | undefined> {
+    const stored = await this.#stored(cid)
+    return stored === undefined || isHidden(stored) ? undefined : decodePin(recordIn(stored)).pin
+  }
+
+  async isHidden(cid: CidString): Promise<boolean> {
+    return isHidden(await this.#stored(cid))
+  }
+
+  async *supersededPages(options: AbortOptions = {}): AsyncGenerator<readonly ClaimedPin[]> {
+    const store = this.#store
+    const done = store.use()
+    try {
+      for await (const page of scanPages(store.store, SUPERSEDED_PREFIX, options)) {
+        const values = await store.getMany(page.map(([key]) => PIN_PREFIX + key.slice(SUPERSEDED_PREFIX.length)))
+        yield values.flatMap((stored) => (hasSuperseded(stored) ? decodeClaims(stored!, this.#series) : []))
+      }
+    } finally {
+      done()
+    }
+  }
+
   async #stored(cid: CidString): Promise<Uint8Array | undefined> {
     let key: string
     try {
@@ -325,7 +354,7 @@ class LevelPinsetState implements PinsetState {
 
   async search(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
     const after = query.after === undefined ? {} : { after: pinKey(cidToBytes(query.after)) }
-    return await searchPins(this.#pages({ ...options, ...after }), query)
+    return await searchPins(this.#pages({ ...options, ...after }, false), query)
   }
 
   async withEntry(cid: CidString): Promise<PinAndEntry> {
@@ -345,8 +374,10 @@ class LevelPinsetState implements PinsetState {
     for await (const page of this.#storedPages(TRASH_PREFIX, range)) yield page.map(([, entry]) => decodeEntry(entry))
   }
 
-  async *#pages(options: Range): AsyncGenerator<[key: string, record: Uint8Array][]> {
-    for await (const page of this.#storedPages(PIN_PREFIX, options)) {
+  async *#pages(options: Range, withHidden = true): AsyncGenerator<[key: string, record: Uint8Array][]> {
+    for await (const all of this.#storedPages(PIN_PREFIX, options)) {
+      const page = withHidden ? all : all.filter(([, stored]) => !isHidden(stored))
+      if (page.length === 0) continue
       for (const entry of page) entry[1] = recordIn(entry[1])
       yield page
     }

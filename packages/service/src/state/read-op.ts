@@ -5,7 +5,7 @@ import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin
 import type { SessionStamp } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
-import { idIn, isOfOwner, ownerOf } from './claims.ts'
+import { isOfOwner, ownerOf } from './claims.ts'
 import { type EraseOperation, readEraseOperation } from './erase-ops.ts'
 import {
   type CidBytes,
@@ -18,7 +18,7 @@ import {
 } from './ops.ts'
 import { claimsIn, type OwnerOperation, readOwnerOperation } from './owner-ops.ts'
 import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
-import { cidFromBytes, cidToBytes, decodePin } from './pin-codec.ts'
+import { cidFromBytes, decodePin } from './pin-codec.ts'
 import { readRemoval } from './removed-pin.ts'
 import { readSeriesWrite, type SeriesWrite } from './series.ts'
 import { readHolder } from './stored-claims.ts'
@@ -50,6 +50,14 @@ type DecodedKind =
   | DenialOperation
   | EraseOperation
   | DecodedPinChange
+  | {
+      readonly kind: 'replace'
+      /** Of the pin that is replaced. */
+      readonly cid: CidString
+      readonly cidBytes: CidBytes
+      readonly successor: CidString
+      readonly claim: Extract<DecodedPinChange, { kind: 'pin' }> | undefined
+    }
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
   | {
@@ -108,6 +116,7 @@ const unsupported = (message: string): DecodedKind => ({ kind: 'error', code: 'U
 const REMOVING_KINDS: readonly number[] = [
   KIND.unpin,
   KIND.unpinUnchanged,
+  KIND.replace,
   KIND.batch,
   KIND.batchUntil,
   KIND.seriesWrite,
@@ -120,12 +129,6 @@ const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING
 function readScope(reader: ByteReader): ClaimScope {
   const [holder, replaces, reference] = [readHolder(reader), readHolder(reader), reader.string()]
   if (ownerOf(holder) !== ownerOf(replaces)) throw new MalformedError(`${holder} cannot take over from ${replaces}`)
-  const root = idIn(holder, 'root')
-  try {
-    if (root !== undefined) cidToBytes(root)
-  } catch (cause) {
-    throw new MalformedError(`${JSON.stringify(root?.slice(0, 80))} is not the CID of a root`, { cause })
-  }
   return { holder, ...(replaces !== holder && { replaces }), ...(reference !== '' && { reference }) }
 }
 
@@ -140,8 +143,13 @@ function decodeInSession(reader: ByteReader): DecodedOperation {
 function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
   switch (kind) {
     case KIND.withScope:
-    case KIND.withMeasuredScope: {
-      const scope = { ...(kind === KIND.withMeasuredScope && { bytes: reader.varint() }), ...readScope(reader) }
+    case KIND.withMeasuredScope:
+    case KIND.withSharedScope: {
+      const scope = {
+        ...(kind !== KIND.withScope && { bytes: reader.varint() }),
+        ...(kind === KIND.withSharedScope && { sharedBytes: reader.varint() }),
+        ...readScope(reader)
+      }
       const inner = reader.u8()
       if (!SCOPED_KINDS.includes(inner) && !(inner === KIND.purge && isOfOwner(scope)))
         throw new MalformedError(`a command of kind ${inner} changes no claims`)
@@ -165,6 +173,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       return decodePinned(reader.raw(reader.remaining))
     case KIND.unpin:
       return decodeUnpinned(reader.raw(reader.remaining))
+    case KIND.replace:
+      return decodeReplace(reader)
     case KIND.batch:
       return decodeBatch(reader, undefined)
     case KIND.batchUntil:
@@ -241,9 +251,18 @@ function decodeBatch(reader: ByteReader, untilMs: number | undefined): DecodedKi
   return ended(reader, { kind: 'batch', changes, untilMs })
 }
 
+function decodeReplace(reader: ByteReader): DecodedKind {
+  const [cidBytes, successor] = [reader.bytes(), cidFromBytes(reader.bytes())]
+  const cid = cidFromBytes(cidBytes)
+  const claim = reader.remaining === 0 ? undefined : decodePinned(reader.raw(reader.remaining))
+  if (cid === successor || (claim !== undefined && claim.pin.cid !== successor))
+    throw new MalformedError(`it cannot replace ${cid} with ${successor}`)
+  return { kind: 'replace', cid, cidBytes, successor, claim }
+}
+
 const readPeers = (reader: ByteReader): PeerIdString[] => Array.from({ length: reader.count(1) }, () => reader.string())
 
-function decodePinned(record: PinRecord): DecodedPinChange {
+function decodePinned(record: PinRecord): Extract<DecodedPinChange, { kind: 'pin' }> {
   const { pin, cidBytes } = decodePin(record)
   return { kind: 'pin', pin, cidBytes, record }
 }
@@ -265,6 +284,7 @@ export function checkCommand(payload: Uint8Array): DecodedOperation {
   const changes = operation.kind === 'batch' ? operation.changes : [operation]
   for (const change of changes) if (change.kind === 'pin') checkPin(change.pin)
   if (operation.kind === 'series-write' && operation.pin !== undefined) checkPin(operation.pin)
+  if (operation.kind === 'replace' && operation.claim !== undefined) checkPin(operation.claim.pin)
   if ('owner' in operation) for (const { pin } of claimsIn(operation)) checkPin(pin)
   if (operation.kind === 'reallocate') checkAllocations(operation.to)
   return operation

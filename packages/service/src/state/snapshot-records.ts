@@ -7,7 +7,7 @@ import { type LevelSnapshot, scan } from './level-store.ts'
 import { decodeOwned, isPending, ownedKey, pendingKey } from './owned-content.ts'
 import { decodePeerRecord } from './peer-record.ts'
 import { decodePin } from './pin-codec.ts'
-import { pinKey, trashKey } from './pin-writes.ts'
+import { pinKey, supersededKey, trashKey } from './pin-writes.ts'
 import { decodeEntry } from './removed-pin.ts'
 import { decodeSeries } from './series.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
@@ -27,7 +27,7 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
-import { decodeClaims, hasClaims, recordIn } from './stored-claims.ts'
+import { decodeClaims, hasClaims, hasSuperseded, recordIn } from './stored-claims.ts'
 import { decodeDenial, hashOfCid } from './stored-denial.ts'
 import { decodeName } from './stored-name.ts'
 import { decodeOwner } from './stored-owner.ts'
@@ -104,11 +104,14 @@ class Filling {
       case 'digest':
         this.digest = record.digest
         break
-      case 'pin':
+      case 'pin': {
         if (hasClaims(record.value)) decodeClaims(record.value, new Map())
-        this.#write(pinKey(decodePin(recordIn(record.value)).cidBytes), record.value)
+        const { cidBytes } = decodePin(recordIn(record.value))
+        this.#write(pinKey(cidBytes), record.value)
+        if (hasSuperseded(record.value)) this.#write(supersededKey(cidBytes), new Uint8Array(0))
         this.pinCount++
         break
+      }
       case 'peer':
         this.#write(PEER_PREFIX + decodePeerRecord(record.value).peerId, record.value)
         break

@@ -52,6 +52,8 @@ export const PENDING_PREFIX = '/q/'
 export const PEER_PREFIX = '/r/'
 export const SESSION_PREFIX = '/s/'
 export const TOKEN_PREFIX = '/t/'
+/** An index of the pins that have a superseded claim. Snapshots leave it out, because it follows from the pins. */
+export const SUPERSEDED_PREFIX = '/u/'
 export const REVOKED_PREFIX = '/v/'
 export const TRASH_PREFIX = '/x/'
 const BATCH_PREFIX = '/b/'

@@ -3,6 +3,8 @@
  *
  *   the byte 2, the record of the derived pin, the number of claims, and for each the holder and its record. That is empty if it equals the first record
  *
+ * From feature level 10 on, the first byte is 3 if a claim is superseded, and 4 if the pin is hidden because it has no other claims.
+ *
  * The record of an owner's claim has only the copies, the depth and the times, because thousands of owners may have the same CID.
  *
  * Only groups of feature level 8 write this form. It leaves the state only in snapshots, because clients of earlier releases cannot read it.
@@ -11,30 +13,38 @@
  * needed. A pin of the operators that has a mark is therefore stored in the long form. `pins/shards/` derives the claims of sharded roots.
  */
 
-import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import { ByteReader, ByteWriter, MalformedError, orUndefined } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { Claim, Holder } from '../ports.ts'
 import {
   bare,
   type ClaimedPin,
   derivePin,
+  idIn,
   isHolder,
   isOfOwner,
+  isSuperseded,
   mirrorHolder,
   OPERATORS,
   sharing,
+  successorOf,
   UPLOAD,
-  withoutOwners
+  withOnly
 } from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
-import { decodePin, encodePin } from './pin-codec.ts'
+import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'
 import { ownerIn } from './stored-name.ts'
 
 const WITH_CLAIMS = 2
+const WITH_SUPERSEDED = 3
+const HIDDEN = 4
 const SAME = new Uint8Array(0)
 
-export const hasClaims = (stored: Uint8Array): boolean => stored[0] === WITH_CLAIMS
+export const hasClaims = (stored: Uint8Array): boolean => stored[0] === WITH_CLAIMS || hasSuperseded(stored)
+export const hasSuperseded = (stored: Uint8Array | undefined): boolean =>
+  stored?.[0] === WITH_SUPERSEDED || isHidden(stored)
+export const isHidden = (stored: Uint8Array | undefined): boolean => stored?.[0] === HIDDEN
 
 /** The record of the derived pin. */
 export const recordIn = (stored: Uint8Array): Uint8Array =>
@@ -51,7 +61,9 @@ function markedHolder({ metadata, expireAtMs }: Pin): Holder {
 export function encodeClaims({ pin, claims }: ClaimedPin): Uint8Array {
   const record = encodePin(pin)
   if (claims.length === 1 && claims[0]!.holder === OPERATORS && !isMarked(pin)) return record
-  const writer = new ByteWriter().u8(WITH_CLAIMS)
+  const writer = new ByteWriter().u8(
+    claims.every(isSuperseded) ? HIDDEN : claims.some(successorOf) ? WITH_SUPERSEDED : WITH_CLAIMS
+  )
   writer.bytes(record)
   writer.varint(claims.length)
   for (const claim of claims) {
@@ -79,12 +91,13 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
   return { ...bare(shared), replicationFactorMin, replicationFactorMax, maxDepth, mode, ...times }
 }
 
-/** The record of the pin as it would be without owners; undefined if only owners have claims. */
+/** The record of the pin as it would be without owners; undefined if only owners have claims. Backups and exports save a superseded claim as a pin. */
 export function recordWithoutOwners(stored: Uint8Array): Uint8Array | undefined {
   if (!hasClaims(stored)) return stored
   const claimed = decodeClaims(stored, new Map())
-  const rest = withoutOwners(claimed)
-  return rest === claimed ? recordIn(stored) : rest && encodePin(rest.pin)
+  if (!claimed.claims.some(isOfOwner)) return recordIn(stored)
+  const rest = withOnly(claimed, (claim) => !isOfOwner(claim))
+  return rest && encodePin(rest.pin)
 }
 
 /** @throws {MalformedError} */
@@ -106,6 +119,9 @@ export function decodeClaims(stored: Uint8Array, series: ReadonlyMap<string, Ser
 export function readHolder(reader: ByteReader): Holder {
   const text = reader.string()
   if (!isHolder(text)) throw new MalformedError(`${JSON.stringify(text.slice(0, 80))} is not the holder of a claim`)
+  const named = idIn(text, 'root') ?? successorOf({ holder: text })
+  if (named !== undefined && orUndefined(() => cidToBytes(named)) === undefined)
+    throw new MalformedError(`${JSON.stringify(named.slice(0, 80))} in the holder of a claim is not a CID`)
   return text
 }
 

@@ -12,15 +12,32 @@ export const MAX_OWNERS = 20_000
  */
 export const MAX_RECORDS_OF_A_KIND = 100_000
 
-const COUNTERS = ['pins', 'bytes', 'pending', 'failed', 'unpinned', 'trashed'] as const
-/** All but `bytes` are numbers of CIDs. `pending + failed <= pins` */
+const FIRST_COUNTERS = ['pins', 'bytes', 'pending', 'failed', 'unpinned', 'trashed'] as const
+const COUNTERS = [...FIRST_COUNTERS, 'superseded', 'supersededBytes'] as const
+/**
+ * All but `bytes` and `supersededBytes` are numbers of CIDs. `pending + failed <= pins`. Content that only a superseded claim keeps counts in
+ * `supersededBytes` and not in `bytes`, because the quota judges the usage after a replacement.
+ */
 export type Usage = Readonly<Record<(typeof COUNTERS)[number], number>>
-export const NO_USAGE: Usage = { pins: 0, bytes: 0, pending: 0, failed: 0, unpinned: 0, trashed: 0 }
+export const NO_USAGE: Usage = {
+  pins: 0,
+  bytes: 0,
+  pending: 0,
+  failed: 0,
+  unpinned: 0,
+  trashed: 0,
+  superseded: 0,
+  supersededBytes: 0
+}
 
 export type StoredOwner = Owner & Usage
 
-const RECORD_VERSION = 1
-const NUMBERS = ['quotaBytes', 'maxPins', 'maxCopies', 'createdMs', ...COUNTERS] as const
+const SETTINGS = ['quotaBytes', 'maxPins', 'maxCopies', 'createdMs'] as const
+/** The numbers in a record, by its version. Version 2 needs feature level 10, and is written only while the owner has superseded claims. */
+const NUMBERS: Readonly<Record<number, readonly (keyof Usage | (typeof SETTINGS)[number])[]>> = {
+  1: [...SETTINGS, ...FIRST_COUNTERS],
+  2: [...SETTINGS, ...COUNTERS]
+}
 
 /** The owner after the usage of one CID has changed. */
 export function withUsage(owner: StoredOwner, before: Usage, after: Usage): StoredOwner {
@@ -33,14 +50,24 @@ export function withUsage(owner: StoredOwner, before: Usage, after: Usage): Stor
  * Why a claim does not fit; undefined if it does. Only what grows is compared with its limit, because a limit may have been lowered.
  *
  * @param sparePins - how many pins the owner may have beyond `maxPins`
+ * @param spareBytes - how many bytes it may have beyond its quota
  */
-export function excessOf(before: StoredOwner, after: StoredOwner, sparePins: number): string | undefined {
+export function excessOf(
+  before: StoredOwner,
+  after: StoredOwner,
+  sparePins: number,
+  spareBytes = 0
+): string | undefined {
   const has = `${errorCodes['over-quota'].message}: the owner ${before.name}`
   const size = (bytes: number): string => formatBytes(bytes, 'si')
   // Without a quota, the sum must still be a number that can be stored.
   const quotaBytes = before.quotaBytes || Number.MAX_SAFE_INTEGER
-  if (after.bytes > Math.max(before.bytes, quotaBytes))
+  if (after.bytes > Math.max(before.bytes, quotaBytes + spareBytes))
     return `${has} uses ${size(before.bytes)} of its quota of ${size(quotaBytes)}, and this content adds ${size(after.bytes - before.bytes)}`
+  // The first replacement always fits, also if the quota was lowered below the size of the old version.
+  const isWaiting = before.superseded > 0 && after.superseded > before.superseded
+  if (isWaiting && (after.supersededBytes > quotaBytes || after.superseded > MAX_RECORDS_OF_A_KIND))
+    return `${has} has ${before.superseded} replaced pins of ${size(before.supersededBytes)} that are kept until their successors have their copies. Try again when they do`
   if (before.maxPins > 0 && after.pins > Math.max(before.pins, before.maxPins + sparePins))
     return `${has} has ${before.pins} pins, and its limit is ${before.maxPins}`
   const waiting = before.pending + before.failed
@@ -54,8 +81,9 @@ export function excessOf(before: StoredOwner, after: StoredOwner, sparePins: num
 }
 
 export function encodeOwner(owner: StoredOwner): Uint8Array {
-  const writer = new ByteWriter(128).u8(RECORD_VERSION).string(owner.name)
-  for (const field of NUMBERS) writer.varint(owner[field])
+  const version = owner.superseded > 0 ? 2 : 1
+  const writer = new ByteWriter(128).u8(version).string(owner.name)
+  for (const field of NUMBERS[version]!) writer.varint(owner[field])
   return writer.finish()
 }
 
@@ -63,9 +91,10 @@ export function encodeOwner(owner: StoredOwner): Uint8Array {
 export function decodeOwner(bytes: Uint8Array): StoredOwner {
   const reader = new ByteReader(bytes)
   const version = reader.u8()
-  if (version !== RECORD_VERSION) throw new MalformedError(`the record of an owner has the unknown version ${version}`)
+  const numbers = NUMBERS[version]
+  if (numbers === undefined) throw new MalformedError(`the record of an owner has the unknown version ${version}`)
   const owner = { name: readOwnerName(reader), quotaBytes: 0, maxPins: 0, maxCopies: 0, createdMs: 0, ...NO_USAGE }
-  for (const field of NUMBERS) owner[field] = reader.varint()
+  for (const field of numbers) owner[field] = reader.varint()
   reader.end()
   return owner
 }

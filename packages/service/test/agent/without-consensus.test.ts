@@ -51,6 +51,10 @@ class MemoryPins extends FakePinset implements Pins {
     return pin
   }
 
+  listed = this.get
+  isHidden = async () => false
+  replacements = () => ReadableStream.from<never>([])
+
   pinMany(): Promise<never> {
     throw new Error('not used')
   }

@@ -117,6 +117,9 @@ function setUp({
   const rpc = new FakeRpc()
   const state = {
     get: async (cid: string) => pins.find((pin) => pin.cid === cid),
+    listed: async (cid: string) => pins.find((pin) => pin.cid === cid),
+    isHidden: async () => false,
+    supersededPages: () => listOf<never>(),
     list: () => listOf(...pins),
     async claims(cid: string) {
       const pin = await state.get(cid)
@@ -144,6 +147,9 @@ function setUp({
           logProtection: async () => undefined,
           readBarrier: async () => undefined,
           hasClaims: () => true,
+          hasSuperseded: () => true,
+          commit: () => assert.fail('not used'),
+          removal: () => undefined,
           ...consensus
         },
         state,

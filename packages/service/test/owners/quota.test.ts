@@ -93,13 +93,14 @@ describe('FetchWorker', () => {
           owners: () => [...queues.keys()],
           of: async (name) => queues.get(name)!.filter(({ cid }) => !results.has(cid)),
           settle: async (_name, { cid }, result) => void results.set(cid, result),
+          replacedBy: async () => undefined,
           onChange: () => () => undefined
         },
         contentOf: () => ({
           awaitCopy: async () => undefined,
           async measure({ cid }, claim, call) {
             if (cid === 'lost') throw new ApiError('ipfs-timeout', 'no provider found')
-            if (cid === 'found') return { value: await claim(7), [Symbol.dispose]: () => undefined }
+            if (cid === 'found') return { value: await claim(7, 0), [Symbol.dispose]: () => undefined }
             running++
             return await never(call?.signal).finally(() => running--)
           }
@@ -115,7 +116,7 @@ describe('FetchWorker', () => {
     await until(() => running === 16)
     queues.set('e', [pinOf('lost'), pinOf('found')])
     await until(() => results.size === 2)
-    assert.deepEqual(results.get('found'), { bytes: 7 })
+    assert.deepEqual(results.get('found'), { bytes: 7, sharedBytes: 0 })
     assert.deepEqual(results.get('lost'), { error: 'the content was not found within 5ms: no provider found' })
     isLeader = false
     await until(() => running === 0)

@@ -4,7 +4,16 @@ import assert from 'node:assert/strict'
 import type { Pin } from '@quorate/client/api'
 import fc from 'fast-check'
 import type { Holder } from '../../src/ports.ts'
-import { type ClaimedPin, claimOf, isOfOwner, OPERATORS, ownerHolder, ownerOf } from '../../src/state/claims.ts'
+import {
+  type ClaimedPin,
+  claimOf,
+  isOfOwner,
+  isSuperseded,
+  OPERATORS,
+  ownerHolder,
+  ownerOf,
+  successorOf
+} from '../../src/state/claims.ts'
 import type { Operation } from '../../src/state/ops.ts'
 import { isListed, type OwnedContent } from '../../src/state/owned-content.ts'
 import type { NewClaim } from '../../src/state/owner-ops.ts'
@@ -67,12 +76,23 @@ const choices = fc.record({
 type Choices = typeof choices extends fc.Arbitrary<infer T> ? T : never
 
 const sizeOf = ({ cid, mode }: Pin): number => (mode === 'direct' ? 10 : 100) * (1 + CIDS.indexOf(cid))
+/** All CIDs have blocks of this size in common. */
+const SHARED_BYTES = 8
 const named = (pin: Pin, name: string): Pin => ({ ...pin, name, metadata: { by: name }, origins: [`/dns/${name}`] })
 const pickOf = <T>(items: readonly T[], { pick }: Choices): T | undefined => items[pick % items.length]
 const operators = { holder: OPERATORS } as const
 
-function claimBy({ owner, isMeasured, replaces }: Choices, pin: Pin): NewClaim {
-  return { pin: named(pin, owner), bytes: isMeasured ? sizeOf(pin) : undefined, replaces }
+/** One replacement in four is made as below feature level 10. */
+const sharedIn = ({ pick }: Choices): number | undefined => (pick % 4 === 0 ? undefined : SHARED_BYTES)
+
+function claimBy(chosen: Choices, pin: Pin): NewClaim {
+  const { owner, isMeasured, replaces } = chosen
+  return {
+    pin: named(pin, owner),
+    bytes: isMeasured ? sizeOf(pin) : undefined,
+    replaces,
+    sharedBytes: (replaces && sharedIn(chosen)) || undefined
+  }
 }
 
 /** Publishes a version and keeps two, or ends the series. */
@@ -107,7 +127,7 @@ const MAKERS: Readonly<Record<string, (chosen: Choices, contents: Contents) => O
   settle(chosen, { owned }) {
     const requests = owned.flatMap(({ owner, request }) => (request === undefined ? [] : { owner, ...request }))
     const { owner, pin, replaces } = pickOf(requests, chosen) ?? { ...chosen, replaces: undefined }
-    const claim = { pin, replaces, bytes: chosen.isRare ? undefined : sizeOf(pin) }
+    const claim = { pin, replaces, sharedBytes: sharedIn(chosen), bytes: chosen.isRare ? undefined : sizeOf(pin) }
     return { kind: 'owner-settle', owner, claim, error: chosen.isRare ? 'not found' : '', removal: chosen.removal }
   },
   release: ({ owner, pin, removal }) => ({
@@ -148,6 +168,10 @@ const MAKERS: Readonly<Record<string, (chosen: Choices, contents: Contents) => O
     removal,
     scope: isRare ? undefined : operators
   }),
+  replace: ({ pin, other, removal }) =>
+    pin.cid === other.cid
+      ? undefined
+      : { kind: 'replace', old: other.cid, successor: pin.cid, pin: named(pin, OPERATORS), scope: operators, removal },
   import: ({ pin, other, removal }) => ({
     kind: 'batch',
     pins: [encodePin(pin)],
@@ -195,14 +219,24 @@ const needOf = (pin: Pin | undefined) =>
 export async function checkInvariants(state: PinsetState, { pins: all, owned, series }: Contents): Promise<void> {
   assert.equal(state.count(), all.size)
   for (const { owner } of owned) assert.ok(state.owners.all.has(owner), `${owner} was removed with a record`)
-  for (const [name, { pins: count, bytes, pending, failed, unpinned, trashed }] of state.owners.all) {
+  const superseded = [...all.values()].filter(({ claims }) => claims.some(successorOf))
+  assert.deepEqual((await Array.fromAsync(state.supersededPages())).flat(), superseded)
+  for (const { pin, claims } of all.values()) assert.equal(await state.isHidden(pin.cid), claims.every(isSuperseded))
+  for (const [name, { pins: count, bytes, supersededBytes, pending, failed, unpinned, trashed }] of state.owners.all) {
     const own = owned.filter(({ owner }) => owner === name)
+    const kept = own.filter(({ claims }) => claims.length > 0)
+    assert.ok(kept.length === 0 || kept.some(({ newer }) => newer === undefined), 'the shared blocks count for no CID')
+    for (const { cid, newer } of own)
+      assert.ok(
+        !newer || kept.some((one) => one.cid === newer.cid && one.older?.includes(cid)),
+        `${cid} counts too little`
+      )
     const waiting = own.filter(({ request }) => request?.error === '')
     assert.deepEqual(
-      { count, bytes, pending, failed, unpinned, trashed },
+      { count, bytes: bytes + supersededBytes, pending, failed, unpinned, trashed },
       {
         count: own.filter(({ request, claims }) => request !== undefined || claims.some(isListed)).length,
-        bytes: own.reduce((sum, content) => sum + content.bytes, 0),
+        bytes: own.reduce((sum, content) => sum + content.bytes - (content.newer?.sharedBytes ?? 0), 0),
         pending: waiting.length,
         failed: own.filter(({ request }) => request?.error).length,
         unpinned: own.filter(({ claims }) => claims.some(({ holder }) => holder.endsWith('/upload'))).length,

@@ -65,7 +65,9 @@ async function play(state: PinsetState, seed: number, count: number) {
       await checkInvariants(state, after)
       checkOthers(author, before, after)
       const { bytes = 0, pins = 0 } = state.owners.all.get(author ?? '') ?? {}
-      if (former?.quotaBytes) assert.ok(bytes <= Math.max(former.bytes, former.quotaBytes))
+      // A replaced version may come to count in full, without a request for more.
+      const hasReplaced = before.owned.some(({ owner, newer }) => owner === author && (newer || former?.superseded))
+      if (former?.quotaBytes && !hasReplaced) assert.ok(bytes <= Math.max(former.bytes, former.quotaBytes))
       if (former?.maxPins) assert.ok(pins <= Math.max(former.pins, former.maxPins + 1))
     } catch (cause) {
       throw new Error(`seed ${seed}, command ${payloads.length}: ${JSON.stringify(operation)}`, { cause })

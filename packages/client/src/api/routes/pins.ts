@@ -2,11 +2,11 @@
 
 import { globalRepoGcCodec } from '../add-codec.ts'
 import { addOptionsQuery } from '../add-options.ts'
-import { pinClaimsCodec } from '../claims-codec.ts'
+import { pinClaimsCodec, replacementCodec } from '../claims-codec.ts'
 import { searchReportCodec } from '../denial-codec.ts'
 import { BadRequestError } from '../errors.ts'
 import { parseCid } from '../identifiers.ts'
-import { pinCodec } from '../pin-codec.ts'
+import { changedPinCodec, pinCodec } from '../pin-codec.ts'
 import { pinAnswerCodec } from '../pin-many-codec.ts'
 import { pinOptionsQuery } from '../pin-options.ts'
 import { pinPageCodec, pinSearchQuery } from '../pin-search.ts'
@@ -91,7 +91,7 @@ const pinPath = (namespace: Namespace, meaning: string) =>
     params: pathParams(namespace),
     query: pinOptionsQuery,
     parameters: pinParameters,
-    answer: objectOf(pinCodec),
+    answer: objectOf(changedPinCodec),
     meaning
   })
 
@@ -168,7 +168,7 @@ export const pinRoutes = {
     params: cidParams,
     query: pinOptionsQuery,
     parameters: pinParameters,
-    answer: objectOf(pinCodec),
+    answer: objectOf(changedPinCodec),
     meaning: 'Pins a CID.'
   }),
   pinMany: route('POST', '/pins', {
@@ -197,6 +197,12 @@ export const pinRoutes = {
     answer: objectOf(pinClaimsCodec),
     meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
   }),
+  replacements: route('GET', '/replacements', {
+    role: 'read',
+    answer: streamOf(replacementCodec),
+    meaning:
+      'The [replaced pins](claims.md#replacing-a-pin) that are kept until their successors have their copies. Not part of IPFS Cluster’s API.'
+  }),
   pinsContaining: route('GET', '/pins/:cid/containing', {
     role: 'admin',
     params: cidParams,
@@ -213,7 +219,7 @@ export const pinRoutes = {
   unprotect: route('DELETE', '/pins/:cid/protection', {
     role: 'admin',
     params: cidParams,
-    answer: objectOf(pinCodec),
+    answer: objectOf(changedPinCodec),
     meaning: 'Removes the protection. Not part of IPFS Cluster’s API.'
   }),
   ...versionRoutes,

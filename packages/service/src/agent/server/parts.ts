@@ -37,6 +37,7 @@ import { nameRoutingOf, type ResolvingIpfsNode } from '../shared/names.ts'
 import { type PeerSources, repinGraceMs } from '../shared/peer.ts'
 import { openBackups } from './backups.ts'
 import { createOwners } from './owners.ts'
+import { createReplacements } from './replacements.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
 import { createSeries } from './series.ts'
 
@@ -151,6 +152,7 @@ export async function openServerParts(
       backups.records.onChange(() => peer.refreshMetric(backups.informer.name))
       for (const worker of workers) parts.use(peer.workers.run(worker))
       parts.use(peer.workers.run(fetchWorker(peer.api, config.ipfsConnector.pinTimeoutMs)))
+      parts.use(peer.workers.run(createReplacements(server, peer, ipfs.connector, logger('cluster'))))
       parts.use(series.start(network.rpc, peer))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())

@@ -85,6 +85,7 @@ export interface ReplicatedState extends AsyncDisposable {
     | 'peerRecords'
     | 'withEntry'
     | 'trashPages'
+    | 'supersededPages'
     | 'get'
     | 'claims'
     | 'listClaims'

@@ -129,6 +129,7 @@ export interface Peer {
   readonly api: ClusterPeer
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
+  readonly pinnedAt: AllCopyCalls['pinnedAt']
   /** Starts and lists background work. */
   readonly workers: Workers
   /** Measures a metric again, and sends it to the servers at once. */
@@ -160,6 +161,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
     api,
     events,
     tracker,
+    pinnedAt: calls.pinnedAt,
     workers,
     refreshMetric: (informer) => exchange.refresh(informer),
     async start() {

@@ -17,7 +17,7 @@ import { ownerFollows, ownerVersions } from './view-series.ts'
 export interface OwnerViewComponents {
   /** As the operators see it. */
   readonly peer: ClusterPeer
-  readonly pins: Pick<Pins, 'refresh'>
+  readonly pins: Pick<Pins, 'refresh' | 'claims'>
   readonly members: Members
   readonly askCopies: AskCopies
   /** For the bulk requests of all owners, so that those of the operators do not wait for them. */

@@ -48,13 +48,13 @@ export function ownerContent(
     // A node keeps each block that it fetches, and no quota would count it.
     cat: (path, call) => peer.content.cat(path, { elsewhere: async () => undefined, ...call }),
 
-    async *add(entries, options, call = {}) {
+    async *add(entries, options, { warn, ...call } = {}) {
       if (options.onlyHash === true) return yield* peer.content.add(entries, options, call)
       refuseFollower()
       refuseOptions(options)
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
-      const keeper = new OwnerUpload(parts, room, options.noPin, call)
+      const keeper = new OwnerUpload(parts, room, options.noPin, { ...call, warn })
       // The cluster has all blocks of an upload, so its origins have no use.
       yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, keeper })
     },
@@ -78,22 +78,32 @@ export function ownerContent(
         if (had?.state === 'pinned') await parts.copies.wait(withHolders(had.pin), call)
       },
 
-      async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, ...call } = {}) {
+      async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, ...call } = {}) {
         refuseFollower()
         const had = await peer.ownerClaims.get(owner, root.cid, call)
         if (had?.state === 'pinned' && had.pin.mode === root.mode)
-          return { value: await claim(had.bytes), [Symbol.dispose]: () => undefined }
+          return { value: await claim(had.bytes, 0), [Symbol.dispose]: () => undefined }
         using room = await rooms.open(owner, call, progress.bytes)
+        const older = replaces === undefined ? undefined : await peer.ownerClaims.get(owner, replaces, call)
+        room.replacedBytes = older?.bytes ?? 0
+        let sharedBytes = 0
         const fetch = await connector.openFetch?.(root, origins, call)
         try {
           const bytes = await measureDag(root, {
             ...call,
             stallMs,
             getBlock: (cid, options) => (fetch ?? connector).getBlock(cid, options),
-            count: (length) => room.take(length)
+            older: older?.state === 'pinned' ? older.pin : undefined,
+            count(length, isShared) {
+              if (isShared) sharedBytes += length
+              return room.take(length)
+            }
           })
           await fetch?.keep(call)
-          return { value: await room.commit(bytes, () => claim(bytes)), [Symbol.dispose]: () => fetch?.release() }
+          return {
+            value: await room.commit(bytes, () => claim(bytes, sharedBytes)),
+            [Symbol.dispose]: () => fetch?.release()
+          }
         } catch (error) {
           fetch?.release()
           progress.bytes = Math.max(progress.bytes, room.bytes)
@@ -124,6 +134,7 @@ class OwnerUpload implements UploadKeeper {
   readonly #room: Room
   readonly #isUnpinned: boolean
   readonly #pinRoot: AddCall['pinRoot']
+  readonly #warn: AddCall['warn']
   readonly #call: AbortOptions
   readonly #blocks = new MultihashSet()
   /** Lengths by `packCid`. */
@@ -131,11 +142,12 @@ class OwnerUpload implements UploadKeeper {
   /** Of all roots so far. */
   #measuredBytes = 0
 
-  constructor(parts: OwnerContentComponents, room: Room, isUnpinned: boolean, { pinRoot, signal }: AddCall) {
+  constructor(parts: OwnerContentComponents, room: Room, isUnpinned: boolean, { pinRoot, signal, warn }: AddCall) {
     this.#parts = parts
     this.#room = room
     this.#isUnpinned = isUnpinned
     this.#pinRoot = pinRoot
+    this.#warn = warn
     this.#call = signal === undefined ? {} : { signal }
   }
 
@@ -228,7 +240,10 @@ class OwnerUpload implements UploadKeeper {
   }
 
   async #request(requests: readonly OwnerRequest[]): Promise<Pin[]> {
-    const results = await this.#parts.peer.ownerClaims.claim(this.#room.owner.name, requests, this.#call)
+    const results = await this.#parts.peer.ownerClaims.claim(this.#room.owner.name, requests, {
+      ...this.#call,
+      warn: this.#warn
+    })
     return results.map((result) => {
       if (result instanceof Error) throw result
       return result.pin

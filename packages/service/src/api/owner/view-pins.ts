@@ -14,7 +14,16 @@ import {
   type SizedPin
 } from '@quorate/client/api'
 import { clusterClock } from '../../cluster-clock.ts'
-import type { OwnedPin, OwnerRequest, PinCall, PinsApi, SizesApi, TrashApi, TrashEntry } from '../../ports.ts'
+import type {
+  OwnedPin,
+  OwnerRequest,
+  PinCall,
+  PinsApi,
+  SizesApi,
+  TrashApi,
+  TrashEntry,
+  WarnOptions
+} from '../../ports.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
@@ -59,6 +68,9 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
         return refusals.map((refusal) => refusal ?? errors.next().value)
       },
       unpin: async (cid, call) => withHolders(await ownerClaims.release(owner, cid, call), members),
+      replacements() {
+        throw forOperators(owner, 'list all replacements')
+      },
       protect: () => Promise.reject(forOperators(owner, 'protect a pin')),
       async get(cid) {
         const owned = await ownerClaims.get(owner, cid)
@@ -80,7 +92,7 @@ async function pinOne(
   { peer: { ownerClaims } }: OwnerViewComponents,
   owner: string,
   request: OwnerRequest,
-  call: AbortOptions
+  call: WarnOptions
 ): Promise<OwnedPin> {
   const { cid } = request
   const refusal = refusalOf(owner, request.options)
@@ -128,7 +140,7 @@ async function search(
 }
 
 async function claimsOf(
-  { peer, members }: OwnerViewComponents,
+  { peer, pins, members }: OwnerViewComponents,
   owner: string,
   cid: CidString,
   call: AbortOptions
@@ -139,6 +151,10 @@ async function claimsOf(
   for (const { pin, by, keptUntilMs = 0 } of (await Array.fromAsync(trash.list({ cids: [cid] }, call))).flat())
     if (!clusterClock.hasPassed(keptUntilMs))
       claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
+  const kept = await pins.claims(cid, call)
+  // The pin of the cluster has the allocations of other holders.
+  for (const claim of kept.claims.filter(({ holder, id }) => holder === 'owner-superseded' && id === owner))
+    claims.push({ ...claim, pin: { ...claim.pin, allocations: [], protected: undefined } })
   const pointing = (await names.list(call)).filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: pointing.map(({ label }) => label) }
 }

@@ -1,7 +1,9 @@
 /** The pinset of this datacenter as one mirror sees it: it reads and changes only its own claims. Used by `mirrors.ts`. */
 
+import { errorCode } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import { logReplace, type ReplacingConsensus } from '../../consensus/replace-log.ts'
 import type { Pins } from '../../ports.ts'
 import { type ClaimedPin, claimOf, mirrorHolder } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -10,7 +12,7 @@ import type { MirrorComponents } from './mirror.ts'
 export interface MirrorClaimsComponents {
   readonly pins: Pick<Pins, 'pinMany' | 'follow'>
   readonly state: Pick<PinsetState, 'claims' | 'listClaims'>
-  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'hasSuperseded' | 'logUnpinUnchanged'> & ReplacingConsensus
 }
 
 export function claimsOfMirror(
@@ -37,6 +39,15 @@ export function claimsOfMirror(
           listener(replacesNothing ? { type: 'pin', pin: change.pin } : change, index)
         }, after)
     },
-    unpinUnchanged: (pin, options) => consensus.logUnpinUnchanged(pin, { ...options, holder, by: 'mirror' })
+    async unpinUnchanged(pin, options, successor) {
+      const call = { ...options, holder, by: 'mirror' }
+      if (successor === undefined || pin.type !== 'pin' || !consensus.hasSuperseded())
+        return await consensus.logUnpinUnchanged(pin, call)
+      return await logReplace(consensus, pin.cid, successor, call).then(
+        () => true,
+        (error: unknown) =>
+          ['pin-not-found', 'pin-protected'].includes(String(errorCode(error))) ? false : Promise.reject(error)
+      )
+    }
   }
 }

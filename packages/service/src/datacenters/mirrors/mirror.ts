@@ -16,6 +16,7 @@ import { orphanAlert } from './mirrors-metric.ts'
 import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
 import { Source } from './source.ts'
 import type { SourceRecord, SourceRecordStore } from './source-record.ts'
+import { MAX_SUCCESSORS, Successors } from './successors.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
 const GROUP_PINS = 500
@@ -37,8 +38,12 @@ export type MirroredPins = Pick<QuorateClient, 'agent' | 'identity' | 'events' |
 export interface MirrorComponents {
   readonly theirs: MirroredPins
   readonly ours: Pick<Pins, 'get' | 'list' | 'pinMany' | 'follow'>
-  /** Removes a pin of this datacenter, unless it has changed or is protected. @returns whether it was removed */
-  readonly unpinUnchanged: (pin: Pin, options: AbortOptions) => Promise<boolean>
+  /**
+   * Removes a pin of this datacenter, unless it has changed or is protected. With a successor, the content stays until that has its copies here.
+   *
+   * @returns whether it was removed
+   */
+  readonly unpinUnchanged: (pin: Pin, options: AbortOptions, successor?: CidString) => Promise<boolean>
   readonly record: SourceRecordStore
   readonly logger: Logger
   /** Called with the reason each time the mirror fails. */
@@ -67,6 +72,7 @@ export class Mirror {
   readonly #from: string
   readonly #rules: readonly MirrorRule[]
   readonly #source: Source
+  readonly #successors = new Successors()
   #position: Omit<MirrorPosition, 'ownIndex'> | undefined
   #ownIndex: number
   #state: MirrorStatus['state'] = 'waiting'
@@ -233,14 +239,22 @@ export class Mirror {
     const index = await this.#latestIndex(signal)
     // A server without a quorum may not know the latest pins, and their copies would be removed.
     const list = theirs.allocations({ consistency: 'linearizable', signal })
+    // These come last, when their successors are known and pinned.
+    const removed: CidString[] = []
     let different = new Map<CidString, Pin | undefined>()
     for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
-      if (this.#steps(source, cid, their, our).length > 0) different.set(cid, their)
+      if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
+      if (this.#steps(source, cid, their, our).length === 0) continue
+      if (their === undefined && removed.length < MAX_SUCCESSORS) removed.push(cid)
+      else different.set(cid, their)
       if (different.size < GROUP_PINS) continue
       await this.#copy(source, different, signal)
       different = new Map()
     }
     await this.#copy(source, different, signal)
+    for (let at = 0; at < removed.length; at += GROUP_PINS)
+      await this.#copy(source, new Map(removed.slice(at, at + GROUP_PINS).map((cid) => [cid, undefined])), signal)
+    this.#successors.endComparison()
     this.#advance(source, index)
   }
 
@@ -257,6 +271,7 @@ export class Mirror {
         if (event.type !== 'pin' && event.type !== 'unpin') continue
         const cid = event.type === 'pin' ? event.pin.cid : event.cid
         this.#asking.delete(cid)
+        this.#successors.noteChange(cid, event.type === 'unpin' ? event.successor : undefined)
         this.#put(cid, event.type === 'pin' ? event.pin : undefined)
         this.#waitingIndex = index ?? this.#waitingIndex
         while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await delay(10, undefined, { signal })
@@ -311,10 +326,25 @@ export class Mirror {
     const removed = steps.flat().filter(({ type }) => type === 'unpin')
     const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
     if (removed.length > 0) await this.#source.confirm(source.record, signal)
-    const refusals = [
-      ...(await Promise.all(removed.map(({ cid }) => this.#remove(held.get(cid)!, signal)))),
-      ...(await this.#pin(requests, signal))
-    ]
+    const remove = (cid: CidString, successor?: CidString) => this.#remove(held.get(cid)!, successor, signal)
+    const pinned = new Set(requests.map(({ cid }) => cid))
+    // A copy whose mode changes is removed before it is pinned again. Any other goes after the new pins, which may include its successor.
+    const early = await Promise.all(removed.map(({ cid }) => (pinned.has(cid) ? remove(cid) : undefined)))
+    const ofRequests = await this.#pin(requests, signal)
+    const lacking = new Set(requests.filter((_request, at) => ofRequests[at] !== undefined).map(({ cid }) => cid))
+    const isLacking = (cid: CidString): boolean => lacking.has(cid) || (this.#refused.has(cid) && !changes.has(cid))
+    const isWanted = async (cid: CidString): Promise<boolean> =>
+      isLacking(cid) || ((await ours.get(cid)) !== undefined && (pinned.has(cid) || !removedCids.has(cid)))
+    const removedCids = new Set(removed.map(({ cid }) => cid))
+    const ofRemoved = removed.map(async ({ cid }, at) => {
+      if (pinned.has(cid)) return early[at]
+      const successor = await this.#successors.find(held.get(cid)!, isWanted)
+      if (successor === undefined || !isLacking(successor)) return await remove(cid, successor)
+      // For the next attempt, which may come after the comparison has ended.
+      this.#successors.noteChange(cid, successor)
+      return new Error(`${cid} is kept, because its successor ${successor} could not be copied`)
+    })
+    const refusals = [...(await Promise.all(ofRemoved)), ...ofRequests]
     const refused = [...removed, ...requests].flatMap(({ cid }, at) => {
       const refusal = refusals[at]
       return refusal === undefined ? [] : [{ cid, reason: errorMessage(refusal) }]
@@ -341,11 +371,11 @@ export class Mirror {
   }
 
   /** @returns why this datacenter keeps the copy */
-  async #remove(copy: Pin, signal: AbortSignal): Promise<Error | undefined> {
+  async #remove(copy: Pin, successor: CidString | undefined, signal: AbortSignal): Promise<Error | undefined> {
     if (copy.protected === true) return new Error(`${copy.cid} is protected`)
     this.#removing.add(copy.cid)
     try {
-      if (await this.#parts.unpinUnchanged(copy, { signal })) this.#removed++
+      if (await this.#parts.unpinUnchanged(copy, { signal }, successor)) this.#removed++
       // Somebody has changed it meanwhile, perhaps to a pin of this datacenter.
       else void this.#ask(copy.cid, signal)
       return undefined

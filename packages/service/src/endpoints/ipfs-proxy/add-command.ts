@@ -2,6 +2,7 @@
 
 import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/api'
 import type { FileStat } from '@quorate/ipfs'
+import { withRootWarning } from '../pin-warning.ts'
 import { readUpload } from '../rest/upload.ts'
 import { ADD_OPTIONS, addOptionsOf } from './add-options.ts'
 import { type CommandParts, type Commands, command } from './commands.ts'
@@ -17,17 +18,19 @@ export const addCommands = ({ peer }: CommandParts): Commands => ({
     file: 'path',
     options: ADD_OPTIONS,
     async *run({ options, query, request, signal, cidText }) {
-      const outputs = peer.content.add(readUpload(request, signal), addOptionsOf(options, query), { signal })
+      const outputs = withRootWarning((warn) =>
+        peer.content.add(readUpload(request, signal), addOptionsOf(options, query), { signal, warn })
+      )
       const held: object[] = []
       let isStreaming = options.progress
-      for await (const { name, cid, bytes, size, place, shortfall } of outputs) {
+      for await (const { name, cid, bytes, size, place, shortfall, warning: repinned } of outputs) {
         const isFile = place?.isDirectory !== true
         const line =
           cid === undefined
             ? { Name: name.toWellFormed(), Bytes: bytes }
             : // Kubo names a file without a name by its CID, in the usual base.
               { Name: name === '' && isFile ? cid : name.toWellFormed(), Hash: cidText(cid), Size: String(size) }
-        const warning = shortfall && describeShortfall(shortfall)
+        const warning = shortfall ? describeShortfall(shortfall) : repinned
         if (cid === undefined || !(options.silent && isFile))
           held.push({ ...line, ...statFields(place?.topStat), ...(warning !== undefined && { Warning: warning }) })
         isStreaming ||= held.length > HELD_LINES

@@ -41,16 +41,16 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
             throw new IpfsRequestError(`pin: ${cid} already pinned recursively`, 'bad-request')
           if (call.isOffline) await blocksOf(connector, call).read(parseCid(cid))
         }
-        const pins: string[] = []
+        const [pins, warnings]: [string[], string[]] = [[], []]
         for (const cid of cids) {
           const pin = await peer.pins.pinPath(
             `/ipfs/${cid}`,
             { ...defaultPinOptions, name: options.name, mode },
-            { signal }
+            { signal, warn: (message) => warnings.push(message) }
           )
           pins.push(call.cidText(pin.cid))
         }
-        return { Pins: pins }
+        return { Pins: pins, ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }
       }
     }),
     'pin/rm': command({
@@ -91,12 +91,9 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
         if (cid !== old) {
           if (call.options.unpin) refuseProtected(pin)
           if (call.isOffline) await requireHeld([cid], call)
-          const options = { ...defaultPinOptions, name: pin.name, pinUpdate: old }
-          if (owned && call.options.unpin) await peer.pins.pin(cid, options, { signal, replaces: old })
-          else {
-            await peer.pins.pinPath(`/ipfs/${cid}`, options, { signal })
-            if (call.options.unpin) await peer.pins.unpin(old, { signal, by: nameOfSender(call.request) })
-          }
+          const replaces = call.options.unpin ? old : undefined
+          const by = nameOfSender(call.request)
+          await peer.pins.pin(cid, { ...defaultPinOptions, pinUpdate: old }, { signal, replaces, by })
         }
         return { Pins: [old, cid].map(call.cidText) }
       }

@@ -79,7 +79,12 @@ export const withNanoseconds = (ms: number, digits: string): string =>
 /** @param created - as `createdOf` returns it */
 export function pinStatus(
   pin: Pick<Pin, 'cid' | 'name' | 'origins' | 'metadata'>,
-  { created, status, details = '' }: { created: string; status: RequestStatus; details?: string },
+  {
+    created,
+    status,
+    details = '',
+    warning
+  }: { created: string; status: RequestStatus; details?: string; warning?: string | undefined },
   delegates: readonly MultiaddrString[]
 ): object {
   return {
@@ -93,7 +98,7 @@ export function pinStatus(
       ...(Object.keys(pin.metadata).length === 0 ? {} : { meta: pin.metadata })
     },
     delegates,
-    ...(details === '' ? {} : { info: { status_details: details } })
+    ...((details || warning) && { info: { ...(details && { status_details: details }), ...(warning && { warning }) } })
   }
 }
 

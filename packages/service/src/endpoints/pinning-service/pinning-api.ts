@@ -9,6 +9,7 @@ import { errorMessage, type Logger, Semaphore } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
+  type ChangedPin,
   type CidString,
   type GlobalPinInfo,
   type MultiaddrString,
@@ -26,6 +27,7 @@ import { userToken } from '../../http/json-web-token.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { AccessTokens, ClusterPeer } from '../../ports.ts'
+import { withWarning } from '../pin-warning.ts'
 import { delegatesOf } from './delegates.ts'
 import { listPins, readListQuery } from './listing.ts'
 import { createdOf, detailsOf, pinStatus, type RequestStatus, readPin, requestStatusOf } from './objects.ts'
@@ -184,7 +186,8 @@ class PinRoutes {
   async add(call: Call): Promise<Answer> {
     const { request, signal, peer } = call
     const { cid, options } = readPin(bodyOf(request))
-    const pin = await peer.pins.pin(cid, await keepingName(cid, options, call), { signal })
+    const named = await keepingName(cid, options, call)
+    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { signal, warn }))
     return { status: 202, body: await this.#describe(pin, call) }
   }
 
@@ -194,21 +197,17 @@ class PinRoutes {
     return { status: 200, body: await this.#describe(pin, call) }
   }
 
-  /** Pins the new content before the old pin is removed, so that shared blocks are not fetched again. */
+  /** The old content is kept until the new content has its copies. */
   async replace(call: Call): Promise<Answer> {
     const { request, signal, peer, isOwner } = call
     const old = requestIdOf(request)
     const { cid, options } = readPin(bodyOf(request))
     const { pin: replaced } = await peer.pins.allocation(old, 'default', { signal })
-    let pin: Pin
-    if (cid === old) pin = await peer.pins.pin(cid, options, { signal })
-    // The pin of an owner counts only when it is measured, and the log then removes the old one.
-    else if (isOwner) pin = await peer.pins.pin(cid, await keepingName(cid, options, call), { signal, replaces: old })
-    else {
-      refuseProtected(replaced)
-      pin = await peer.pins.pin(cid, { ...(await keepingName(cid, options, call)), pinUpdate: old }, { signal })
-      await peer.pins.unpin(old, { signal, by: nameOfSender(request.raw) })
-    }
+    if (cid !== old && !isOwner) refuseProtected(replaced)
+    const named =
+      cid === old ? options : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
+    const replacing = { signal, replaces: cid === old ? undefined : old, by: nameOfSender(request.raw) }
+    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { ...replacing, warn }))
     return { status: 202, body: await this.#describe(pin, call) }
   }
 
@@ -217,9 +216,14 @@ class PinRoutes {
     return { status: 202 }
   }
 
-  async #describe(pin: Pin, { signal, peer, isOwner }: Call): Promise<object> {
+  async #describe(pin: ChangedPin, { signal, peer, isOwner }: Call): Promise<object> {
     const info = await peer.pins.status(pin.cid, { local: false }, { signal })
-    const state = { created: createdOf(pin), status: requestStatusOf(info), details: detailsOf(info) }
+    const state = {
+      created: createdOf(pin),
+      status: requestStatusOf(info),
+      details: detailsOf(info),
+      warning: pin.warning
+    }
     const addresses = isOwner && state.status !== 'pinned' ? await this.#ipfsAddresses(signal) : addressesIn(info)
     return pinStatus(pin, state, this.#delegates(pin, state.status, isOwner, addresses))
   }

@@ -75,8 +75,8 @@ export interface LocalFollowsComponents {
     owner: string,
     cid: CidString,
     options: PinOptions,
-    claim: (bytes: number) => Promise<void>,
-    call: AbortOptions
+    claim: (bytes: number, sharedBytes: number) => Promise<void>,
+    call: AbortOptions & { readonly replaces?: CidString | undefined }
   ) => Promise<void>
 }
 
@@ -161,12 +161,18 @@ export class LocalFollows implements Follows {
   /** Looks the path up, and pins what it leads to as the successor. @returns how long the answer is valid, in ms */
   async update({ id, follow, versions, pending }: FollowSeries, call: AbortOptions): Promise<number> {
     const target = await this.#lookUp(follow.path, call)
-    const change = (bytes?: number) => this.#change(id, (series) => this.#towards(series, target, bytes), call)
+    const replaces = versions[0]?.cid
+    const change = (bytes?: number, shared?: number) =>
+      this.#change(
+        id,
+        (series) => this.#towards(series, target, bytes, series.versions[0]?.cid === replaces ? shared : 0),
+        call
+      )
     const owner = ownerIn(id)
     // An older record is refused before its content is fetched.
     withSequences(follow, target)
     if (owner === undefined || [...versions, ...pending].some(({ cid }) => cid === target.cid)) await change()
-    else await this.#parts.measure(owner, target.cid, optionsOf(follow), change, call)
+    else await this.#parts.measure(owner, target.cid, optionsOf(follow), change, { ...call, replaces })
     return target.ttlMs
   }
 
@@ -206,7 +212,12 @@ export class LocalFollows implements Follows {
   }
 
   /** @returns undefined if the series knows the target already */
-  async #towards(before: FollowSeries, target: Target, bytes: number | undefined): Promise<SeriesChange | undefined> {
+  async #towards(
+    before: FollowSeries,
+    target: Target,
+    bytes: number | undefined,
+    sharedBytes?: number
+  ): Promise<SeriesChange | undefined> {
     const { cid } = target
     const series = { ...before, follow: withSequences(before.follow, target) }
     if (cid === (series.pending[0] ?? series.versions[0])?.cid)
@@ -216,7 +227,7 @@ export class LocalFollows implements Follows {
     // The follow has changed during the lookup. The next one measures the content.
     if (owner !== undefined && bytes === undefined) return undefined
     const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
-    return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes }
+    return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
   }
 
   /** Kubo could resolve the name too, but does not tell the sequence numbers. */

@@ -3,7 +3,7 @@
 import { type AbortOptions, Backoff, BoundedMap, Tasks } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString, PinOptions } from '@quorate/client/api'
-import type { OwnedContent } from '../../ports.ts'
+import type { MeasureCall, OwnedContent } from '../../ports.ts'
 import { MAX_OWNER_FOLLOWS } from './local-follows.ts'
 
 /** After this time without copies the blocks may be collected here. The holders then fetch them from the network. */
@@ -29,8 +29,8 @@ export class MeasuredFollows {
     owner: string,
     cid: CidString,
     { mode, origins }: PinOptions,
-    claim: (bytes: number) => Promise<void>,
-    call: AbortOptions
+    claim: (bytes: number, sharedBytes: number) => Promise<void>,
+    call: Pick<MeasureCall, 'signal' | 'replaces'>
   ): Promise<void> {
     const progress = this.#progress.get(`${owner} ${cid}`) ?? { bytes: 0 }
     this.#progress.set(`${owner} ${cid}`, progress)

@@ -14,14 +14,15 @@ import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { ChangeOptions, Pins } from '../../ports.ts'
 import { withCopiesOfRoot } from '../../state/claims.ts'
 import { MANAGED_BY } from '../../state/marks.ts'
+import type { ClaimScope } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { Series, SeriesWrite } from '../../state/series.ts'
 
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
 
-/** `bytes`: the measured size of `pin`, if the series is an owner's. */
-export type SeriesChange = Omit<SeriesWrite, 'kind'> & { readonly bytes?: number | undefined }
+/** The sizes are those of `pin`, if the series is an owner's. */
+export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
 
 /** What the series of owners need. Neither result tells anything of other holders. */
 export interface SeriesOwners {
@@ -100,8 +101,8 @@ export class SeriesWriter {
     for (let attempt = 1; ; attempt++) {
       const changed = await change()
       if (changed === undefined) return
-      const { bytes, ...write } = changed
-      const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes })
+      const { bytes, sharedBytes, ...write } = changed
+      const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes, sharedBytes })
       // If the content is sharded, its shards get the copies of the new claim.
       if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)

@@ -16,18 +16,30 @@ import {
   PinNotFoundError,
   type PinOptions,
   type PinPage,
-  type PinSearch
+  type PinSearch,
+  type Replacement
 } from '@quorate/client/api'
 import { clusterClock } from '../../cluster-clock.ts'
 import type { RaftConsensus, WriteOptions } from '../../consensus/raft-consensus.ts'
-import type { ClaimOptions, Pins, PinsetListener, PinsetRequest, ReadConsistency, RemovalOptions } from '../../ports.ts'
+import { logReplace } from '../../consensus/replace-log.ts'
+import type {
+  ClaimOptions,
+  PinCall,
+  Pins,
+  PinsetListener,
+  PinsetRequest,
+  ReadConsistency,
+  RemovalOptions
+} from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
 import {
   type ClaimedPin,
   claimOf,
   OPERATORS,
+  onlyOwnersHave,
   rootHolder,
   UPLOAD,
+  unlessHidden,
   withClaim,
   withCopiesOfRoot,
   withoutOwners
@@ -39,8 +51,17 @@ import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
-import { isEverywhere, mergeOptions, preparePin, prepareUpdate, type ReplicationDefaults } from './pin-request.ts'
-import { whyKept } from './why.ts'
+import {
+  hasSameFactors,
+  isEverywhere,
+  mergeOptions,
+  preparePin,
+  prepareUpdate,
+  type ReplicationDefaults,
+  refuseProtected,
+  weakening
+} from './pin-request.ts'
+import { replacementsIn, whyKept } from './why.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */
 export type AllocatePin = (request: {
@@ -54,11 +75,30 @@ export type AllocatePin = (request: {
 export interface LocalPinsComponents {
   readonly consensus: Pick<
     RaftConsensus,
-    'logPin' | 'logPins' | 'logUnpin' | 'logProtection' | 'readBarrier' | 'hasClaims'
+    | 'logPin'
+    | 'logPins'
+    | 'logUnpin'
+    | 'logProtection'
+    | 'readBarrier'
+    | 'hasClaims'
+    | 'hasSuperseded'
+    | 'commit'
+    | 'removal'
   >
   readonly state: Pick<
     PinsetState,
-    'get' | 'list' | 'count' | 'search' | 'claims' | 'withEntry' | 'names' | 'series' | 'denials'
+    | 'get'
+    | 'list'
+    | 'count'
+    | 'search'
+    | 'claims'
+    | 'withEntry'
+    | 'names'
+    | 'series'
+    | 'denials'
+    | 'listed'
+    | 'isHidden'
+    | 'supersededPages'
   >
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
@@ -102,6 +142,18 @@ export class LocalPins implements Pins {
     return this.#parts.state.get(cid)
   }
 
+  listed(cid: CidString): Promise<Pin | undefined> {
+    return this.#parts.state.listed(cid)
+  }
+
+  isHidden(cid: CidString): Promise<boolean> {
+    return this.#parts.state.isHidden(cid)
+  }
+
+  async *replacements(call?: AbortOptions): AsyncGenerator<readonly Replacement[]> {
+    for await (const page of this.#parts.state.supersededPages(call)) yield page.flatMap(replacementsIn)
+  }
+
   list(options?: AbortOptions): AsyncIterable<Pin> {
     return this.#parts.state.list(options)
   }
@@ -114,22 +166,45 @@ export class LocalPins implements Pins {
     return whyKept(cid, this.#parts, call)
   }
 
-  async pin(cid: CidString, options: PinOptions, call: WriteOptions = {}): Promise<Pin> {
+  async pin(
+    cid: CidString,
+    options: PinOptions,
+    { replaces, warn, ...call }: WriteOptions & PinCall = {}
+  ): Promise<Pin> {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
     this.#refuseErased(cid)
+    // A target that another peer has just pinned must be seen here, or it would get the options of the source.
+    if (pinUpdate !== undefined) await this.refresh('default', call)
     const existing = await state.claims(cid)
-    const source = pinUpdate === undefined ? undefined : await state.get(pinUpdate)
+    const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
     const pin = this.#prepare({ cid, options }, existing, source)
-    await consensus.logPin(pin, call).catch(unlessErased)
-    this.#refuseErased(cid)
+    if (replaces === undefined || replaces === cid) {
+      await consensus.logPin(pin, call).catch(unlessErased)
+      this.#refuseErased(cid)
+    } else await this.#replace(replaces, pin, call)
+    const warning = weakening(claimOf(existing, OPERATORS), pin)
+    if (warning !== undefined) warn?.(warning, cid)
     const isShared = existing?.claims.some(({ holder }) => holder !== OPERATORS) === true
     return (isShared ? await state.get(cid) : undefined) ?? pin
   }
 
+  async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {
+    const { state, consensus } = this.#parts
+    if (consensus.hasSuperseded()) return await logReplace(consensus, old, pin, call)
+    // While a server runs an earlier release, this takes two commands. Nothing may refuse the second one after the first.
+    const claimed = await state.claims(old)
+    if (claimed === undefined) throw new PinNotFoundError()
+    if (withoutOwners(claimed) === undefined)
+      throw new InvalidPinError(`cannot replace ${old}: ${onlyOwnersHave(claimed)}`)
+    refuseProtected(claimed.pin)
+    await consensus.logPin(pin, call)
+    await this.unpin(old, ownCall(call))
+  }
+
   async pinMany(
     requests: readonly PinsetRequest[],
-    { holder: named, ...call }: WriteOptions & ClaimOptions = {}
+    { holder: named, warn, ...call }: WriteOptions & ClaimOptions = {}
   ): Promise<readonly (Error | undefined)[]> {
     const { state, consensus, shards } = this.#parts
     const scope = scopeOf(requests[0], named)
@@ -142,6 +217,7 @@ export class LocalPins implements Pins {
     const records = new Map<CidString, Uint8Array>()
     /** The roots of sharded content, and what they replace. */
     const roots = new Map<CidString, Pin | undefined>()
+    const warnings = new Map<CidString, string>()
     let onlyNew = true
     const refusals = requests.map((request) => {
       const { cid, options } = request
@@ -149,7 +225,7 @@ export class LocalPins implements Pins {
         this.#refuseErased(cid)
         if (scopeOf(request, named).holder !== holder)
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
-        const source = options.pinUpdate === undefined ? undefined : pins.get(options.pinUpdate)?.pin
+        const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
         const existing = pins.get(cid)
         const pin =
           holder === OPERATORS || !consensus.hasClaims()
@@ -159,6 +235,8 @@ export class LocalPins implements Pins {
         onlyNew &&= existing === undefined && request.stated?.length === 0
         checkPin(pin)
         records.set(cid, encodePin(pin))
+        const warning = holder === OPERATORS ? weakening(claimOf(existing, holder), pin) : undefined
+        if (warning !== undefined) warnings.set(cid, warning)
         if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // For a later request of the same CID.
         pins.set(cid, withClaim(existing, { holder, pin }))
@@ -171,6 +249,7 @@ export class LocalPins implements Pins {
     const former = await Promise.all([...roots.values()].map((root) => (root ? shards.prepare(root, own) : [])))
     await consensus.logPins([...records.values()], { ...call, ...scope, onlyNew }).catch(unlessErased)
     for (const [at, cid] of [...roots.keys()].entries()) await shards.finish(cid, former[at]!, own)
+    for (const [cid, warning] of warnings) warn?.(warning, cid)
     return refusals.map((refusal, at) => refusal ?? this.#erasureOf(requests[at]!.cid))
   }
 
@@ -202,7 +281,16 @@ export class LocalPins implements Pins {
       const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
     }
-    if (source !== undefined) return prepareUpdate(cid, options, source, existing, clusterClock.now())
+    if (source !== undefined) {
+      const own = claimOf(claimed, OPERATORS)
+      const pin = prepareUpdate(cid, options, source, existing, clusterClock.now(), own)
+      // The peers of the source have most of the blocks, unless the target has its own.
+      const placed = own ?? source
+      const isPlaced = hasSameFactors(pin, placed) && options.userAllocations.length === 0
+      return isPlaced
+        ? { ...pin, allocations: placed.allocations }
+        : this.#allocated({ ...pin, allocations: [] }, placed)
+    }
     // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
@@ -227,11 +315,7 @@ export class LocalPins implements Pins {
   #merged(existing: Pin, options: PinOptions): Pin {
     const { cid, allocations, timestampMs } = existing
     const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now())
-    const keepsHolders =
-      pin.replicationFactorMin === existing.replicationFactorMin &&
-      pin.replicationFactorMax === existing.replicationFactorMax &&
-      options.userAllocations.length === 0
-    if (!keepsHolders) return this.#allocated(pin, existing)
+    if (!hasSameFactors(pin, existing) || options.userAllocations.length > 0) return this.#allocated(pin, existing)
     const isSame = Buffer.compare(encodePin({ ...pin, allocations, timestampMs }), encodePin(existing)) === 0
     return isSame ? existing : { ...pin, allocations }
   }

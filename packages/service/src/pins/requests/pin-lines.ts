@@ -7,7 +7,7 @@
 import type { Semaphore } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, PinAnswer, PinRequest } from '@quorate/client/api'
-import type { PinLine } from '../../ports.ts'
+import type { PinLine, WarnOptions } from '../../ports.ts'
 
 /** Enough to keep the disks of all peers busy. */
 const CONCURRENT_BATCHES = 8
@@ -15,7 +15,10 @@ const CONCURRENT_BATCHES = 8
 export const MAX_BATCHES = 64
 
 /** Pins requests. @returns why each was refused; undefined for each that is pinned */
-type PinRequests = (requests: readonly PinRequest[]) => Promise<readonly (Error | undefined)[]>
+type PinRequests = (
+  requests: readonly PinRequest[],
+  warn: WarnOptions['warn']
+) => Promise<readonly (Error | undefined)[]>
 
 /**
  * Yields the answers in the order of the lines.
@@ -59,9 +62,9 @@ export async function* pinLines(
 /** Lets a batch wait for the earlier ones that have one of its CIDs, because it must see the pins that they make. */
 function inOrder(pin: PinRequests): PinRequests {
   const latest = new Map<CidString, Promise<unknown>>()
-  return async (requests) => {
+  return async (requests, warn) => {
     const earlier = new Set(requests.map(({ cid }) => latest.get(cid)))
-    const pinning = Promise.all(earlier).then(() => pin(requests))
+    const pinning = Promise.all(earlier).then(() => pin(requests, warn))
     for (const { cid } of requests) latest.set(cid, pinning)
     try {
       return await pinning
@@ -73,11 +76,14 @@ function inOrder(pin: PinRequests): PinRequests {
 
 async function pinBatch(lines: readonly PinLine[], pin: PinRequests): Promise<readonly PinAnswer[]> {
   const requests = lines.flatMap(({ request }) => (request instanceof Error ? [] : [request]))
-  const refusals = requests.length === 0 ? [] : await pin(requests)
+  const warnings = new Map<CidString, string>()
+  const refusals = requests.length === 0 ? [] : await pin(requests, (message, cid) => warnings.set(cid, message))
   let at = 0
   return lines.map(({ line, request }) => {
     if (request instanceof Error) return { line, cid: '', error: errorMessage(request) }
     const refusal = refusals[at++]
-    return { line, cid: request.cid, error: refusal === undefined ? '' : errorMessage(refusal) }
+    if (refusal !== undefined) return { line, cid: request.cid, error: errorMessage(refusal) }
+    const warning = warnings.get(request.cid)
+    return { line, cid: request.cid, error: '', ...(warning && { warning }) }
   })
 }

@@ -13,6 +13,7 @@ import {
   type PinType
 } from '@quorate/client/api'
 import type { PinPart } from '../../ports.ts'
+import { merge } from '../../state/claims.ts'
 import { unmanaged, withoutMarks } from '../../state/marks.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 
@@ -67,9 +68,11 @@ export function preparePin(
 }
 
 /**
- * Returns a pin of `cid` that copies `source`. Only the name and the expiry of `options` replace those of `source`, if they are set.
+ * Returns a pin of `cid` that copies `source`, with its allocations. The options that the request states take the place of the copied ones, and its
+ * metadata is added.
  *
  * @param existing - the current pin of the same CID, if any. It may be `source`
+ * @param own - the claim that the new one replaces. The copied options never give it an earlier expiry or fewer copies
  * @throws {InvalidPinError} if `source` is part of a sharded DAG or conflicts with the existing pin, or the expiry is in the past
  */
 export function prepareUpdate(
@@ -77,23 +80,70 @@ export function prepareUpdate(
   options: PinOptions,
   source: Pin,
   existing: Pin | undefined,
-  nowMs: number
+  nowMs: number,
+  own?: Pin
 ): Pin {
   if (source.type !== 'pin')
     throw new InvalidPinError(`this pin type cannot be updated: ${source.cid} is a ${source.type}`)
   if (options.expireAtMs !== undefined && options.expireAtMs <= nowMs) {
     throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
   }
-  if (existing !== undefined) checkRepin(source, existing, source.type)
+  const depth = options.mode === 'direct' ? { mode: options.mode, maxDepth: DIRECT_DEPTH } : source
+  if (existing !== undefined) checkRepin(depth, existing, source.type)
+  const copied = own === undefined ? source : merge([source, own])
   return {
-    ...source,
+    ...copied,
+    ...factorsOf(options, copied),
     cid,
-    metadata: withoutMarks(source.metadata),
+    mode: depth.mode,
+    maxDepth: depth.maxDepth,
+    metadata: { ...withoutMarks({ ...own?.metadata, ...source.metadata }), ...withoutMarks(options.metadata) },
+    origins: options.origins.length > 0 ? options.origins : copied.origins,
+    userAllocations: options.userAllocations,
     pinUpdate: source.cid === cid ? source.pinUpdate : source.cid,
-    name: options.name === '' ? source.name : options.name,
-    expireAtMs: options.expireAtMs ?? source.expireAtMs,
-    timestampMs: nowMs
+    name: options.name || source.name,
+    expireAtMs: options.expireAtMs ?? copied.expireAtMs,
+    timestampMs: nowMs,
+    ...(options.protected === true && { protected: true })
   }
+}
+
+/** The stated replication factors. One that is not stated is copied, and moved as far as necessary to fit the other. */
+function factorsOf(stated: ReplicationDefaults, copied: ReplicationDefaults): ReplicationDefaults {
+  let [min, max] = [
+    stated.replicationFactorMin || copied.replicationFactorMin,
+    stated.replicationFactorMax || copied.replicationFactorMax
+  ]
+  const isConflict = min === -1 || max === -1 ? min !== max : min > max
+  if (isConflict && stated.replicationFactorMin === 0) min = max
+  else if (isConflict && stated.replicationFactorMax === 0) max = min
+  checkFactors(min, max)
+  return { replicationFactorMin: min, replicationFactorMax: max }
+}
+
+export const hasSameFactors = (a: ReplicationDefaults, b: ReplicationDefaults): boolean =>
+  a.replicationFactorMin === b.replicationFactorMin && a.replicationFactorMax === b.replicationFactorMax
+
+/** Says how a claim that is made again keeps its content less safely than before. Undefined if it does not. */
+export function weakening(before: Pin | undefined, after: Pin): string | undefined {
+  if (before === undefined) return undefined
+  const time = (ms: number): string => new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000', '')
+  const copies = ({ replicationFactorMin: min, replicationFactorMax: max }: Pin): string =>
+    min === -1
+      ? 'a copy on every peer'
+      : min !== max
+        ? `${min} to ${max} copies`
+        : min === 1
+          ? '1 copy'
+          : `${min} copies`
+  const [was, is] = [before.expireAtMs, after.expireAtMs]
+  const changes = [
+    is !== undefined &&
+      is < (was ?? Infinity) &&
+      `now expires at ${time(is)}, and ${was === undefined ? 'had no expiry' : `was to expire at ${time(was)}`} before`,
+    !hasSameFactors(merge([after, before]), after) && `now has ${copies(after)}, and had ${copies(before)} before`
+  ].filter((change) => change !== false)
+  return changes.length === 0 ? undefined : `${after.cid} was pinned already. It ${changes.join('. It ')}`
 }
 
 /** Returns the options of `existing`, changed by those that a request states. Metadata is added. */

@@ -1,10 +1,19 @@
 /** Says who needs a CID, for `quorate-ctl pin why`. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PinClaim, PinClaims } from '@quorate/client/api'
+import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
 import { clusterClock } from '../../cluster-clock.ts'
 import type { Claim } from '../../ports.ts'
-import { idIn, OPERATORS, ownerOf, rootHolder, withoutOwners } from '../../state/claims.ts'
+import {
+  type ClaimedPin,
+  idIn,
+  OPERATORS,
+  ownerOf,
+  rootHolder,
+  successorOf,
+  unlessHidden,
+  withoutOwners
+} from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
 import { holderOf, pointsInto, seriesWith } from '../../state/series.ts'
@@ -39,13 +48,23 @@ export async function whyKept(
   return { cid, claims, names: names.map(({ label }) => label).sort() }
 }
 
+/** The superseded claims of a pin. */
+export const replacementsIn = (claimed: ClaimedPin): Replacement[] =>
+  claimed.claims.filter(successorOf).map(({ holder, pin: { cid, name } }) => ({
+    cid,
+    name,
+    successor: successorOf({ holder })!,
+    owner: ownerOf(holder) ?? '',
+    isListed: unlessHidden(claimed) !== undefined
+  }))
+
 function describe({ holder, pin }: Claim, state: WhyComponents['state']): PinClaim {
   const owner = ownerOf(holder)
   if (owner !== undefined) {
     const use = holder.split(/[/:]/)[2]
     return { holder: use === undefined ? 'owner' : `owner-${use}`, id: owner, pin }
   }
-  for (const kind of ['mirror', 'root'] as const) {
+  for (const kind of ['mirror', 'root', 'superseded'] as const) {
     const id = idIn(holder, kind)
     if (id !== undefined) return { holder: kind, id, pin }
   }

@@ -6,6 +6,7 @@ import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import { purgeEntries } from '../../consensus/purge.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { TrashEntry } from '../../ports.ts'
+import { successorOf } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 const TRASH_MS = 7 * 24 * 3_600_000
@@ -13,7 +14,7 @@ const TRASH_MS = 7 * 24 * 3_600_000
 const SWEEP_INTERVAL_MS = 3_600_000
 
 export interface OldEntriesComponents {
-  readonly state: Pick<PinsetState, 'trashPages' | 'owners'>
+  readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
   readonly isLeader: () => boolean
   /** The time on which the members agree, because the clock of the leader alone may be days ahead. */
@@ -61,7 +62,10 @@ export class OldEntries extends LoopWorker {
     let purged = 0
     const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
-      const old = page.filter((entry) => endOf(entry) <= nowMs!)
+      const due = page.filter((entry) => endOf(entry) <= nowMs!)
+      // The retention period of a replaced pin begins again when its successor has its copies, which needs the entry.
+      const pins = await Promise.all(due.map(({ pin }) => state.claims(pin.cid)))
+      const old = due.filter((_entry, at) => pins[at]?.claims.some(successorOf) !== true)
       await purgeEntries(consensus, old, options, owner)
       purged += old.length
       this.activity.advance(page.length)

@@ -56,7 +56,7 @@ const CONCURRENT_COPIES = 2
 
 export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
-  readonly pins: Pick<Pins, 'get' | 'pinMany'>
+  readonly pins: Pick<Pins, 'get' | 'listed' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
   readonly onRefused?: (refusal: Refusal) => void
 }
@@ -179,7 +179,7 @@ class Upload {
     if (this.#open !== undefined) await this.#close(this.#open)
     await Promise.all(this.#copying)
     await this.#dag?.assertComplete(root, connector, { signal })
-    const before = await pins.get(root)
+    const before = await pins.listed(root)
     if (before !== undefined && before.type !== 'meta-pin')
       throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
     // The new shards of a pinned root may consist of damaged blocks that their holders had already. They are repaired while the old shards exist.

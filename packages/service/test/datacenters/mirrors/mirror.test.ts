@@ -4,6 +4,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { ApiError, type Founding, type Pin, PinNotFoundError } from '@quorate/client/api'
 import { Mirror, type MirrorComponents, type MirrorPosition } from '../../../src/datacenters/mirrors/mirror.ts'
 import type { SourceRecord } from '../../../src/datacenters/mirrors/source-record.ts'
+import { eventOf } from '../../../src/events/sent-event.ts'
 import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import type { PinsetListener } from '../../../src/ports.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
@@ -45,15 +46,20 @@ class Datacenter {
     this.feed.publish({ type: 'pin', pin, ...(before && { before }) }, ++this.index)
   }
 
-  delete(cid: string): void {
+  delete(cid: string, successor?: string): void {
     const pin = this.pins.get(cid)
     assert.ok(pin?.protected !== true, 'it is protected')
     if (pin === undefined) return
     this.pins.delete(cid)
-    this.feed.publish({ type: 'unpin', cid, pin }, ++this.index)
+    this.feed.publish({ type: 'unpin', cid, pin, ...(successor && { successor }) }, ++this.index)
   }
 
-  readonly unpinUnchanged: MirrorComponents['unpinUnchanged'] = async (pin) => {
+  /** The successor with which its mirror has removed each copy. */
+  readonly successors = new Map<string, string | undefined>()
+
+  readonly unpinUnchanged: MirrorComponents['unpinUnchanged'] = async (pin, _options, successor) => {
+    assert.ok(successor === undefined || this.pins.has(successor), 'the successor is not pinned')
+    this.successors.set(pin.cid, successor)
     this.beforeWrite()
     const isUnchanged = this.pins.get(pin.cid) === pin
     if (isUnchanged) this.delete(pin.cid)
@@ -118,8 +124,7 @@ class Datacenter {
           while (!stream.signal.aborted && signal?.aborted !== true) {
             const [change, index] = queue.shift() ?? []
             if (change === undefined) await new Promise((resolve) => setTimeout(resolve, 1))
-            else if (change.type === 'unpin') yield { event: { type: 'unpin', cid: change.cid, name: '' }, index }
-            else yield { event: change, index }
+            else yield { event: eventOf(change), index }
           }
           answer()
         } finally {
@@ -191,6 +196,38 @@ describe('a running mirror', () => {
     await until(() => copies(ours).length === 1198 && ours.pins.get(testCid(2))?.name === 'renamed')
     assert.deepEqual(ours.pins.get(own.cid), own)
     await until(() => mirror.status().state === 'following' && mirror.status().lagMs === 0)
+  })
+
+  it('lets a replaced copy wait for the newest version, and keeps it if that is refused', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1 && mirror.status().state === 'following')
+    for (const number of [2, 3]) theirs.set(testPin(number))
+    for (const number of [1, 2]) theirs.delete(testCid(number), testCid(number + 1))
+    await until(() => copies(ours).join() === testCid(3))
+    assert.ok([testCid(2), testCid(3)].includes(ours.successors.get(testCid(1))!))
+    ours.refuses.add(testCid(4))
+    theirs.set(testPin(4))
+    theirs.delete(testCid(3), testCid(4))
+    await until(() => mirror.status().refused === 2)
+    assert.deepEqual(copies(ours), [testCid(3)])
+  })
+
+  it('finds the successors of replaced copies in a comparison', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    for (const [at, name] of ['', 'site', 'other'].entries()) theirs.set(testPin(1 + at, { name }))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 3 && mirror.status().state === 'following')
+    theirs.pins.clear()
+    theirs.pins.set(testCid(4), testPin(4, { name: '', pinUpdate: testCid(1) }))
+    theirs.pins.set(testCid(5), testPin(5, { name: 'site' }))
+    theirs.feed.publish({ type: 'restored' }, ++theirs.index)
+    await until(() => ours.successors.size === 3)
+    assert.deepEqual(
+      [1, 2, 3].map((number) => ours.successors.get(testCid(number))),
+      [testCid(4), testCid(5), undefined]
+    )
   })
 
   it('continues after an interruption without reading everything again', async (t) => {

@@ -193,6 +193,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     pinPath: async () => examplePin,
     unpin: async () => examplePin,
     unpinPath: async () => examplePin,
+    replacements: () =>
+      ReadableStream.from([[{ cid: cidV1, name: 'a', successor: cidV1, owner: '', isListed: false }]]),
     claims: async (cid) => ({ cid, claims: [{ holder: 'operators', id: '', pin: examplePin }], names: [] }),
     protect: async (_cid, isProtected) => ({ ...examplePin, protected: isProtected }),
     allocation: async () => ({ pin: examplePin, stale: false }),

@@ -20,6 +20,7 @@ import {
 } from '@quorate/client/api'
 import { peerFor, refusalOr } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
+import { withRootWarning } from '../../pin-warning.ts'
 import { type Call, headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'
 import { isMultipart, readUpload } from '../upload.ts'
@@ -31,7 +32,7 @@ const MAX_ARRAY_NAMES = 32 * 1024 * 1024
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
   uploadRoute(server, routes.add, (entries, { query, sender, signal }) =>
-    peerFor(peer, sender).content.add(entries, query, { signal })
+    withRootWarning((warn) => peerFor(peer, sender).content.add(entries, query, { signal, warn }))
   )
 }
 

@@ -14,7 +14,11 @@ const STUCK_MS = 30_000
 export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
   server.raw(routes.events, async ({ query, sender, signal }, request, reply) => {
     const response = reply.raw
-    const followed = events.follow({ ...query, after: lastSeen(request) ?? query.after }, signal, sender?.owner)
+    const followed = events.follow(
+      { ...query, after: lastSeen(request) ?? query.after, withHidden: sender?.isMirror },
+      signal,
+      sender?.owner
+    )
     const blocks = threadTurns.pace(whileAdmitted(sender, followed))
     try {
       let step = await blocks.next()

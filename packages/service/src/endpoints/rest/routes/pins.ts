@@ -4,6 +4,7 @@ import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } fro
 import { peerFor, type Sender } from '../../../http/authenticate.ts'
 import type { ClusterPeer, PinsApi } from '../../../ports.ts'
 import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
+import { withWarning } from '../../pin-warning.ts'
 import type { RouteServer } from '../route-server.ts'
 
 /** How many CIDs of one request are looked up at a time. Concurrent calls to the IPFS node and to other peers share messages. */
@@ -12,19 +13,24 @@ const CONCURRENT_CIDS = 16
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
   server.stream(routes.allocations, ({ query, sender, signal }) =>
-    ofTypes(pins(sender).allocations(query.consistency, { signal }), query.filter)
+    ofTypes(pins(sender).allocations(query.consistency, { signal, withHidden: sender?.isMirror }), query.filter)
   )
   server.object(routes.allocation, async ({ params, query, sender, signal, setHeader }) => {
-    const { pin, stale } = await pins(sender).allocation(params.cid, query.consistency, { signal })
+    const { pin, stale } = await pins(sender).allocation(params.cid, query.consistency, {
+      signal,
+      withHidden: sender?.isMirror
+    })
     if (stale) setHeader(staleHeader, 'true')
     return pin
   })
 
-  server.object(routes.pin, ({ params, query, sender, signal }) => pins(sender).pin(params.cid, query, { signal }))
+  server.object(routes.pin, ({ params, query, sender, signal }) =>
+    withWarning((warn) => pins(sender).pin(params.cid, query, { signal, warn }))
+  )
   for (const route of [routes.pinIpfs, routes.pinIpns, routes.pinIpld]) {
     server.object(route, async ({ params, query, sender, signal }) => {
       await refuseWithTargets(rules, params.path, { signal })
-      return await pins(sender).pinPath(params.path, query, { signal })
+      return await withWarning((warn) => pins(sender).pinPath(params.path, query, { signal, warn }))
     })
   }
   server.object(routes.unpin, ({ params, sender, signal, by }) => pins(sender).unpin(params.cid, { signal, by }))
@@ -34,8 +40,11 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
 
   server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(params.cid, { signal }))
   server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
+  server.pages(routes.replacements, ({ signal }) => peer.pins.replacements({ signal }))
   server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))
-  server.object(routes.unprotect, ({ params, sender, signal }) => pins(sender).protect(params.cid, false, { signal }))
+  server.object(routes.unprotect, ({ params, sender, signal }) =>
+    withWarning((warn) => pins(sender).protect(params.cid, false, { signal, warn }))
+  )
 
   server.object(routes.statusCount, ({ query, sender, signal }) => pins(sender).statusCount(query, { signal }))
   server.object(routes.search, ({ query, sender, signal }) => pins(sender).searchPins(query, { signal }))

@@ -1,0 +1,35 @@
+/** Creates the worker that releases replaced pins. Called by `parts.ts`. */
+
+import type { BackgroundWorker, Logger } from '@quorate/base'
+import { ownerCounters } from '../../api/owner/view-series.ts'
+import { type CopyCounters, copiesOf } from '../../api/versions.ts'
+import { Replacements } from '../../pins/placement/replacements.ts'
+import { concerns } from '../../tracker/decide.ts'
+import type { Peer } from '../shared/peer.ts'
+import type { ReplicatedState } from './replicated-state.ts'
+
+export function createReplacements(
+  { stored, consensus, pins, members, raft }: ReplicatedState,
+  { api, pinnedAt }: Peer,
+  connector: CopyCounters['connector'],
+  logger: Logger
+): BackgroundWorker {
+  const ofOperators = { pins, members, connector, status: api.pins.status }
+  return new Replacements({
+    state: stored,
+    consensus,
+    follow: (listener) => pins.follow(listener),
+    isLeader: () => raft.status().role === 'leader',
+    async hasCopies(cid, owner, call) {
+      const counters = owner === undefined ? ofOperators : ownerCounters({ peer: api, members, connector }, owner)
+      if ((await copiesOf(counters, cid, call)).type !== 'reached') return false
+      const pin = await pins.get(cid)
+      if (pin?.type !== 'pin') return pin !== undefined
+      // A peer that has not seen the change yet reports an earlier direct pin of the same CID as pinned.
+      for (const { id } of members.list().filter(({ id, status }) => status === 'alive' && concerns(pin, id)))
+        if ((await pinnedAt(id, [pin], call).catch(() => []))[0] === true) return true
+      return false
+    },
+    logger
+  })
+}

@@ -1,0 +1,44 @@
+/**
+ * What a mirror knows about replacements in the other datacenter, so that it keeps its copy of an old version until it has the new one
+ * (decision 0071). The event that removes a pin names its successor. A comparison sees no events, and concludes the successor from the pins it finds.
+ */
+
+import { BoundedMap } from '@quorate/base'
+import type { CidString, Pin } from '@quorate/client/api'
+
+/** Beyond this, the earliest entries are forgotten, and their copies are removed without waiting. */
+export const MAX_SUCCESSORS = 100_000
+/** A longer name is not remembered. */
+const MAX_NAME_LENGTH = 256
+
+export class Successors {
+  readonly #byCid = new BoundedMap<CidString, CidString>(MAX_SUCCESSORS)
+  /** The pins that the running comparison has found to be new. */
+  readonly #byName = new BoundedMap<string, CidString>(MAX_SUCCESSORS)
+
+  /** @param successor - undefined if the pin was added, or removed without one */
+  noteChange(cid: CidString, successor: CidString | undefined): void {
+    if (successor === undefined) this.#byCid.delete(cid)
+    else this.#byCid.set(cid, successor)
+  }
+
+  /** A replacement names its source, and the versions of a site or a follow have the same name. */
+  noteCompared({ cid, pinUpdate, name }: Pin, isNew: boolean): void {
+    if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
+    if (isNew && name !== '' && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)
+  }
+
+  endComparison(): void {
+    this.#byName.clear()
+  }
+
+  /** Follows the successors of a copy, and returns the first one for which `isWanted` holds. */
+  async find({ cid, name }: Pin, isWanted: (cid: CidString) => Promise<boolean>): Promise<CidString | undefined> {
+    const chain = new Set([cid])
+    // The loop also visits what it adds.
+    for (const one of chain) chain.add(this.#byCid.get(one) ?? one)
+    chain.add(this.#byName.get(name) ?? cid).delete(cid)
+    for (const successor of chain) if (await isWanted(successor)) return successor
+    return undefined
+  }
+}

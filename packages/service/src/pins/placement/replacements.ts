@@ -1,0 +1,151 @@
+/**
+ * The worker `replacements`: on the leader, it ends each superseded claim when the pin that replaces it has its minimum of copies, or is gone
+ * (decision 0071). The claims are in the replicated state, so the next leader continues.
+ */
+
+import {
+  type AbortOptions,
+  Backoff,
+  each,
+  type Logger,
+  LoopWorker,
+  pause,
+  Wakeup,
+  type WorkerStatus
+} from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import type { Claim, PinsetListener } from '../../ports.ts'
+import { isOfOperators, ownerOf, successorOf } from '../../state/claims.ts'
+import { isListed } from '../../state/owned-content.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+
+/** The pause between two rounds doubles from the first to the longest, and begins again with each new replacement. */
+const FIRST_PAUSE_MS = 100
+const LONGEST_PAUSE_MS = 2_000
+/** A round asks the holders about every waiting successor, so the pause is at least this many times its duration, up to a minute. */
+const PAUSE_FACTOR = 5
+const CONCURRENT_CLAIMS = 16
+
+export interface ReplacementsComponents {
+  readonly state: Pick<PinsetState, 'supersededPages' | 'claims'>
+  readonly consensus: Pick<RaftConsensus, 'logUnpinUnchanged'>
+  readonly follow: (listener: PinsetListener) => () => void
+  readonly isLeader: () => boolean
+  /** Whether the pin of the operators, or of an owner, has its minimum of copies. */
+  readonly hasCopies: (cid: CidString, owner: string | undefined, call: AbortOptions) => Promise<boolean>
+  readonly logger: Logger
+}
+
+/** What has become of a successor. `gone`: it was removed or has expired, and nothing has replaced it. */
+type Outcome = 'complete' | 'waiting' | 'gone'
+
+/** `steps`: how often the successor was itself replaced. */
+interface Progress {
+  readonly outcome: Outcome
+  readonly steps: number
+}
+
+export class Replacements extends LoopWorker {
+  readonly #parts: ReplacementsComponents
+
+  constructor(components: ReplacementsComponents) {
+    super('replacements')
+    this.#parts = components
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
+    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    const { follow, isLeader } = this.#parts
+    const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
+    const wakeup = new Wakeup()
+    // Without it, an idle leader would read the state every two seconds.
+    let mayHaveClaims = true
+    using listeners = new DisposableStack()
+    listeners.defer(
+      follow((change) => {
+        if (change.type !== 'restored' && !(change.type === 'pin' && change.claims?.some(successorOf))) return
+        mayHaveClaims = true
+        backoff.reset()
+        wakeup.wake()
+      })
+    )
+    while (!signal.aborted) {
+      const beganMs = performance.now()
+      if (mayHaveClaims && isLeader()) {
+        mayHaveClaims = false
+        const waiting = await this.#round({ signal }).catch((error: unknown) => void this.activity.fail(error))
+        mayHaveClaims ||= waiting !== 0
+      }
+      await pause(Math.min(PAUSE_FACTOR * (performance.now() - beganMs), 60_000), signal, { ref: false })
+      await wakeup.wait(backoff.next(), signal, { ref: false })
+    }
+  }
+
+  /** @returns the number of claims that are left */
+  async #round(call: AbortOptions): Promise<number> {
+    const known = new Map<string, Progress>()
+    const due: (Claim & Progress)[] = []
+    let waiting = 0
+    for await (const page of this.#parts.state.supersededPages(call)) {
+      await each(
+        page.flatMap(({ claims }) => claims.filter(successorOf)),
+        CONCURRENT_CLAIMS,
+        async (claim) => {
+          const progress = await this.#progressOf(claim, known, call)
+          if (progress.outcome === 'waiting') waiting++
+          else due.push({ ...claim, ...progress })
+        }
+      )
+    }
+    // The oldest versions go first. Otherwise one of them would find its successor gone, and a mirror would lose track of the newest.
+    const generations = [...Map.groupBy(due, ({ steps }) => steps)].sort(([a], [b]) => b - a)
+    for (const [, claims] of generations)
+      await each(claims, CONCURRENT_CLAIMS, async (claim) => {
+        if (!(await this.#end(claim, call))) waiting++
+      })
+    if (waiting === 0) this.activity.finish(`${due.length} released`)
+    else this.activity.wait('idle', `${waiting} waiting for the copies of their successors`)
+    return waiting
+  }
+
+  /**
+   * Follows the successors to the newest version. A version that was replaced several times is followed along its first claim.
+   *
+   * @param known - the results of this round, by the holder that names the successor
+   */
+  async #progressOf(first: Claim, known: Map<string, Progress>, call: AbortOptions): Promise<Progress> {
+    const { state, hasCopies } = this.#parts
+    const owner = ownerOf(first.holder)
+    const path = new Set<string>()
+    let progress: Progress | undefined
+    for (let claim: Claim | undefined = first; progress === undefined; ) {
+      progress = claim === undefined || path.has(claim.holder) ? { outcome: 'gone', steps: 0 } : known.get(claim.holder)
+      if (claim === undefined || progress !== undefined) break
+      path.add(claim.holder)
+      const cid = successorOf(claim)!
+      const own: Claim[] = (await state.claims(cid))?.claims.filter(({ holder }) => ownerOf(holder) === owner) ?? []
+      if (own.some(owner === undefined ? isOfOperators : isListed))
+        progress = { outcome: (await hasCopies(cid, owner, call)) ? 'complete' : 'waiting', steps: 0 }
+      claim = own.find(successorOf)
+    }
+    for (const holder of [...path].reverse()) {
+      progress = { outcome: progress!.outcome, steps: progress!.steps + 1 }
+      known.set(holder, progress)
+    }
+    return progress!
+  }
+
+  async #end({ holder, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {
+    const { consensus, logger } = this.#parts
+    if (!(await consensus.logUnpinUnchanged(pin, { ...call, holder, by: 'replacement' }))) return false
+    const fields = { cid: pin.cid, successor: successorOf({ holder }), owner: ownerOf(holder) }
+    if (outcome === 'complete') logger.debug(fields, 'released a replaced pin, because its successor has its copies')
+    else logger.warn(fields, 'released a replaced pin, because its successor was removed before it had its copies')
+    return true
+  }
+}
