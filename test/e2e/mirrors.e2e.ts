@@ -160,7 +160,7 @@ it('recover keeps the founding ID, and a cluster that is made from an export get
   const { clusterId, founding } = await source.client.identity()
 
   await source.stop()
-  await service('recover', '--yes')
+  await service('recover', '--peers', source.id, '--yes')
   await source.start().ready()
   const recovered = await source.client.identity()
   assert.deepEqual([recovered.clusterId === clusterId, recovered.founding], [false, founding])
