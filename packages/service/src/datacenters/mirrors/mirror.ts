@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry, Wakeup } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorDecision, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import { clusterClock } from '../../cluster-clock.ts'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
@@ -313,7 +314,7 @@ export class Mirror {
   }
 
   #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
-    const wanted = their && copyOf(their, source, this.#rules, Date.now())
+    const wanted = their && copyOf(their, source, this.#rules, clusterClock.now())
     // The rule of this copy was removed or narrowed. The copy stays, whatever happens to the pin there.
     if (wanted === undefined && our !== undefined && !isSelected(our, this.#rules)) return []
     return planSteps(cid, source, wanted, our)
