@@ -1,12 +1,16 @@
 /** Upgrades a datacenter of release 0.12.2 with a client, and then the datacenter that mirrors it, one peer at a time. */
 
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
+import { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
+import { sha256 } from 'multiformats/hashes/sha2'
 import { untilStatus } from './support/content.ts'
-import { Daemon, defaultPrograms, until } from './support/daemon.ts'
+import { Daemon, defaultPrograms, freePort, until } from './support/daemon.ts'
 import {
   type AddedFile,
   addFile,
@@ -18,7 +22,7 @@ import {
 } from './support/datacenters.ts'
 import { makeLeader } from './support/released-folders.ts'
 import { buildRelease } from './support/releases.ts'
-import { collectAll } from './support/sharded.ts'
+import { succeed } from './support/sharded.ts'
 
 /** The last release without founding IDs. */
 const RELEASE = 'aa158102'
@@ -48,19 +52,21 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
     files.push(kept)
   }
   async function assertNothingLost(): Promise<void> {
-    await collectAll([...dc1.servers, client])
-    await collectAll(dc2.servers)
+    // Afterwards, each peer has also followed all earlier changes.
+    await assertFollowed()
+    for (const peer of [source, mirror]) await succeed(peer, 'ipfs', 'gc')
     for (const peer of followers) await assertStored(peer, [...dc1.servers, ...followers], files)
   }
-  async function upgrade(peer: Daemon, args: readonly string[] = []): Promise<void> {
+  async function upgrade(peer: Daemon, args: readonly string[] = [], env = {}): Promise<void> {
     assert.equal(await peer.stop(), 0)
-    await Object.assign(peer, { programs: defaultPrograms }).start(args).ready()
+    await Object.assign(peer, { programs: defaultPrograms }).start(args, env).ready()
     await assertFollowed()
   }
   const copiesOfFiles = () => Promise.all(files.slice(0, 3).map(({ cid }) => mirror.client.allocation(cid)))
 
   await assertFollowed()
-  await upgrade(source)
+  const proxyPort = await freePort()
+  await upgrade(source, [], { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}` })
   await makeLeader(source, dc1.servers)
   await upgrade(dc1.servers[1]!)
   const copies = await copiesOfFiles()
@@ -75,8 +81,23 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   await upgrade(dc1.servers[2]!)
   const founding = await until('the source has a founding ID', async () => (await source.client.identity()).founding)
   assert.equal(founding.foundedAtMs, undefined)
-  await assertFollowed()
+
+  // The client and the leader of the mirror know no replacements, and must keep the old version while nobody has the new one.
+  const old = await addFile(source)
+  await untilStatus(followers, old.cid, 'pinned')
+  files.push(old)
+  const next = randomBytes(1_000)
+  const nextCid = CID.createV1(raw.code, await sha256.digest(next)).toString()
+  const url = `http://127.0.0.1:${proxyPort}/api/v0/pin/update?arg=${old.cid}&arg=${nextCid}`
+  const updated = await fetch(url, { method: 'POST' })
+  assert.equal(updated.status, 200, await updated.text())
   await assertNothingLost()
+  // After a restart, both compare all pins. One server of the mirror goes back for this, so that the old release leads.
+  await Promise.all(followers.map((peer) => peer.stop()))
+  Object.assign(mirror, { programs })
+  await Promise.all(followers.map((peer) => peer.start(peer === client ? ['--client'] : []).ready()))
+  await assertNothingLost()
+  await upgrade(mirror)
 
   // The mirror misses this removal, and must not take the first founding ID for a rebuild.
   const missed = files.pop()!
@@ -89,4 +110,8 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   const status = await untilMirror(mirror, 'the mirror has caught up', ({ lagMs }) => lagMs === 0)
   assert.deepEqual([status.orphaned, status.error], [undefined, ''])
   assert.deepEqual(await copiesOfFiles(), copies, 'the upgrade has rewritten copies')
+
+  await Array.fromAsync(source.client.add([{ path: 'file', content: next }], { cidVersion: 1 }))
+  await untilStatus(followers, nextCid, 'pinned')
+  await untilStatus(followers, old.cid, 'unpinned')
 })
