@@ -359,7 +359,7 @@ export class QuorateClient {
    * @returns the pin as it was submitted
    * @throws {SyntaxError} if `content` is neither
    */
-  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.ChangedPin> {
+  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
     // Plain CIDs use the route for paths as well, because IPFS Cluster ignores `mode` on the other route.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
@@ -406,7 +406,7 @@ export class QuorateClient {
   }
 
   /** Lets a protected pin be removed again. @throws {PinNotFoundError} */
-  async unprotect(cid: string, options: AbortOptions = {}): Promise<api.ChangedPin> {
+  async unprotect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 

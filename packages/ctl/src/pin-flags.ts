@@ -4,9 +4,9 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import {
-  type ChangedPin,
   type GlobalPinInfo,
   globalPinInfoCodec,
+  type Pin,
   type PinOptions,
   parseDuration,
   parsePeerId,
@@ -139,7 +139,7 @@ export async function waitForCopies(
 export async function finishChange(
   args: Arguments,
   context: Context,
-  pin: ChangedPin,
+  pin: Pin,
   target: 'pinned' | 'unpinned'
 ): Promise<void> {
   if (pin.warning !== undefined) await context.warn(printable(pin.warning))

@@ -145,6 +145,20 @@ it('lets each follow a path independently, and keeps the old content if the new 
   assert.deepEqual([(await follows(shop)).length, (await follows(admin)).length], [1, 1])
 })
 
+it('lets a follow move to content that fits the quota only in place of the old one', async () => {
+  await admin.ownerCreate('tight', { quotaBytes: 10_000 })
+  const { token } = await admin.tokenCreate({ name: 'tight', role: 'pin', owner: 'tight' })
+  const tight = createClient({ baseUrl: client.api, token })
+  for (const letter of 'abc') {
+    const cid = await add(admin, letter.repeat(6000))
+    zone['_dnslink.tight.org'] = [[`dnslink=/ipfs/${cid}`]]
+    await tight.follows.add('/ipns/tight.org')
+    await until('the follow has moved', async () => (await Array.fromAsync(tight.follows.list()))[0]?.cid === cid)
+    assert.deepEqual(await pinned(tight), [cid])
+  }
+  await tight.follows.end('/ipns/tight.org')
+})
+
 it('limits a token to its names, in every spelling', async () => {
   const [docs, other] = [await admin.names.create('docs'), (await shop.names.list())[0]!]
   const { token } = await client.client.tokenCreate({ role: 'pin', names: ['docs'] })

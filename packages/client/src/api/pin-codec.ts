@@ -61,7 +61,10 @@ const pinFields = {
   /** When the pin was submitted. */
   timestampMs: s.named('timestamp', s.time)
 }
-export interface Pin extends PinOptions, s.Shape<typeof pinFields> {}
+export interface Pin extends PinOptions, s.Shape<typeof pinFields> {
+  /** Only in the answer to a change that keeps the content less safely than before, for example by adding an expiry. It is not stored. */
+  readonly warning?: string
+}
 
 // `protected` is not part of IPFS Cluster's API, so it comes last, and is left out of most pins.
 const { protected: protection, ...clusterOptions } = pinOptionFields
@@ -125,15 +128,10 @@ export const pinCodec: Codec<Pin> = {
   }
 }
 
-/** The answer to a request that changes a pin. */
-export interface ChangedPin extends Pin {
-  /** Set if the change keeps the content less safely than before, for example because it has added an expiry. */
-  readonly warning?: string
-}
-
 const warned = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection, warning: s.optional(s.text) })
 
-export const changedPinCodec: Codec<ChangedPin> = {
+/** The answer to a request that changes a pin. */
+export const changedPinCodec: Codec<Pin> = {
   encode: warned.encode,
   schema: warned.schema,
   decode: (json) => ({ ...warned.decode(json), ...pinCodec.decode(json) })

@@ -174,7 +174,7 @@ describe('the tuned encoders of long lists', () => {
   }
 
   it('write a pin as its declaration does', () => {
-    const pins = valuesOf<Pin>({
+    const pins = valuesOf<Omit<Pin, 'warning'>>({
       ...shared,
       replicationFactorMin: fc.integer(),
       replicationFactorMax: fc.integer(),

@@ -1,6 +1,6 @@
 /** The commands of `pin`. `ipfs-cluster-ctl` has only `add`, `rm`, `update` and `ls`. */
 
-import { type ChangedPin, type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
+import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
 import { checkFollowed, parseOption } from '../arguments.ts'
 import type { Command, CommandEntry } from '../command-table.ts'
 import { layoutPin, printable } from '../layout.ts'
@@ -9,7 +9,7 @@ const protection = (method: 'protect' | 'unprotect'): Command => ({
   operands: { usage: '<CID>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
-    const pin: ChangedPin = await context.client[method](cid, { signal: context.signal })
+    const pin = await context.client[method](cid, { signal: context.signal })
     if (pin.warning !== undefined) await context.warn(printable(pin.warning))
     await context.print(pinCodec, pin, layoutPin)
   }

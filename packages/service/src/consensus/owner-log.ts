@@ -11,7 +11,7 @@ import {
 } from '@quorate/client/api'
 import { clusterClock } from '../cluster-clock.ts'
 import type { Measurement, RemovalOptions, TrashEntry } from '../ports.ts'
-import { ownerHolder } from '../state/claims.ts'
+import { ownerHolder, successorOf } from '../state/claims.ts'
 import type { Operation, OpResult } from '../state/ops.ts'
 import { type OwnedContent, ownClaim } from '../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim } from '../state/owner-ops.ts'
@@ -93,6 +93,10 @@ export class OwnerLog {
         uploads.map(({ cid }) => cid),
         { ...own, holder }
       )
+      // Their successors are gone, so the leader would release them in a moment.
+      for (const { cid, claims } of page)
+        for (const claim of claims.filter(successorOf))
+          await consensus.logUnpins([cid], { ...own, holder: claim.holder })
     }
     await this.#commit({ kind: 'owner-remove', owner }, call)
   }

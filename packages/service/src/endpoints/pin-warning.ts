@@ -1,10 +1,10 @@
 /** Puts the warning of a request into its answer. */
 
-import type { AddedOutput, ChangedPin, Pin } from '@quorate/client/api'
+import type { AddedOutput, Pin } from '@quorate/client/api'
 
 type Warn = (message: string) => void
 
-export async function withWarning(change: (warn: Warn) => Promise<Pin>): Promise<ChangedPin> {
+export async function withWarning(change: (warn: Warn) => Promise<Pin>): Promise<Pin> {
   let warning: string | undefined
   const pin = await change((message) => {
     warning = message

@@ -353,7 +353,8 @@ export class OwnerWrites {
     if (removal.keptUntilMs === undefined && earlier === undefined && this.get(owner)!.trashed >= MAX_RECORDS_OF_A_KIND)
       return after
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
-    return keeping(after, { ...removal, pin, bytes })
+    // In this order, because content that has no claim for a moment loses its links to other versions.
+    return ending(keeping(before, { ...removal, pin, bytes }), hasEnded)
   }
 
   /** Nothing else may change this CID between the plan and its `write`. */

@@ -53,7 +53,8 @@ describe('a request with dc=', () => {
     } as unknown as HttpDatacenters
     for (const headers of [{}, { 'x-forwarded-for': '203.0.113.1', te: 'trailers' }])
       await askDatacenter(datacenters, 'dc2', { headers } as IncomingMessage, new EventEmitter() as ServerResponse)
-    assert.deepEqual(sent, [{}, { te: 'trailers', via: '1.1 quorate' }])
+    const role = { 'x-quorate-role': 'admin' }
+    assert.deepEqual(sent, [role, { ...role, te: 'trailers', via: '1.1 quorate' }])
   })
 
   it('has the role of its sender there, and at most that of its datacenter', async () => {

@@ -9,7 +9,6 @@ import { errorMessage, type Logger, Semaphore } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
-  type ChangedPin,
   type CidString,
   type GlobalPinInfo,
   type MultiaddrString,
@@ -216,7 +215,7 @@ class PinRoutes {
     return { status: 202 }
   }
 
-  async #describe(pin: ChangedPin, { signal, peer, isOwner }: Call): Promise<object> {
+  async #describe(pin: Pin, { signal, peer, isOwner }: Call): Promise<object> {
     const info = await peer.pins.status(pin.cid, { local: false }, { signal })
     const state = {
       created: createdOf(pin),

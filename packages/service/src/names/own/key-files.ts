@@ -79,7 +79,7 @@ export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
     const probe = Buffer.from('probe')
     isWhole = key !== undefined && (await key.publicKey.verify(probe, await key.sign(probe)))
   } catch {
-    throw noKey()
+    // Newer releases of Node.js refuse to sign with a key whose parts do not match.
   }
   // The library signs with ECDSA in another encoding than Kubo verifies.
   if (key === undefined || key.type === 'ECDSA')

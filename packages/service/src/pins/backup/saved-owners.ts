@@ -19,7 +19,7 @@ import {
 import { clusterClock } from '../../cluster-clock.ts'
 import type { OwnerLog } from '../../consensus/owner-log.ts'
 import type { RestoreResult, SavedClaim } from '../../ports.ts'
-import { merge, ownerHolder } from '../../state/claims.ts'
+import { merge, ownerHolder, successorOf } from '../../state/claims.ts'
 import { completePin } from '../../state/complete-pin.ts'
 import { isManaged } from '../../state/marks.ts'
 import { splitBatch } from '../../state/ops.ts'
@@ -42,9 +42,9 @@ export interface SavedOwnersComponents {
   readonly allocated: (saved: Pin) => Pin
 }
 
-/** The owner's pin and versions of a CID are one line, as those of the operators are. */
+/** The owner's pin and versions of a CID are one line, as those of the operators are. A superseded claim is saved as a pin. */
 export function savedClaimOf(content: OwnedContent): SavedClaim | undefined {
-  const pin = listedPin(content)
+  const pin = listedPin(content) ?? content.claims.find(successorOf)?.pin
   return pin && { owner: content.owner, pin, bytes: content.bytes }
 }
 

@@ -104,6 +104,12 @@ describe('the IPFS proxy with the embedded node', () => {
       pins.set(pin.cid, pin)
       return pin
     },
+    pin: async (cid, { pinUpdate = '' }, call) => {
+      const pin = { ...find(pinUpdate), cid }
+      pins.delete(call?.replaces ?? cid)
+      pins.set(cid, pin)
+      return pin
+    },
     unpin: async (cid) => {
       const pin = find(cid)
       pins.delete(cid)

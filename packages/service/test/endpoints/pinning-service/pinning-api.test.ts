@@ -41,7 +41,8 @@ describe('the Pinning Service API', () => {
     peers: async function* () {
       yield { ...examplePeer, ipfs: { ...examplePeer.ipfs, addresses: [delegate] } }
     },
-    pin: async (cid, options) => {
+    pin: async (cid, options, call) => {
+      pins.delete(call?.replaces ?? cid)
       const pin = { ...examplePin, ...options, cid, allocations: [], timestampMs: CREATED_MS }
       pins.set(cid, pin)
       // The pinset stores whole seconds.

@@ -279,7 +279,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
 const isCallOptions = (argument: unknown): boolean =>
   typeof argument === 'object' &&
   argument !== null &&
-  Object.keys(argument).every((key) => key === 'signal' || key === 'by' || key === 'allowance') &&
+  Object.keys(argument).every((key) => ['signal', 'by', 'allowance', 'warn', 'withHidden'].includes(key)) &&
   (argument as { signal?: unknown }).signal instanceof AbortSignal
 
 export const section: RestApiSection = {

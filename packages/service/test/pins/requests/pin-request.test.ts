@@ -105,7 +105,7 @@ describe('the update of a pin', () => {
     prepareUpdate(cid, { ...defaultPinOptions, ...options }, from, undefined, now)
 
   it('copies everything except the given options', () => {
-    assert.deepEqual(update({ replicationFactorMin: 9, mode: 'recursive', metadata: { not: 'taken' } }), {
+    assert.deepEqual(update({}), {
       ...source,
       cid,
       pinUpdate: 'source',
@@ -113,6 +113,26 @@ describe('the update of a pin', () => {
     })
     const changed = update({ name: 'new', expireAtMs: now + 9 })
     assert.deepEqual([changed.name, changed.expireAtMs], ['new', now + 9])
+    const stated = { metadata: { a: 'b' }, origins: ['/dns/new'], protected: true }
+    assert.partialDeepStrictEqual(update(stated), stated)
+  })
+
+  it('moves a copied replication factor as far as the stated one needs', () => {
+    const factors = (replicationFactorMin: number, replicationFactorMax: number) => {
+      const pin = update({ replicationFactorMin, replicationFactorMax })
+      return [pin.replicationFactorMin, pin.replicationFactorMax]
+    }
+    assert.deepEqual(
+      [factors(2, 0), factors(9, 0), factors(0, 5), factors(-1, 0), factors(0, -1)],
+      [
+        [2, 2],
+        [9, 9],
+        [1, 5],
+        [-1, -1],
+        [-1, -1]
+      ]
+    )
+    assert.throws(() => factors(3, 2), { code: 'invalid-pin' })
   })
 
   it('belongs to this datacenter, even if the source is a copy from another one', () => {

@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { defaultPinOptions } from '@quorate/client/api'
+import { OwnerLog } from '../../../src/consensus/owner-log.ts'
+import { Replacements } from '../../../src/pins/placement/replacements.ts'
+import { ownerHolder } from '../../../src/state/claims.ts'
+import { decodePin } from '../../../src/state/pin-codec.ts'
+import { silent, until } from '../../consensus/fakes.ts'
+import { testCid, testPin } from '../../state/fixtures.ts'
+import { openServer } from '../single-server.ts'
+
+const [A, B, C] = [1, 2, 3].map(testCid) as [string, string, string]
+
+/** A server whose trash keeps content for 72 hours. Only the CIDs in `complete` have their copies. */
+async function open(t: TestContext, level?: number) {
+  const server = await openServer(t, level)
+  const { state, consensus, pins, changes, backups } = server
+  const complete = new Set<string>()
+  const waiting = async () => (await Array.fromAsync(pins.replacements())).flat().map(({ cid }) => cid)
+  return {
+    ...server,
+    complete,
+    waiting,
+    pin: (cid: string) => pins.pin(cid, { ...defaultPinOptions, name: 'site' }),
+    replace: (old: string, cid: string) => pins.pin(cid, { ...defaultPinOptions, pinUpdate: old }, { replaces: old }),
+    /** Lets the leader make one round. */
+    async release(): Promise<void> {
+      const hasCopies = async (cid: string) => complete.has(cid)
+      const follow = changes.follow.bind(changes)
+      const worker = new Replacements({ state, consensus, follow, hasCopies, isLeader: () => true, logger: silent })
+      worker.start()
+      await until(() => worker.status().detail !== '')
+      await worker.stop()
+    },
+    async saved(): Promise<string[]> {
+      await using pinset = await backups.pinset(t.signal)
+      const records = (await Array.fromAsync(pinset.records())).flat()
+      return records.map((record) => (record instanceof Uint8Array ? decodePin(record) : record).pin.cid).sort()
+    }
+  }
+}
+
+describe('a replaced pin of the operators', () => {
+  it('waits for the newest version, is in backups meanwhile, and then begins its retention period again', async (t) => {
+    const { pin, replace, release, complete, waiting, saved, pinned, state } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    await replace(B, C)
+    const { entry: first } = await state.withEntry(A)
+    complete.add(B)
+    await release()
+    assert.deepEqual((await waiting()).sort(), [A, B].sort())
+    assert.deepEqual(await saved(), [A, B, C].sort())
+    await until(() => Date.now() > first!.removedAtMs + 1)
+    complete.add(C)
+    await release()
+    assert.deepEqual(await pinned(), [C])
+    const { entry } = await state.withEntry(A)
+    assert.deepEqual([entry!.pin.name, entry!.removedAtMs], ['site', first!.removedAtMs])
+    assert.ok(entry!.keptUntilMs! > first!.keptUntilMs!)
+  })
+
+  it('does not return to the trash after a purge', async (t) => {
+    const { pin, replace, release, complete, trash, state } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    assert.equal((await Array.fromAsync(trash.purge({ cids: [A] }))).flat().length, 1)
+    complete.add(B)
+    await release()
+    assert.deepEqual(await state.withEntry(A), { pin: undefined, entry: undefined })
+  })
+
+  it('is released with a version that it has replaced in turn', async (t) => {
+    const { pin, replace, release, pins, pinned } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    await replace(B, A)
+    await release()
+    assert.equal((await pinned()).length, 2)
+    await pins.unpin(A)
+    await release()
+    assert.deepEqual(await pinned(), [])
+  })
+
+  it('can be pinned again by a bulk request, and protected', async (t) => {
+    const { pin, replace, release, complete, pins, holders } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    await pins.pinMany([{ cid: A, options: defaultPinOptions, stated: [] }])
+    await pins.protect(A, true)
+    complete.add(B)
+    await release()
+    assert.deepEqual(await holders(A), ['operators'])
+  })
+
+  for (const level of [9, 10]) {
+    it(`changes nothing if it is protected or only an owner has it, at feature level ${level}`, async (t) => {
+      const server = await open(t, level)
+      const { pin, replace, pins, list, pinned, waiting } = server
+      const log = new OwnerLog(server)
+      await log.create('a', { quotaBytes: 0, maxPins: 0, maxCopies: 0 }, 1)
+      await log.claim('a', [{ pin: testPin(3), bytes: 1 }])
+      await pins.protect((await pin(A)).cid, true)
+      const before = await list()
+      await assert.rejects(replace(A, B), { code: 'pin-protected' })
+      await assert.rejects(replace(C, B), /only owners have it \(a\)/)
+      assert.deepEqual(await list(), before)
+      await pins.protect(A, false)
+      await replace(A, B)
+      assert.deepEqual(await waiting(), level === 9 ? [] : [A])
+      assert.equal((await pinned()).includes(A), level === 10)
+    })
+  }
+})
+
+describe('a replaced pin of an owner', () => {
+  async function openOwner(t: TestContext) {
+    const server = await open(t)
+    const log = new OwnerLog(server)
+    await log.create('a', { quotaBytes: 1000, maxPins: 0, maxCopies: 0 }, 1)
+    await log.claim('a', [{ pin: testPin(1), bytes: 600 }])
+    return { ...server, log, bytes: () => server.state.owners.all.get('a')!.bytes }
+  }
+  const purge = async ({ log, state }: Awaited<ReturnType<typeof openOwner>>, cid: string) =>
+    await log.purge('a', [(await state.owners.content('a', cid))!.removed!])
+
+  it('counts in the trash only for what its successor lacks, until that is purged', async (t) => {
+    const server = await openOwner(t)
+    const { log, bytes, release, complete, consensus, saved } = server
+    const claim = { pin: testPin(2), bytes: 605, replaces: A }
+    assert.match((await log.claim('a', [{ ...claim, sharedBytes: 100 }]))[0]!.message, /adds 505 B/)
+    assert.deepEqual(await log.claim('a', [{ ...claim, sharedBytes: 590 }]), [undefined])
+    assert.deepEqual([bytes(), await saved()], [615, [A, B].sort()])
+    complete.add(B)
+    await release()
+    await consensus.logUnpin(B, { holder: ownerHolder('a') })
+    assert.deepEqual([bytes(), await saved()], [615, []])
+    await purge(server, B)
+    assert.equal(bytes(), 600)
+  })
+
+  it('is kept without a trash, but no more of them than one quota', async (t) => {
+    const { log, bytes, release, complete, consensus, waiting } = await openOwner(t)
+    t.mock.method(consensus, 'removal', () => ({ removedAtMs: 1, keptUntilMs: undefined, by: '' }))
+    const replace = async (number: number) =>
+      (await log.claim('a', [{ pin: testPin(number), bytes: 600, replaces: testCid(number - 1) }]))[0]?.message
+    assert.equal(await replace(2), undefined)
+    await release()
+    assert.deepEqual([bytes(), await waiting()], [600, [A]])
+    assert.match((await replace(3))!, /1 replaced pins of 600 B that are kept/)
+    complete.add(B)
+    await release()
+    assert.equal(await replace(3), undefined)
+    await consensus.logUnpin(C, { holder: ownerHolder('a') })
+    await log.remove('a')
+    assert.deepEqual(await waiting(), [])
+  })
+})
