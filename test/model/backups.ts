@@ -43,7 +43,9 @@ export async function runBackup<T>(
   at: string | undefined,
   ...words: string[]
 ): Promise<{ code: number | null; results: T[]; said: string }> {
-  const { daemon } = world.cluster.peer(at, world.cluster.running)
+  const { cluster } = world
+  // The keys of names are not sent to clients.
+  const { daemon } = cluster.peer(at, words.includes('names') ? cluster.servers : cluster.running)
   const key = existsSync(identityOf(world)) ? ['--identity-file', identityOf(world)] : []
   const { code, stdout, stderr } = await daemon.ctl('--enc', 'json', 'backup', ...words, ...key, targetOf(world))
   const results = (stdout.match(/^\{$.*?^\}$/gms) ?? []).map((text): T => JSON.parse(text))

@@ -4,16 +4,45 @@ import { createClient, type Pin, type QuorateClient, type TrackerStatus } from '
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { secret } from '../e2e/support/daemon.ts'
 import { SetupError } from '../e2e/support/setup-error.ts'
-import { Peer } from './peer.ts'
+import { Mirror } from './mirror.ts'
+import { Peer, QUICK_SETTINGS } from './peer.ts'
 import type { Args } from './script.ts'
 
-/** The options of the step `cluster`, with the values to draw from. Without options, it is one peer with the default settings. */
-export const SETUP: Readonly<Record<string, readonly (string | undefined)[]>> = {
-  peers: [undefined, undefined, undefined, '2', '2', '2', '3'],
+/**
+ * The machines of the step `cluster`. Seeds take these layouts in turn, so that a few minutes cover all of them. Without options, it is one server.
+ *
+ * - `client`: one of the peers is a client.
+ * - `fixed`: the servers have a fixed list of peers.
+ * - `clock`: the clock of the last peer is wrong. That peer is a client, or one of three servers, so that the cluster's clock is right.
+ * - `mirror`: a second datacenter mirrors this one.
+ */
+export const LAYOUTS: readonly string[] = [
+  '',
+  'mirror',
+  'peers=2',
+  'peers=3 clock=slow keep-removed',
+  '',
+  'peers=2 fixed mirror',
+  'peers=2 client',
+  'peers=3',
+  'mirror',
+  'peers=2',
+  'peers=3 client fixed',
+  'peers=2 client clock=slow keep-removed',
+  '',
+  'peers=2 client mirror',
+  'peers=3 clock=fast keep-removed'
+]
+
+/** The other options of the step `cluster`, with the values to draw from. */
+export const SETTINGS: Readonly<Record<string, readonly (string | undefined)[]>> = {
   disks: [undefined, '2', '2'],
   'keep-removed': [undefined, 'yes', 'yes'],
   'quick-repin': [undefined, 'yes']
 }
+
+/** More than `keep_removed`, and than the latest expiry. */
+const SKEW_MS = 3 * 3_600_000
 
 export interface ShownPin extends Pin {
   readonly statuses: ReadonlyMap<Peer, TrackerStatus | undefined>
@@ -31,6 +60,8 @@ export class Cluster {
   stepMs = 400
   /** Grows whenever a peer forms a new cluster. */
   generation = 0
+  /** The second datacenter. */
+  mirror: Mirror | undefined
   readonly #all: Peer[] = []
   #joins = 0
   readonly #secret = secret()
@@ -42,36 +73,84 @@ export class Cluster {
   /** Starts peers until there are as many as the setup has. */
   async start(): Promise<void> {
     try {
-      if (this.peers.length === 0) await this.join()
-      const joins = await Promise.allSettled(Array.from({ length: this.missingPeers }, () => this.join()))
-      for (const join of joins) if (join.status === 'rejected') throw join.reason
+      if (this.setup.mirror) this.mirror ??= await Mirror.start()
+      if (this.peers.length === 0) await (this.setup.fixed ? this.#foundByList() : this.join())
+      const joins = Array.from({ length: this.missingPeers }, (_, at) =>
+        this.join(undefined, at === this.missingPeers - 1 && this.#lacksClient)
+      )
+      await allEnded(joins)
     } catch (error) {
       throw new SetupError(error)
     }
   }
 
   /** Starts a new peer. If there is no member, it forms a new cluster. */
-  async join(disks: number | readonly string[] = Number(this.setup.disks ?? 0)): Promise<void> {
-    const settings = {
-      CLUSTER_SECRET: this.#secret,
-      CLUSTER_STATESYNCINTERVAL: '300ms',
-      CLUSTER_PINRECOVERINTERVAL: '2s',
-      CLUSTER_KEEPREMOVED: this.setup['keep-removed'] ? '1h' : '0s',
-      CLUSTER_REPINGRACEPERIOD: this.setup['quick-repin'] ? '1s' : '5m'
-    }
+  async join(disks?: readonly string[], isClient = false): Promise<void> {
     if (this.peers.length === 0) this.generation++
-    const peer = await Peer.init(`peer${++this.#joins}`, settings, disks)
+    const peer = await this.#init(disks, isClient)
+    await peer.start(...this.running.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
+    this.#enter(peer)
+  }
+
+  /** Replaces all servers by empty machines, as `docs/operate/after-total-loss.md` describes. The caller takes care of the clients. */
+  async rebuildServers(): Promise<void> {
+    const servers = this.peers.splice(0).filter(({ isClient }) => !isClient)
+    await Promise.all(servers.map((peer) => (this.setup.fixed ? peer.wipe() : peer.daemon.stop('SIGKILL'))))
+    await (this.setup.fixed ? this.#foundByList(servers) : this.join()).catch((error: unknown) => {
+      throw new SetupError(error)
+    })
+  }
+
+  /** @param servers - by default new ones */
+  async #foundByList(servers: Peer[] = []): Promise<void> {
+    const count = Number(this.setup.peers ?? 1) - Number(this.#lacksClient)
+    if (servers.length === 0) servers.push(...(await Promise.all(Array.from({ length: count }, () => this.#init()))))
+    this.generation++
+    for (const peer of servers) await peer.listPeers(servers)
+    await allEnded(servers.map((peer) => peer.start()))
+    for (const peer of servers) this.#enter(peer)
+  }
+
+  async #init(disks?: readonly string[], isClient = false): Promise<Peer> {
+    const { setup } = this
+    const number = ++this.#joins
+    const settings = {
+      ...QUICK_SETTINGS,
+      CLUSTER_SECRET: this.#secret,
+      CLUSTER_KEEPREMOVED: setup['keep-removed'] ? '1h' : '0s',
+      CLUSTER_REPINGRACEPERIOD: setup['quick-repin'] ? '1s' : '5m',
+      ...(isClient ? { CLUSTER_ROLE: 'client' } : await this.mirror?.settingsOfSource())
+    }
+    const peer = await Peer.init(`peer${number}`, settings, disks ?? Number(setup.disks ?? 0))
+    if (setup.clock && (setup.client ? isClient : number % 3 === 0))
+      peer.skewMs = setup.clock === 'slow' ? -SKEW_MS : SKEW_MS
     this.#all.push(peer)
-    await peer.daemon.start(this.running.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address])).ready()
+    return peer
+  }
+
+  #enter(peer: Peer): void {
     this.peers.push(peer)
     this.peers.sort((one, other) => one.daemon.name.localeCompare(other.daemon.name, 'en', { numeric: true }))
+  }
+
+  get #lacksClient(): boolean {
+    return this.setup.client !== undefined && this.servers.length === this.peers.length
+  }
+
+  get servers(): Peer[] {
+    return this.peers.filter(({ isClient }) => !isClient)
+  }
+
+  /** Whether the cluster's clock is right only as long as it has these servers. */
+  get hasSkewedServer(): boolean {
+    return this.servers.some(({ skewMs }) => skewMs !== 0)
   }
 
   /** Brings back the missing disks, and starts the members that are down. */
   async mend(): Promise<void> {
     for (const peer of this.peers) {
       await peer.mount()
-      if (!peer.isRunning) await peer.daemon.start().ready()
+      if (!peer.isRunning) await peer.start()
     }
   }
 
@@ -126,12 +205,21 @@ export class Cluster {
     }))
   }
 
+  get #machines(): Peer[] {
+    return [...this.#all, ...(this.mirror ? [this.mirror.peer] : [])]
+  }
+
   get logs(): string {
-    return this.#all.map(({ daemon }) => `--- ${daemon.name} ${daemon.id}\n${daemon.log}`).join('\n')
+    return this.#machines.map(({ daemon }) => `--- ${daemon.name} ${daemon.id}\n${daemon.log}`).join('\n')
   }
 
   async remove(): Promise<void> {
-    await Promise.all(this.#all.map(({ daemon }) => daemon.stop('SIGKILL')))
-    for (const peer of this.#all) await peer.remove()
+    await Promise.all(this.#machines.map(({ daemon }) => daemon.stop('SIGKILL')))
+    for (const peer of this.#machines) await peer.remove()
   }
+}
+
+/** Unlike `Promise.all`, it leaves no start running after a failure. */
+async function allEnded(starts: readonly Promise<void>[]): Promise<void> {
+  for (const start of await Promise.allSettled(starts)) if (start.status === 'rejected') throw start.reason
 }

@@ -1,10 +1,11 @@
 /** Finds out where content is: by what the peers say, and by reading their own stores. */
 
+import { setTimeout as delay } from 'node:timers/promises'
 import type { ShownPin } from './cluster.ts'
 import type { Block } from './items.ts'
 import { ALL, type Entry, ROOT } from './model.ts'
 import type { Peer } from './peer.ts'
-import { demand, Violation, type World } from './world.ts'
+import { demand, demandNow, Violation, type World } from './world.ts'
 
 /** The pinset, and the blocks of the model that each pin keeps by itself. */
 export type Pinset = readonly (ShownPin & { readonly blocks: readonly Block[] })[]
@@ -56,6 +57,8 @@ export async function isObtainable(world: World, entry: Entry, extent: number): 
   const { cluster } = world
   const blocks = entry.blocks(extent)
   if (!cluster.isWhole || cluster.peers.some((peer) => world.isHarmed(peer, blocks))) return false
+  const owed = new Set(world.entries.flatMap((other) => other.blocks(other.owed)).map(({ key }) => key))
+  if (world.isCollecting && !blocks.every(({ key }) => owed.has(key))) return false
   const copiesOf = await readCopies(world, blocks)
   return blocks.every((block) => copiesOf(block).length > 0)
 }
@@ -74,6 +77,41 @@ export async function untilStored(world: World, entry: Entry): Promise<void> {
   entry.store(extent)
 }
 
+/**
+ * Sends an upload, and fails as soon as its new pin lacks a block on all peers. An upload that has lost blocks would otherwise look for them for a minute,
+ * and then fail like one on a busy machine.
+ */
+export async function watchUpload<T>(world: World, entry: Entry, send: () => Promise<T>): Promise<T> {
+  const { cluster } = world
+  const { cid, name, blocks } = entry.item
+  const mayBeJudged = cluster.isWhole && !world.hadFault && !entry.mayBePinned && !entry.isOwned
+  const answer = send()
+  const ended = answer.then(
+    () => true,
+    () => true
+  )
+  while (mayBeJudged && !(await Promise.race([ended, delay(1000, false)]))) {
+    if (!(await cluster.pins()).some((pin) => pin.cid === cid)) continue
+    // A block that moves between two peers may be missed by one reading.
+    const readings = [await readCopies(world, blocks), await readCopies(world, blocks)]
+    const lost = blocks.filter((block) => readings.every((copiesOf) => copiesOf(block).length === 0))
+    demandNow(lost.length === 0, 'lost-upload', `${name} is pinned, but ${lost.length} blocks of its upload are gone`)
+  }
+  return await answer
+}
+
+/** The peers whose copies `keep_removed` keeps if the pin is removed now. */
+export async function holdersToKeep(world: World, entry: Entry): Promise<Peer[]> {
+  const { cluster } = world
+  if (!cluster.setup['keep-removed'] || entry.owed < ALL || entry.isOwned || world.takedown !== undefined) return []
+  const pin = (await world.eventually(() => cluster.pins())).find(({ cid }) => cid === entry.item.cid)
+  if (pin?.type !== 'pin' || pin.mode !== 'recursive') return []
+  const isSound = (peer: Peer): boolean =>
+    !peer.isDrained && !peer.missingDisk && !world.isHarmed(peer, entry.item.blocks)
+  // The leader may still move a pin with allocations, after a fault or a drain.
+  return pin.allocations.length === 0 || !world.hadFault ? pinnedAt(pin).filter(isSound) : []
+}
+
 /** Call it before a peer loses blocks. Content stays owed only if another holder has an unharmed copy of each. */
 export async function harm(world: World, peer: Peer, lost: readonly Block[]): Promise<void> {
   const pinset = await world.eventually(() => readPinset(world))
@@ -83,10 +121,21 @@ export async function harm(world: World, peer: Peer, lost: readonly Block[]): Pr
   for (const entry of world.entries) {
     if (!entry.item.blocks.some(({ key }) => keys.has(key))) continue
     entry.parts.clear()
+    entry.keepers.delete(peer.daemon.id)
     const isSafe = (block: Block): boolean => {
       const pins = pinsOf(pinset, entry, block)
       return pins.length > 0 && pins.every((pin) => pinnedAt(pin).some((it) => !world.isHarmed(it, entry.item.blocks)))
     }
-    if (!entry.blocks(entry.owed).every(isSafe)) entry.destroy()
+    if (!entry.blocks(entry.owed).every(isSafe) && !(await hasSupersededCopy(world, entry))) entry.destroy()
   }
+}
+
+/** A superseded claim has no status, so this reads the copies of its unharmed holders. */
+async function hasSupersededCopy(world: World, entry: Entry): Promise<boolean> {
+  const { cluster } = world
+  if (entry.awaiting < entry.owed || entry.pin.extent > 0 || entry.superseded?.claim.copies !== Infinity) return false
+  const blocks = entry.blocks(entry.owed)
+  for (const peer of cluster.running.filter((it) => !world.isHarmed(it, blocks) && !it.isDrained))
+    if ((await Promise.all(blocks.map(({ cid }) => peer.read(cid)))).every(Boolean)) return true
+  return false
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { draw } from './draw.ts'
+import { COVERED, GROUPS } from './fixed-seeds.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { formatScript, parseScript, type Script } from './script.ts'
 import { shrink } from './shrink.ts'
@@ -20,6 +21,14 @@ it('draws every operation with each of its options', () => {
         `${name} never has ${key}`
       )
   }
+})
+
+it('draws each layout, each route of a replacement and each overlap from the fixed seeds', () => {
+  const drawn = GROUPS.flat().map((seed) => formatScript(draw(seed)))
+  assert.deepEqual(
+    COVERED.filter((pattern) => !drawn.some((script) => pattern.test(script))),
+    []
+  )
 })
 
 it('draws the same script from the same seed, and reads it back from its text', () => {

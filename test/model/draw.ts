@@ -4,27 +4,33 @@
  */
 
 import { Random } from '../nemesis/random.ts'
-import { SETUP } from './cluster.ts'
-import { ENCODINGS, INPUTS } from './items.ts'
+import { LAYOUTS, SETTINGS } from './cluster.ts'
+import { ENCODINGS, INPUTS, VERSIONS } from './items.ts'
 import { BASICS, FEATURES, type Feature, OPERATIONS } from './operations/index.ts'
 import { ITEM, PEER } from './operations/operation.ts'
-import type { Args, Script, Step } from './script.ts'
+import { type Args, parseScript, type Script, type Step } from './script.ts'
 
 /** So many seeds in a row have the same setup, and can share a cluster. */
-const SEEDS_PER_SETUP = 10
+export const SEEDS_PER_SETUP = 3
 /** About half of the steps do not apply, and are skipped. */
 const STEPS = 45
 /** The mean number of steps that take seconds, at most. */
 const SLOW_STEPS = 5
 
+/**
+ * Each seed is this much further through the list of features than the one before, once for each of its features. Irrational steps spread any run of seeds
+ * evenly over the list, whereas independent draws often leave a feature out for minutes.
+ */
+const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1, Math.sqrt(7) - 2]
+
 export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
-  const items = drawItems(random)
-
-  const features = random.shuffled(
-    Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
-  )
-  const chosen = [BASICS, ...new Set(features.slice(0, random.pick([2, 3, 3, 4])))]
+  const features = Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
+  const strides = STRIDES.slice(0, random.pick([2, 3, 3, 4]))
+  const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
+  const hasVersions = chosen.some((feature) => feature.hasVersions)
+  const items = hasVersions ? random.pick([['a'], ['a', 'ab'], ['a', 'folder']]) : drawItems(random)
+  const versions = hasVersions ? Object.keys(VERSIONS) : []
   const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.85)]
   const rates = new Map(
     chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.5, 0.8, 1, 1])])
@@ -33,8 +39,8 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
   const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
 
   // More peers than the setup has are rarely drawn.
-  function choicesOf(key: string, values: readonly string[]): readonly string[] {
-    if (values === ITEM) return items
+  function choicesOf(name: string, key: string, values: readonly string[]): readonly string[] {
+    if (values === ITEM) return name.includes('add') && random.next() < 0.9 ? items : [...items, ...versions]
     if ((values !== PEER && key !== 'copies') || random.next() < 0.1) return values
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
   }
@@ -45,16 +51,18 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
     const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
     if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
     const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.02))
-    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(choicesOf(key, of))])
+    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(choicesOf(name, key, of))])
     steps.push({ name, args: Object.fromEntries(values) })
   }
   return [{ name: 'cluster', args: setup }, ...steps]
 }
 
 function drawSetup(seed: number): Args {
-  const random = new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1))
-  const values = Object.entries(SETUP).map(([key, of]) => [key, random.pick(of)])
-  return Object.fromEntries(values.filter(([, value]) => value !== undefined))
+  const number = Math.floor(seed / SEEDS_PER_SETUP)
+  const random = new Random(Math.imul(number, 0x9e37_79b1))
+  const layout = parseScript(`cluster ${LAYOUTS[number % LAYOUTS.length]}`)[0]!.args
+  const values = Object.entries(SETTINGS).map(([key, of]) => [key, random.pick(of)])
+  return { ...layout, ...Object.fromEntries(values.filter(([, value]) => value !== undefined)) }
 }
 
 function drawItems(random: Random): string[] {

@@ -7,6 +7,15 @@ export interface Removed {
   readonly bytes: number
 }
 
+/** A newer version that has replaced the pin. */
+interface Successor {
+  readonly holding: Holding
+  /** Its pin after the replacement. */
+  readonly pin: Claim | undefined
+  /** The size of the blocks that it lacks. */
+  readonly lackedBytes: number
+}
+
 export class Holding {
   pin: Claim | undefined
   /** Of blocks without a pin. */
@@ -15,6 +24,7 @@ export class Holding {
   removed: Removed | undefined
   /** It has asked for content that no peer has. */
   isWaiting = false
+  #successor: Successor | undefined
   #bytes = 0
   readonly #keepsRemoved: boolean
 
@@ -33,6 +43,19 @@ export class Holding {
     return this.#bytes
   }
 
+  /**
+   * What it counts for the quota. A replaced version counts only for the blocks that its successor lacks, as long as the owner keeps the successor. That is
+   * exact only until one of the two is claimed again.
+   */
+  get counted(): { least: number; most: number } {
+    const successor = this.#successor
+    if (successor === undefined || this.pin !== undefined || successor.holding.claims.length === 0)
+      return { least: this.#bytes, most: this.#bytes }
+    const least = Math.min(this.#bytes, successor.lackedBytes)
+    const isExact = this.upload === undefined && successor.pin !== undefined && successor.holding.pin === successor.pin
+    return { least, most: isExact ? least : this.#bytes }
+  }
+
   get pins(): number {
     return Number(this.pin !== undefined || this.isWaiting)
   }
@@ -44,12 +67,13 @@ export class Holding {
 
   claim(use: 'pin' | 'upload', claim: Claim, bytes: number): void {
     this[use] = claim
+    this.#successor &&= { ...this.#successor, pin: undefined }
     this.#bytes = Math.max(this.#bytes, bytes)
     if (!this.#keepsRemoved && this.listed === undefined) this.removed = undefined
   }
 
   /** Ends the pin, into the trash. `pin rm` also ends an upload of the same root. */
-  release(how: 'rm' | 'expiry'): void {
+  release(how: 'rm' | 'expiry' | 'replace'): void {
     if (this.pin !== undefined) {
       const kept = this.#keepsRemoved ? (this.removed?.extent ?? 0) : 0
       this.removed = { extent: Math.max(this.pin.extent, kept), bytes: this.#bytes }
@@ -60,12 +84,21 @@ export class Holding {
     this.#changed()
   }
 
+  /** Ends the pin, after the owner has got a newer version. */
+  replaceBy(holding: Holding, lackedBytes: number): void {
+    const isPlain = this.removed === undefined && this.upload === undefined && holding.#successor === undefined
+    this.#successor = { holding, pin: isPlain ? holding.pin : undefined, lackedBytes }
+    this.release('replace')
+  }
+
   purge(): void {
     if (this.listed !== undefined) this.removed = undefined
     this.#changed()
   }
 
   #changed(): void {
-    if (this.claims.length === 0) this.#bytes = 0
+    if (this.claims.length > 0) return
+    this.#bytes = 0
+    this.#successor = undefined
   }
 }

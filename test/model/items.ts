@@ -27,6 +27,12 @@ export const INPUTS: Readonly<Record<string, Readonly<Record<string, Buffer>>>> 
   folder: { 'folder/a': a, 'folder/sub/tiny': tiny }
 }
 
+/** Later versions of `a`, with a few more bytes. Sequences rarely add them, so a pin that replaces `a` has to wait for a part of its content. */
+export const VERSIONS: Readonly<Record<string, Readonly<Record<string, Buffer>>>> = {
+  a2: { a2: ab.subarray(0, a.length + 5) },
+  a3: { a3: ab.subarray(0, a.length + 10) }
+}
+
 /** An item that sequences pin, and never add. */
 export const UNFETCHABLE = 'unfetchable'
 
@@ -88,7 +94,7 @@ export class Items {
   async #encode(name: string): Promise<Item> {
     const [input = '', encodingName] = name.split(':')
     const encoding = encodingName === undefined ? {} : ENCODINGS[encodingName]
-    const contents = input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : INPUTS[input]
+    const contents = input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : (INPUTS[input] ?? VERSIONS[input])
     if (contents === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
     const sources = Object.entries(contents).map(([path, content]) => ({ path, content }))
     await this.#peer.ready()
@@ -107,4 +113,18 @@ export class Items {
     if (!response.ok) throw new Error(`${command} failed: ${await response.text()}`)
     return Buffer.from(await response.arrayBuffer())
   }
+}
+
+let shared: Promise<Items> | undefined
+
+/** The items of this process. End their peer with `stopItems`. */
+export function sharedItems(): Promise<Items> {
+  shared ??= Items.start()
+  return shared
+}
+
+export async function stopItems(): Promise<void> {
+  const items = await shared
+  shared = undefined
+  await items?.stop()
 }

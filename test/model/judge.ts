@@ -5,9 +5,11 @@ import { readContent } from '../e2e/support/content.ts'
 import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from './copies.ts'
 import { untilExpired } from './expiry.ts'
 import type { Block } from './items.ts'
+import { emptyMirror, judgeMirror } from './mirroring.ts'
 import { ALL, type Entry, NOTHING } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
+import { checkSuperseded, settleReplacements } from './replacements.ts'
 import { endTakedown } from './takedown.ts'
 import { demand, Violation, type World } from './world.ts'
 
@@ -31,12 +33,15 @@ export async function judge(world: World): Promise<void> {
     })
   await cluster.client().repoGc()
   await endTakedown(world)
+  await settleReplacements(world)
   await world.eventually(async () => {
     const copiesOf = await readCopies(world, world.blocks)
     for (const entry of world.entries) checkContent(world, entry, copiesOf)
+    for (const entry of world.entries) checkKeepers(world, entry, copiesOf)
     const pinset = await readPinset(world)
     await checkReports(world, pinset, copiesOf)
     for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
+    for (const entry of world.entries) checkSuperseded(world, entry, copiesOf)
     checkSurplus(world, pinset)
     // So that sequences without owners also run on earlier releases.
     if (world.owners.size > 0) await checkOwners(world)
@@ -47,6 +52,7 @@ export async function judge(world: World): Promise<void> {
   })
   // Each peer has read all its blocks.
   world.harmed.clear()
+  await judgeMirror(world)
 }
 
 /** Whether owed content seems to have no pin, or no unharmed copy or holder. It is then judged at once, because a further `add` could hide the loss. */
@@ -80,11 +86,21 @@ export function checkContent(world: World, entry: Entry, copiesOf: Copies, cause
   const owed = [...entry.blocks(entry.owed), ...[...entry.parts].flatMap((number) => entry.part(number))]
   const lost = owed.filter((block) => copiesOf(block).length === 0)
   if (lost.length === 0) return
-  const kind =
-    entry.pin.extent >= entry.owed ? 'lost' : entry.inherited > 0 ? `lost-inherited-by-${cause}` : 'lost-kept'
+  const keeper = entry.awaiting > 0 ? 'superseded' : entry.inherited > 0 ? `inherited-by-${cause}` : 'kept'
+  const kind = entry.pin.extent >= entry.owed ? 'lost' : `lost-${keeper}`
   // After a fault, a peer may still be looking for its blocks.
   const isFinal = !world.hadFault
   throw new Violation(kind, `no peer has ${lost.length} of ${owed.length} blocks of ${entry.item.name}`, isFinal)
+}
+
+function checkKeepers({ cluster, hadFault }: World, { item, keepers }: Entry, copiesOf: Copies): void {
+  for (const peer of cluster.peers.filter(({ daemon }) => keepers.has(daemon.id)))
+    if (!item.blocks.every((block) => copiesOf(block).includes(peer)))
+      throw new Violation(
+        'lost-kept',
+        `${peer.daemon.name} has not kept its copy of the removed ${item.name}`,
+        !hadFault
+      )
 }
 
 function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies): void {
@@ -166,4 +182,5 @@ export async function judgeRemoval(world: World): Promise<void> {
     const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
     demand(keepers.size === 0, 'garbage', `after all removals, ${[...keepers]} keep blocks. ${errors.join(' ')}`)
   })
+  await emptyMirror(world)
 }

@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
 import { draw } from './draw.ts'
+import { GROUPS } from './fixed-seeds.ts'
+import { stopItems } from './items.ts'
 import { isFailure, Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
-/** The seeds of a group have the same setup, and share a cluster. */
-const GROUPS = [[15320], [23028, 16395, 21973], [14363, 14781], [24905, 6329]]
 const PATIENCE_MS = 60_000
 
 const runner = new Runner(PATIENCE_MS)
-after(() => runner.close())
+after(() => Promise.all([runner.close(), stopItems()]))
 
-/** Shrunk sequences that have failed, and one with a takedown. */
+/** Shrunk sequences that have failed, one with a takedown, and one with a chain of replacements and a protected pin past its expiry. */
 const SCRIPTS = [
   'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
   'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc',
@@ -22,7 +22,8 @@ const SCRIPTS = [
   'cluster; add item=a; pin-unfetchable; backup; rm-all scheduled; prune keep=last-2',
   'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
   'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names',
-  'cluster; add item=a shard; owner-add item=a; rm item=a; gc; add item=a; rm item=a'
+  'cluster; add item=a shard; owner-add item=a; rm item=a; gc; add item=a; rm item=a',
+  'cluster mirror; add item=tiny expire=soon protect; add item=a; replace from=a item=a2 partly; replace from=a2 item=a3 via=service; await-expiry; gc; supply'
 ]
 
 for (const script of SCRIPTS)
@@ -39,7 +40,7 @@ for (const seeds of GROUPS)
       const { verdict, message, script, logs } = result
       const replay = `npm run test:model -- --script '${formatScript(script)}'`
       assert.ok(!isFailure(result), `seed ${seed}: ${verdict}: ${message}\nReplay and shrink it: ${replay}\n${logs}`)
-      context.diagnostic(`seed ${seed}: ${verdict} after ${script.length - 1} steps. ${message}`)
+      context.diagnostic(`seed ${seed}: ${verdict} after ${formatScript(script)}. ${message}`)
       if (verdict === 'undecided') undecided++
     }
     assert.ok(undecided <= seeds.length / 2, `${undecided} sequences were undecided`)

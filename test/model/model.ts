@@ -24,6 +24,14 @@ export const ONE_COPY: Claim = { extent: ALL, copies: 1, expiresAtMs: Infinity, 
 
 export type Holder = 'operator' | 'protection' | 'version' | 'follow'
 
+/** The claim of the operators on content that they have replaced. It keeps the content until the successor has its copies. */
+export interface Superseded {
+  readonly claim: Claim
+  readonly successor: Entry
+  /** False if the manual leaves open whether the claim still exists. */
+  readonly isCertain: boolean
+}
+
 export function merge(claims: readonly Claim[]): Claim {
   const most = (field: 'extent' | 'copies' | 'expiresAtMs'): number => Math.max(0, ...claims.map((each) => each[field]))
   const isProtected = claims.some((claim) => claim.isProtected)
@@ -36,7 +44,7 @@ export class Entry {
   readonly claims = new Map<Holder, Claim>()
   /** By owner. */
   readonly holdings = new Map<string, Holding>()
-  /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, kept, inherited)`. */
+  /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, inherited)`. */
   owed = NOTHING
   /** The extent that `keep_removed` keeps. */
   kept = NOTHING
@@ -44,6 +52,9 @@ export class Entry {
   inherited = NOTHING
   /** The parts of its CAR file that were sent, while the DAG is incomplete. */
   readonly parts = new Set<number>()
+  /** The IDs of the peers that had a whole copy at its removal. With `keep_removed`, each of them keeps it. */
+  readonly keepers = new Set<string>()
+  superseded: Superseded | undefined
   isInTrash = false
   /** The manual does not say whether a pin stays after the last claim. */
   mayStay = false
@@ -62,6 +73,11 @@ export class Entry {
 
   get #ofOwners(): Claim[] {
     return [...this.holdings.values()].flatMap(({ claims }) => claims)
+  }
+
+  /** The extent that stays until a successor has its copies. */
+  get awaiting(): number {
+    return this.superseded?.isCertain ? this.superseded.claim.extent : NOTHING
   }
 
   get isOwned(): boolean {
@@ -96,6 +112,7 @@ export class Entry {
     const isProtected = claim.isProtected || (holder === 'operator' && this.pin.isProtected)
     this.claims.set(holder, { ...claim, isProtected })
     if (holder === 'operator') this.claims.delete('protection')
+    if (holder === 'operator' && claim.extent >= this.awaiting) this.doubtSuperseded()
     this.inherited = NOTHING
     this.isInTrash = false
     this.#changed()
@@ -110,6 +127,24 @@ export class Entry {
       this.isInTrash = this.claims.size === 0
     }
     this.#changed()
+  }
+
+  /** The operators' claim leaves all lists, and has an entry in the trash at once. */
+  supersede(successor: Entry): void {
+    const claim = this.claims.get('operator')!
+    // The manual does not say whether such a claim keeps its expiry.
+    this.superseded = { claim, successor, isCertain: claim.expiresAtMs > Date.now() + 600_000 }
+    this.release('operator')
+  }
+
+  doubtSuperseded(): void {
+    this.superseded &&= { ...this.superseded, isCertain: false }
+    this.#limitOwed()
+  }
+
+  endSuperseded(): void {
+    this.superseded = undefined
+    this.#limitOwed()
   }
 
   holding(owner: string): Holding {
@@ -163,6 +198,7 @@ export class Entry {
   orphan(): void {
     this.inherited = this.owed
     this.mayStay = false
+    this.superseded = undefined
     this.claims.clear()
     this.holdings.clear()
     this.purge()
@@ -178,9 +214,14 @@ export class Entry {
     this.owed = NOTHING
   }
 
+  #limitOwed(): void {
+    this.owed = Math.min(this.owed, Math.max(this.pin.extent, this.awaiting, this.kept, this.inherited))
+  }
+
   #changed(): void {
-    this.owed = Math.min(this.owed, Math.max(this.pin.extent, this.kept, this.inherited))
+    this.#limitOwed()
     this.isDestroyed = false
+    this.keepers.clear()
     this.parts.clear()
   }
 }

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { OwnerLimits, Pin } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
+import type { Holding } from './holding.ts'
 import { UNFETCHABLE } from './items.ts'
 import { ALL, type Claim, type Entry, ROOT } from './model.ts'
 import { demand, type World } from './world.ts'
@@ -12,10 +13,15 @@ export interface SavedOwner {
   readonly pins: ReadonlyMap<Entry, Claim>
 }
 
-export function usageOf({ entries }: World, owner: string): { pins: number; bytes: number } {
-  const sum = (field: 'pins' | 'bytes'): number =>
-    entries.reduce((total, { holdings }) => total + (holdings.get(owner)?.[field] ?? 0), 0)
-  return { pins: sum('pins'), bytes: sum('bytes') }
+/** The pins of an owner, and the least and the most bytes that may count for its quota. */
+export function usageOf({ entries }: World, owner: string): { pins: number; least: number; most: number } {
+  const held = entries.flatMap(({ holdings }) => holdings.get(owner) ?? [])
+  const sum = (of: (holding: Holding) => number): number => held.reduce((total, holding) => total + of(holding), 0)
+  return {
+    pins: sum(({ pins }) => pins),
+    least: sum(({ counted }) => counted.least),
+    most: sum(({ counted }) => counted.most)
+  }
 }
 
 export const claimOf = ({ mode, replicationFactorMin: min }: Pin): Claim => ({
@@ -37,9 +43,10 @@ export async function checkOwners(world: World): Promise<void> {
     const held = entries.flatMap((entry) =>
       entry.holdings.has(owner) ? { entry, of: entry.holdings.get(owner)! } : []
     )
+    const usage = usageOf(world, owner)
     const expected = {
       limits: owners.get(owner),
-      usage: usageOf(world, owner),
+      usage: { pins: usage.pins, bytes: Math.min(Math.max(bytes, usage.least), usage.most) },
       pins: held
         .flatMap(({ entry, of }) => (of.pins ? `${entry.item.name} ${of.pin?.extent ?? ALL} ${owner}` : []))
         .sort(),
@@ -85,7 +92,7 @@ export async function removeOwners(world: World): Promise<void> {
   for (const owner of world.owners.keys()) {
     const client = cluster.client(undefined, owner)
     for (const { cid } of await collect(client.allocations())) await world.request(false, () => client.unpin(cid))
-    await world.request(false, () => cluster.client().ownerRemove(owner))
+    await world.request(false, () => cluster.client().ownerRemove(owner, { purgeTrash: true }))
   }
   world.owners.clear()
 }

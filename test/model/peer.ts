@@ -4,42 +4,58 @@ import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFile } 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Daemon, freePort } from '../e2e/support/daemon.ts'
+import { skewedClock } from '../e2e/support/skewed-clock.ts'
 import type { Block } from './items.ts'
 
 /** So small that one item makes the peers uneven enough for a rebalance. */
 const CAPACITY_BYTES = 16_000_000
 
+/** Expired and failed pins are noticed within a step or two. */
+export const QUICK_SETTINGS = { CLUSTER_STATESYNCINTERVAL: '300ms', CLUSTER_PINRECOVERINTERVAL: '2s' }
+
+/** The files that `docs/operate/after-total-loss.md` says to keep with a fixed list of peers. */
+const SAVED_FILES = ['service.json', 'identity.json', 'peerstore']
+
+interface Ports {
+  readonly gateway: number
+  readonly proxy: number
+  readonly pinning: number
+}
+
 export class Peer {
   readonly daemon: Daemon
   /** The folders in `disks`. Without any, the content is in `ipfs/packs/`. */
   readonly disks: readonly string[]
-  readonly #gatewayPort: number
-  readonly #proxyPort: number
+  readonly isClient: boolean
+  readonly #ports: Ports
+  /** How far its clock is ahead. It applies from the next start. */
+  skewMs = 0
   missingDisk: string | undefined
   isDrained = false
   /** Whether its disks have belonged to another node. */
   hasGivenDisks = false
 
-  private constructor(daemon: Daemon, disks: readonly string[], gatewayPort: number, proxyPort: number) {
+  private constructor(daemon: Daemon, disks: readonly string[], isClient: boolean, ports: Ports) {
     this.daemon = daemon
     this.disks = disks
-    this.#gatewayPort = gatewayPort
-    this.#proxyPort = proxyPort
+    this.isClient = isClient
+    this.#ports = ports
   }
 
   /** @param disks - the number of new disks, or the folders of used ones */
   static async init(name: string, settings: NodeJS.ProcessEnv, disks: number | readonly string[]): Promise<Peer> {
-    const [port, proxyPort] = [await freePort(), await freePort()]
+    const ports = { gateway: await freePort(), proxy: await freePort(), pinning: await freePort() }
     const env = {
       ...settings,
-      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
-      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}`,
+      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.gateway}`,
+      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.proxy}`,
+      CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.pinning}`,
       CLUSTER_EMBEDDED_STORAGEMAX: String(CAPACITY_BYTES)
     }
     const newDisk = (): Promise<string> => mkdtemp(join(tmpdir(), 'quorate-disk-'))
     const folders = typeof disks === 'number' ? await Promise.all(Array.from({ length: disks }, newDisk)) : disks
     for (const folder of folders) await writeFile(join(folder, 'quorate-disk'), '')
-    const peer = new Peer(await Daemon.init({ name, env }), folders, port, proxyPort)
+    const peer = new Peer(await Daemon.init({ name, env }), folders, settings.CLUSTER_ROLE === 'client', ports)
     peer.hasGivenDisks = typeof disks !== 'number' && disks.length > 0
     await peer.listDisks()
     return peer
@@ -49,14 +65,46 @@ export class Peer {
     return this.daemon.pid !== undefined
   }
 
-  /** Writes the disks to `service.json`. */
-  async listDisks(options: (folder: string) => Promise<object> | object = () => ({})): Promise<void> {
+  /** Resolves when it serves. */
+  async start(...words: string[]): Promise<void> {
+    await this.daemon.start(words, this.skewMs === 0 ? {} : skewedClock(this.skewMs)).ready()
+  }
+
+  /** Changes one key of `service.json`, such as `cluster.mirrors`. */
+  async configure(key: string, value: unknown): Promise<void> {
     const path = join(this.daemon.folder, 'service.json')
     const config = JSON.parse(await readFile(path, 'utf8'))
-    config.ipfs_connector.embedded.disks = await Promise.all(
-      this.disks.map(async (folder) => ({ folder, capacity: CAPACITY_BYTES, ...(await options(folder)) }))
-    )
+    const names = key.split('.')
+    names.slice(0, -1).reduce((section, name) => section[name], config)[names.at(-1)!] = value
     await writeFile(path, JSON.stringify(config))
+  }
+
+  /** Gives it a fixed list of peers. */
+  async listPeers(peers: readonly Peer[]): Promise<void> {
+    const daemons = peers.map(({ daemon }) => daemon)
+    await this.configure(
+      'consensus.raft.init_peerset',
+      daemons.map(({ id }) => id)
+    )
+    const addresses = daemons.filter((other) => other !== this.daemon).map(({ address }) => `${address}\n`)
+    await writeFile(join(this.daemon.folder, 'peerstore'), addresses.join(''), { mode: 0o600 })
+  }
+
+  /** Replaces the machine by an empty one that has only the saved settings and the identity. */
+  async wipe(): Promise<void> {
+    await this.daemon.stop('SIGKILL')
+    await this.mount()
+    for (const folder of [this.daemon.folder, ...this.disks])
+      for (const name of await readdir(folder)) if (!SAVED_FILES.includes(name)) await removeFolder(join(folder, name))
+    for (const disk of this.disks) await writeFile(join(disk, 'quorate-disk'), '')
+    this.isDrained = false
+    this.hasGivenDisks = false
+  }
+
+  /** Writes the disks to `service.json`. */
+  async listDisks(options: (folder: string) => Promise<object> | object = () => ({})): Promise<void> {
+    const disks = this.disks.map(async (folder) => ({ folder, capacity: CAPACITY_BYTES, ...(await options(folder)) }))
+    await this.configure('ipfs_connector.embedded.disks', await Promise.all(disks))
   }
 
   /** Leaves an empty mount point. */
@@ -73,7 +121,7 @@ export class Peer {
 
   /** Reads a block from this peer's own store. The header forbids it to ask others. A damaged block is noticed by this. */
   async read(cid: string): Promise<Buffer | undefined> {
-    const response = await fetch(`http://127.0.0.1:${this.#gatewayPort}/ipfs/${cid}?format=raw`, {
+    const response = await fetch(`http://127.0.0.1:${this.#ports.gateway}/ipfs/${cid}?format=raw`, {
       headers: { 'cache-control': 'only-if-cached' },
       signal: AbortSignal.timeout(60_000)
     })
@@ -84,16 +132,24 @@ export class Peer {
   /** Whether the gateway refuses a block as denied. */
   async refuses(cid: string): Promise<boolean> {
     const headers = { 'cache-control': 'only-if-cached' }
-    const url = `http://127.0.0.1:${this.#gatewayPort}/ipfs/${cid}?format=raw`
+    const url = `http://127.0.0.1:${this.#ports.gateway}/ipfs/${cid}?format=raw`
     return (await fetch(url, { method: 'HEAD', headers, signal: AbortSignal.timeout(60_000) })).status === 410
   }
 
   /** Sends Kubo's `block/rm`. @returns the answer, which may be a refusal */
   async removeBlocks(blocks: readonly Block[]): Promise<string> {
     const query = blocks.map(({ cid }) => `arg=${cid}`).join('&')
-    return await (
-      await fetch(`http://127.0.0.1:${this.#proxyPort}/api/v0/block/rm?${query}`, { method: 'POST' })
-    ).text()
+    return (await this.proxy(`block/rm?${query}`)).text
+  }
+
+  /** Sends a command of Kubo's API to the IPFS proxy. */
+  proxy(command: string, token?: string, body?: FormData): Promise<Answer> {
+    return post(`http://127.0.0.1:${this.#ports.proxy}/api/v0/${command}`, token, body)
+  }
+
+  /** Replaces a request of the Pinning Service API. */
+  replaceRequest(old: string, pin: object, token?: string): Promise<Answer> {
+    return post(`http://127.0.0.1:${this.#ports.pinning}/pins/${old}`, token, JSON.stringify(pin))
   }
 
   /** Where the packs have the last byte of a block. In a pack, a block follows its multihash. */
@@ -120,6 +176,25 @@ export class Peer {
     await this.daemon.remove()
     for (const disk of this.disks) for (const folder of [disk, `${disk}.away`]) await removeFolder(folder)
   }
+}
+
+export interface Answer {
+  readonly isOk: boolean
+  readonly text: string
+}
+
+async function post(url: string, token: string | undefined, body: FormData | string | undefined): Promise<Answer> {
+  const headers = {
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...(typeof body === 'string' && { 'content-type': 'application/json' })
+  }
+  const response = await fetch(url, {
+    method: 'POST',
+    headers,
+    body: body ?? null,
+    signal: AbortSignal.timeout(120_000)
+  })
+  return { isOk: response.ok, text: await response.text() }
 }
 
 export const removeFolder = (folder: string): Promise<void> => rm(folder, { recursive: true, force: true })

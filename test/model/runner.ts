@@ -4,14 +4,18 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { SetupError } from '../e2e/support/setup-error.ts'
 import { Cluster } from './cluster.ts'
 import { untilExpired } from './expiry.ts'
-import { Items } from './items.ts'
+import { sharedItems } from './items.ts'
 import { judge, judgeRemoval, looksLost } from './judge.ts'
+import { followSource } from './mirroring.ts'
 import { NOTHING } from './model.ts'
 import { OPERATIONS } from './operations/index.ts'
+import { whileCollecting } from './operations/overlaps.ts'
 import { judgeBackups } from './operations/restore.ts'
 import { removeFolder } from './peer.ts'
+import { settleReplacements } from './replacements.ts'
 import { formatStep, type Script, type Step } from './script.ts'
 import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
 import { Undecided, Violation, World } from './world.ts'
@@ -31,7 +35,6 @@ export const isFailure = ({ verdict }: Result): boolean => verdict !== 'passed' 
 export class Runner {
   readonly #patienceMs: number
   readonly #trace: (line: string) => void
-  #items: Items | undefined
   #cluster: Cluster | undefined
 
   /** @param patienceMs - how long the cluster may take to keep a promise */
@@ -40,20 +43,24 @@ export class Runner {
     this.#trace = trace
   }
 
-  async run([setup, ...steps]: Script): Promise<Result> {
+  /** @param signal - ends the sequence as `undecided` @throws {SetupError} if a new cluster does not come up */
+  async run([setup, ...steps]: Script, signal?: AbortSignal): Promise<Result> {
     if (setup?.name !== 'cluster') throw new Error('A script begins with the step "cluster"')
     for (const { name } of steps) if (OPERATIONS[name] === undefined) throw new Error(`There is no operation "${name}"`)
-    this.#items ??= await Items.start()
+    const items = await sharedItems()
     const cluster = await this.#clusterFor(setup)
-    const world = new World(cluster, this.#items, this.#patienceMs, await mkdtemp(join(tmpdir(), 'quorate-model-')))
+    const world = new World(cluster, items, this.#patienceMs, await mkdtemp(join(tmpdir(), 'quorate-model-')), signal)
     const script = [setup]
     try {
       for (const step of steps) {
+        if (signal?.aborted) throw new Undecided('the time is up')
         script.push(step)
         if (!(await perform(world, step))) script.pop()
         else {
           this.#trace(formatStep(step))
+          await settleReplacements(world)
           if (await looksLost(world)) await judge(world)
+          await followSource(world)
         }
       }
       await judge(world)
@@ -63,7 +70,8 @@ export class Runner {
       return { verdict: 'passed', message: '', script, logs: '' }
     } catch (error) {
       cluster.isUsedUp = true
-      const verdict = error instanceof Violation ? error.kind : error instanceof Undecided ? 'undecided' : 'error'
+      const other = error instanceof Undecided ? 'undecided' : error instanceof SetupError ? 'no-cluster' : 'error'
+      const verdict = error instanceof Violation ? error.kind : other
       return { verdict, message: error instanceof Error ? error.message : String(error), script, logs: cluster.logs }
     } finally {
       await removeFolder(world.folder)
@@ -71,7 +79,8 @@ export class Runner {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#cluster?.remove(), this.#items?.stop()])
+    await this.#cluster?.remove()
+    this.#cluster = undefined
   }
 
   async #clusterFor({ args }: Step): Promise<Cluster> {
@@ -79,13 +88,19 @@ export class Runner {
       await this.#cluster?.remove()
       this.#cluster = new Cluster(args)
     }
-    await this.#cluster.start()
-    return this.#cluster
+    const cluster = this.#cluster
+    await cluster.start().catch((error: unknown) => {
+      cluster.isUsedUp = true
+      throw error
+    })
+    return cluster
   }
 }
 
 async function perform(world: World, { name, args }: Step): Promise<boolean> {
-  const { run, usesClaims, isSlow } = OPERATIONS[name]!
+  const { usesClaims, isSlow, options = {}, ...operation } = OPERATIONS[name]!
+  const isBesideGc = args['under-gc'] !== undefined && 'under-gc' in options
+  const run = isBesideGc ? whileCollecting(operation.run) : operation.run
   if (isSlow && !usesClaims && world.entries.every(({ owed }) => owed === NOTHING)) return false
   if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)
   if (!usesClaims) return await run(world, args)

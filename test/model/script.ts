@@ -8,7 +8,7 @@ export interface Step {
   readonly args: Args
 }
 
-/** The first step is `cluster`, with the options of `SETUP`. */
+/** The first step is `cluster`, with the options of `LAYOUTS` and `SETTINGS`. */
 export type Script = readonly Step[]
 
 export function formatStep({ name, args }: Step): string {

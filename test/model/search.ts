@@ -5,15 +5,17 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../tools/build-programs.ts'
-import { draw } from './draw.ts'
+import { stopItems } from './items.ts'
 import { isFailure, type Result, Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
+import { runSeeds } from './seeds.ts'
 import { shrink } from './shrink.ts'
 
 const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '10' },
     seed: { type: 'string', default: String(randomInt(2 ** 30)) },
+    jobs: { type: 'string', default: '2' },
     cluster: { type: 'string' },
     script: { type: 'string' },
     'keep-going': { type: 'boolean', default: false },
@@ -23,7 +25,7 @@ const { values } = parseArgs({
   }
 })
 
-function numberOf(option: 'minutes' | 'seed' | 'shrink-minutes' | 'patience'): number {
+function numberOf(option: 'minutes' | 'seed' | 'jobs' | 'shrink-minutes' | 'patience'): number {
   if (!/^\d+(\.\d+)?$/.test(values[option])) throw new Error(`--${option} must be a number, not "${values[option]}"`)
   return Number(values[option])
 }
@@ -32,28 +34,33 @@ const startMs = Date.now()
 const endMs = startMs + 60_000 * numberOf('minutes')
 const shrinkMs = 60_000 * numberOf('shrink-minutes')
 const say = (line: string): void => console.log(`${((Date.now() - startMs) / 1000).toFixed(1).padStart(7)} s  ${line}`)
-const runner = new Runner(1000 * numberOf('patience'), values.script === undefined ? undefined : say)
+const trace = values.script === undefined ? undefined : say
+const runners = Array.from(
+  { length: Math.max(1, numberOf('jobs')) },
+  () => new Runner(1000 * numberOf('patience'), trace)
+)
+const stopping = new AbortController()
+const close = async (): Promise<unknown> => await Promise.all([...runners.map((runner) => runner.close()), stopItems()])
 const setup = values.cluster === undefined ? undefined : parseScript(`cluster ${values.cluster}`)[0]!.args
 const verdicts = new Map<string, number>()
 const operations = new Map<string, number>()
 const count = (counts: Map<string, number>, key: string): unknown => counts.set(key, (counts.get(key) ?? 0) + 1)
 
-/** @returns whether it is a failure */
-async function report(title: string, result: Result): Promise<boolean> {
+async function report(title: string, result: Result, runner: Runner): Promise<void> {
   count(verdicts, result.verdict)
   for (const { name } of result.script.slice(1)) count(operations, name)
   say(`${title}: ${result.verdict} after ${result.script.length - 1} steps. ${result.message}`)
-  if (!isFailure(result)) return false
+  if (!isFailure(result)) return
+  if (!values['keep-going']) stopping.abort()
   process.exitCode = 1
   if (values.logs !== undefined) {
     mkdirSync(values.logs, { recursive: true })
     writeFileSync(join(values.logs, `${title.replace(' ', '-')}.log`), result.logs)
   }
   say(`  replay: --script '${formatScript(result.script)}'`)
-  if (shrinkMs === 0) return true
+  if (shrinkMs === 0) return
   const { script, message } = await shrink(runner, result, Date.now() + shrinkMs)
   say(`  shrunk: --script '${formatScript(script)}'\n${message}`)
-  return true
 }
 
 function printCounts(what: string, counts: Map<string, number>): void {
@@ -61,18 +68,17 @@ function printCounts(what: string, counts: Map<string, number>): void {
   console.log(`${total} ${what}: ${[...counts].map(([name, times]) => `${times} ${name}`).join(', ')}`)
 }
 
-for (const signal of ['SIGINT', 'SIGTERM'])
-  process.once(signal, () => void runner.close().finally(() => process.exit(125)))
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void close().finally(() => process.exit(125)))
 buildPrograms(process.env.QUORATE_CHECKOUT && resolve(process.env.QUORATE_CHECKOUT))
 try {
-  if (values.script !== undefined) await report('script', await runner.run(parseScript(values.script)))
-  else
-    for (let seed = numberOf('seed'); ; seed++) {
-      const hasFailed = await report(`seed ${seed}`, await runner.run(draw(seed, setup)))
-      if (Date.now() >= endMs || (hasFailed && !values['keep-going'])) break
-    }
+  if (values.script !== undefined)
+    await report('script', await runners[0]!.run(parseScript(values.script)), runners[0]!)
+  else {
+    const onResult = (seed: number, result: Result, runner: Runner) => report(`seed ${seed}`, result, runner)
+    await runSeeds({ runners, firstSeed: numberOf('seed'), setup, endMs, signal: stopping.signal, onResult })
+  }
 } finally {
-  await runner.close()
+  await close()
   printCounts('operations', operations)
   printCounts('sequences', verdicts)
 }

@@ -17,15 +17,19 @@ export async function shrink(runner: Pick<Runner, 'run'>, failure: Result, endMs
   const withoutOption = (key: string): Script =>
     best.script.map(({ name, args: { [key]: _, ...args } }) => ({ name, args }))
   const optionsOf = (script: Script): string[] =>
-    [...new Set(script.flatMap(({ args }) => Object.keys(args)))].filter((key) => key !== 'item' && key !== 'from')
+    [...new Set(script.flatMap(({ args }) => Object.keys(args)))].filter(
+      (key) => !['item', 'from', 'other'].includes(key)
+    )
 
-  await attempt(withoutOption('peers'))
+  await attempt([{ name: 'cluster', args: {} }, ...best.script.slice(1)])
   for (const name of new Set(best.script.slice(1).map((step) => step.name)))
     await attempt(best.script.filter((step) => step.name !== name))
   for (let size = Math.ceil(best.script.length / 3); size >= 1; size = Math.floor(size / 2))
     for (let at = best.script.length - size; at >= 1; at = Math.min(at, best.script.length) - size)
       await attempt(best.script.toSpliced(at, size))
-  for (const key of optionsOf(best.script)) await attempt(withoutOption(key))
+  // A client, a fixed list and a wrong clock each need their number of peers.
+  const needsPeers = (): boolean => ['client', 'fixed', 'clock'].some((key) => key in best.script[0]!.args)
+  for (const key of optionsOf(best.script)) if (key !== 'peers' || !needsPeers()) await attempt(withoutOption(key))
   for (let at = best.script.length - 1; at >= 1; at--) await attempt(best.script.toSpliced(at, 1))
   return best
 }

@@ -58,10 +58,19 @@ export class World {
   mayHaveLeftovers = false
   /** Whether a peer has been stopped, or has lost something. */
   hadFault = false
+  /** A rebuild takes long, so a sequence has only one. */
+  hadRebuild = false
+  /** The entries that a newer version has replaced. */
+  readonly replaced = new Set<Entry>()
+  /** Whether collections run beside the step, so that blocks without a claim may go at any moment. */
+  isCollecting = false
+  /** Ends the sequence without a verdict. */
+  readonly signal: AbortSignal | undefined
   readonly #items: Items
   readonly #entries = new Map<string, Entry>()
 
-  constructor(cluster: Cluster, items: Items, patienceMs: number, folder: string) {
+  constructor(cluster: Cluster, items: Items, patienceMs: number, folder: string, signal?: AbortSignal) {
+    this.signal = signal
     this.folder = folder
     this.cluster = cluster
     this.#items = items
@@ -78,7 +87,9 @@ export class World {
 
   /** Whether the cluster owes the content of all its pins. */
   get isComplete(): boolean {
-    return this.entries.every(({ owed, pin, mayStay }) => owed >= (mayStay ? ALL : pin.extent))
+    return this.entries.every(
+      ({ owed, pin, mayStay, superseded }) => owed >= (mayStay || superseded ? ALL : pin.extent)
+    )
   }
 
   async entry(name = 'a'): Promise<Entry> {
@@ -93,6 +104,7 @@ export class World {
     this.owners.clear()
     this.names.clear()
     this.feed = undefined
+    this.cluster.mirror?.orphan()
     for (const entry of this.entries) {
       entry.orphan()
       entry.disown()
@@ -113,6 +125,7 @@ export class World {
         const isFinal = error instanceof Undecided || (error instanceof Violation && error.isFinal)
         if (isFinal || performance.now() > endMs) throw error
       }
+      if (this.signal?.aborted) throw new Undecided('the time is up')
       await delay(pauseMs)
     }
   }
@@ -136,4 +149,9 @@ export class World {
 
 export function demand(isTrue: boolean, kind: string, message: string): asserts isTrue {
   if (!isTrue) throw new Violation(kind, message)
+}
+
+/** For a promise that waiting cannot make true. */
+export function demandNow(isTrue: boolean, kind: string, message: string): asserts isTrue {
+  if (!isTrue) throw new Violation(kind, message, true)
 }

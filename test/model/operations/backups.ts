@@ -16,6 +16,7 @@ import {
   targetOf
 } from '../backups.ts'
 import { UNFETCHABLE } from '../items.ts'
+import type { Entry } from '../model.ts'
 import { saveOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
 import { demand, type World } from '../world.ts'
@@ -53,8 +54,11 @@ interface Created {
 
 async function backUp(world: World, args: Args): Promise<boolean> {
   const { cluster, entries } = world
-  const pinned = entries.filter(({ claims }) => claims.size > 0)
-  if (!cluster.isWhole || entries.some(({ mayStay }) => mayStay)) return false
+  const pinned = entries.filter(({ claims, superseded }) => claims.size > 0 || superseded)
+  // The manual does not say which options a backup saves of a CID that is superseded and also pinned.
+  const isOpen = ({ mayStay, superseded, pin }: Entry): boolean =>
+    mayStay || (superseded !== undefined && (!superseded.isCertain || pin.extent > 0))
+  if (!cluster.isWhole || entries.some(isOpen)) return false
   if (pinned.length === 0 && !entries.some(({ isOwned }) => isOwned) && world.backups.at(-1)?.isEmpty !== false)
     return false
   if (args.damage) await damageTarget(world, args.damage)
@@ -69,7 +73,9 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   // An earlier backup may supply what the cluster lacks. The restore at the end shows whether the promise is true.
   const pins = new Map(
     pinned.map((entry) => {
-      const { item, claims, owed, pin } = entry
+      const { item, owed, superseded } = entry
+      const pin = superseded?.claim ?? entry.pin
+      const claims = superseded ? new Map([['operator', pin] as const]) : entry.claims
       const isMissing = made.missing.some(({ cid }) => cid === item.cid)
       demand(isMissing || item.name !== UNFETCHABLE, 'false-backup', said)
       demand(!isMissing || owed < pin.extent || world.hadFault, 'backup-lacks', said)
@@ -160,7 +166,8 @@ export const backupOperations: Operations = {
     async run(world, { scheduled }) {
       const { cluster } = world
       if (world.backups.length === 0) return false
-      await Promise.all([...cluster.peers].map((peer) => cluster.forget(peer)))
+      await Promise.all(cluster.peers.map(({ daemon }) => daemon.stop('SIGKILL')))
+      await cluster.rebuildServers()
       world.clear()
       await cluster.start()
       if (scheduled) await backUp(world, {})

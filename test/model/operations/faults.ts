@@ -20,7 +20,7 @@ async function stop(world: World, peer: Peer, { kill }: Args): Promise<void> {
 }
 
 async function start(world: World, peer: Peer): Promise<void> {
-  await peer.daemon.start().ready()
+  await peer.start()
   await world.eventually(() => world.cluster.pins())
 }
 
@@ -33,8 +33,8 @@ export const faultOperations: Operations = {
     async run(world, args) {
       const { cluster } = world
       const peer = cluster.peer(args.peer)
-      const others = cluster.running.filter((other) => other !== peer)
-      if (args.lose === 'raft' && others.length < 2) return false
+      const others = cluster.servers.filter((other) => other !== peer && other.isRunning)
+      if (args.lose === 'raft' && (peer.isClient || others.length < 2)) return false
       await stop(world, peer, args)
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
       // A peer that loses its tracker does not release the content that it kept for the trash.
@@ -50,8 +50,13 @@ export const faultOperations: Operations = {
     args: { peer: PEER },
     options: { kill: FLAG },
     async run(world, args) {
-      if (world.cluster.running.length < 3) return false
-      await stop(world, world.cluster.peer(args.peer), args)
+      const { cluster } = world
+      const peer = cluster.peer(args.peer)
+      const canSpareServer = cluster.servers.filter(({ isRunning }) => isRunning).length === 3
+      if (!peer.isRunning || !(peer.isClient || canSpareServer)) return false
+      // Of one right and one wrong clock, neither is that of the majority.
+      if (cluster.hasSkewedServer && peer.skewMs === 0) return false
+      await stop(world, peer, args)
       await world.eventually(() => world.cluster.pins())
       return true
     }
@@ -108,7 +113,8 @@ export const faultOperations: Operations = {
     async run(world, args) {
       const { cluster } = world
       const peer = cluster.peer(args.peer)
-      if (cluster.peers.length === 2 || !cluster.isWhole || world.entries.length === 0) return false
+      const hasSuccession = peer.isClient || cluster.peers.length === 1 || cluster.servers.length === 3
+      if (!hasSuccession || cluster.hasSkewedServer || !cluster.isWhole || world.entries.length === 0) return false
       if (peer.disks.length === 0) await harm(world, peer, world.blocks)
       world.hadFault = true
       await cluster.forget(peer)
@@ -116,9 +122,10 @@ export const faultOperations: Operations = {
       else {
         world.names.clear()
         world.owners.clear()
+        cluster.mirror?.orphan()
         for (const entry of world.entries) entry.orphan()
       }
-      await cluster.join(peer.disks)
+      await cluster.join(peer.disks, peer.isClient)
       return true
     }
   }

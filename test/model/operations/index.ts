@@ -3,23 +3,31 @@
 import { untilExpired } from '../expiry.ts'
 import type { Args } from '../script.ts'
 import { backupOperations } from './backups.ts'
+import { datacenterOperations } from './datacenters.ts'
 import { faultOperations } from './faults.ts'
 import { nameOperations } from './names.ts'
 import type { Operations } from './operation.ts'
+import { overlapOperations } from './overlaps.ts'
+import { ownerReplaceOperations } from './owner-replace.ts'
 import { ownerOperations } from './owners.ts'
 import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
+import { replaceOperations } from './replace.ts'
 import { restoreOperations } from './restore.ts'
 import { takedownOperations } from './takedown.ts'
 import { undoOperations } from './undo.ts'
 
 export const OPERATIONS: Operations = {
   ...pinOperations,
+  ...replaceOperations,
+  ...overlapOperations,
+  ...datacenterOperations,
   ...undoOperations,
   ...backupOperations,
   ...restoreOperations,
   ...nameOperations,
   ...ownerOperations,
+  ...ownerReplaceOperations,
   ...takedownOperations,
   ...peerOperations,
   ...faultOperations,
@@ -31,6 +39,8 @@ export interface Feature {
   readonly operations?: readonly string[]
   /** Options of any operation. A sequence without their feature rarely has them. */
   readonly options?: readonly string[]
+  /** Whether its sequences also have the later versions of the item `a`. */
+  readonly hasVersions?: boolean
   /** How often a cluster with this setup gets the feature, relative to the others. @default 1 */
   readonly weight?: (setup: Args) => number
 }
@@ -43,14 +53,22 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 12) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
-  pins: { operations: ['pin', 'pin-update', 'pin-import'], options: ['direct', 'merge'] },
+  pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
   marks: { operations: ['pin'], options: ['mark'] },
   expiry: { operations: ['await-expiry', 'protect'], options: ['expire'], weight: () => 3 },
   protection: { operations: ['protect', 'unprotect'], options: ['protect'] },
-  trash: { operations: ['rm', 'rm', 'restore', 'restore'], weight: ({ peers }) => (peers ? 4 : 8) },
-  purges: { operations: ['rm', 'restore', 'purge'], options: ['all'] },
+  trash: {
+    operations: ['rm', 'rm', 'restore', 'restore', 'pin'],
+    options: ['direct'],
+    weight: ({ peers }) => (peers ? 4 : 8)
+  },
+  purges: { operations: ['rm', 'restore', 'purge'], options: ['all'], weight: () => 2 },
   blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 2 },
-  versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'], weight: () => 2 },
+  versions: {
+    operations: ['publish', 'publish', 'publish-both', 'rollback', 'name-rm'],
+    options: ['by-cid'],
+    weight: () => 5
+  },
   owners: {
     operations: [
       'owner-add',
@@ -63,7 +81,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       'owner-expire',
       'owner-rm'
     ],
-    options: ['direct'],
+    options: ['direct', 'purge-trash'],
     weight: () => 5
   },
   quotas: {
@@ -80,7 +98,57 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     options: ['quota', 'max-pins', 'max-copies'],
     weight: () => 3
   },
-  follows: { operations: ['follow', 'unfollow'] },
+  follows: { operations: ['follow', 'follow', 'unfollow'], options: ['late'], hasVersions: true },
+  replaces: {
+    operations: ['replace', 'replace', 'replace', 'supply', 'restore'],
+    options: ['partly'],
+    hasVersions: true,
+    weight: () => 8
+  },
+  updates: {
+    operations: ['replace', 'replace', 'pin-update', 'pin-update', 'owner-add'],
+    options: ['expire'],
+    weight: () => 3
+  },
+  ownerReplaces: {
+    operations: [
+      'owner-add',
+      'owner-replace',
+      'owner-replace',
+      'owner-unpin',
+      'owner-restore',
+      'owner-purge',
+      'owner-rm'
+    ],
+    options: ['tight', 'late'],
+    hasVersions: true,
+    weight: () => 4
+  },
+  overlaps: {
+    operations: ['add-slowly', 'add-slowly', 'add-no-pin', 'pin', 'rm', 'purge'],
+    options: ['under-gc', 'on'],
+    weight: () => 8
+  },
+  renewals: { operations: ['renew-many'], weight: () => 3 },
+  mirrors: {
+    operations: ['mirror-stop', 'mirror-start', 'mirror-rule', 'mirror-pin', 'mirror-rm', 'mirror-gc'],
+    options: ['gold'],
+    weight: ({ mirror }) => (mirror ? 25 : 0)
+  },
+  protectedExpiry: {
+    operations: ['protect', 'await-expiry'],
+    options: ['expire', 'protect'],
+    weight: ({ mirror }) => (mirror ? 10 : 1)
+  },
+  rebuilds: {
+    operations: ['rebuild'],
+    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed ? 25 : 10) : 0)
+  },
+  clocks: {
+    operations: ['rm', 'restore', 'transfer', 'await-expiry'],
+    options: ['expire'],
+    weight: ({ clock }) => (clock ? 20 : 0)
+  },
   parts: { operations: ['add-part', 'add-part', 'add-part'] },
   backups: { operations: ['backup', 'rm-all', 'restore-backup'], options: ['direct', 'age'], weight: () => 2 },
   pruning: {
@@ -100,7 +168,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
   members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
-  crashes: { operations: ['restart', 'stop', 'check-reports'], options: ['kill', 'lose'] },
+  crashes: { operations: ['restart', 'restart', 'stop', 'check-reports'], options: ['kill', 'lose'], weight: () => 4 },
   disks: {
     operations: ['restart', 'toggle-disk', 'gc'],
     options: ['lose', 'unmount'],
@@ -109,7 +177,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   space: { operations: ['drain-disk', 'auto-gc'], weight: ({ disks }) => (disks ? 1 : 0) },
   newNode: {
     operations: ['lose-folder', 'auto-gc', 'auto-gc', 'collect-unknown'],
-    weight: ({ disks, peers }) => (disks && peers !== '2' ? 4 : 0)
+    weight: ({ disks, peers }) => (disks ? { 1: 12, 2: 0, 3: 4 }[Number(peers ?? 1)]! : 0)
   },
   damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 8 : 1) },
   losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] },

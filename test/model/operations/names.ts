@@ -2,9 +2,10 @@
 
 import type { NameVersions } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
-import { isObtainable, untilStored } from '../copies.ts'
+import { isObtainable, readCopies, untilStored } from '../copies.ts'
+import { checkContent } from '../judge.ts'
 import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
-import { demand, type World } from '../world.ts'
+import { demand, demandNow, type World } from '../world.ts'
 import { COPIES, FLAG, ITEM, lacksPeers, type Operations, PEER, pinOptions } from './operation.ts'
 import { upload } from './pins.ts'
 
@@ -52,6 +53,22 @@ async function pointFeed(world: World, entry: Entry): Promise<boolean> {
   return true
 }
 
+/** Points the followed name to content that arrives only after a collection. The older content must survive that. */
+async function followLate(world: World, old: Entry, entry: Entry): Promise<void> {
+  const client = world.cluster.client()
+  const { cid, name } = entry.item
+  await world.request(false, () => client.names.publish('feed', cid, { ttlMs: 1000 }))
+  world.feed = entry
+  await world.eventually(async () => {
+    const isClaimed = (await client.claims(cid)).claims.some(({ holder }) => holder === 'follow')
+    demand(isClaimed, 'not-followed', `the follow has no claim on ${name}`)
+  }, 2 * LOOKUP_MS)
+  await client.repoGc()
+  const copiesOf = await readCopies(world, [...old.item.blocks, ...entry.item.blocks])
+  if (entry.item.blocks.some((block) => copiesOf(block).length === 0)) checkContent(world, old, copiesOf)
+  await world.request(false, () => upload(client, entry, { noPin: true }))
+}
+
 export const nameOperations: Operations = {
   publish: {
     usesClaims: true,
@@ -76,6 +93,41 @@ export const nameOperations: Operations = {
       )
       entry.claim('version', await claimOn(world, entry, claim))
       entry.store(ALL)
+      dropVersions(world, list)
+      return true
+    }
+  },
+
+  /** Publishes two versions at the same time. Whichever comes first, the list has room for both. */
+  'publish-both': {
+    usesClaims: true,
+    args: { item: ITEM, other: ITEM, at: PEER },
+    async run(world, args) {
+      const { cluster } = world
+      const both = [await world.entry(args.item), await world.entry(args.other)]
+      if (both[0] === both[1] || both.some((entry) => lacksPeers(world, entry, ONE_COPY))) return false
+      await pathOf(world, 'site')
+      for (const { item } of both)
+        await world.request(false, () => collect(cluster.client().versions.upload('site', item.sources, item.encoding)))
+      await Promise.all(
+        both.map(({ item }, at) =>
+          world.request(false, () =>
+            cluster.client(at === 0 ? args.at : '1').versions.publish('site', item.cid, { keep: 2 })
+          )
+        )
+      )
+      await cluster.pins()
+      const list = await cluster.client().versions.list('site')
+      for (const entry of both) {
+        const { cid, name } = entry.item
+        demandNow(
+          list.versions.some((it) => it.cid === cid),
+          'unpinned',
+          `${name} was published, and is no version`
+        )
+        entry.claim('version', ONE_COPY)
+        entry.store(ALL)
+      }
       dropVersions(world, list)
       return true
     }
@@ -108,13 +160,16 @@ export const nameOperations: Operations = {
     isSlow: true,
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: COPIES,
+    options: { ...COPIES, late: FLAG },
     async run(world, args) {
       const entry = await world.entry(args.item)
       const [old] = holding(world, 'follow')
       const { options, claim } = pinOptions(world, args)
       const wanted = old === undefined ? claim : world.followOptions
-      if (old === entry || lacksPeers(world, entry, wanted) || !(await pointFeed(world, entry))) return false
+      if (old === entry || lacksPeers(world, entry, wanted)) return false
+      const isLate = args.late !== undefined && old !== undefined && world.harmed.size === 0
+      if (isLate) await followLate(world, old, entry)
+      else if (!(await pointFeed(world, entry))) return false
       const { follows } = world.cluster.client(args.at)
       const path = await pathOf(world, 'feed')
       if (old === undefined) await world.request(false, () => follows.add(path, options))

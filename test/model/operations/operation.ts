@@ -1,6 +1,7 @@
 /** The shape of an operation, and the options that several of them have. */
 
 import type { PinOptions } from '@quorate/client'
+import { GOLD } from '../mirror.ts'
 import { ALL, type Claim, type Entry, ROOT } from '../model.ts'
 import type { Args } from '../script.ts'
 import type { World } from '../world.ts'
@@ -24,10 +25,13 @@ export const ITEM: readonly string[] = []
 export const PEER = ['1', '2', '3']
 export const FLAG = ['yes']
 
+/** Collections run beside the step. The number is the head start of the first one in milliseconds, and `long` makes that one take long. */
+export const UNDER_GC = { 'under-gc': ['0', '10', 'long', 'long'] }
 export const COPIES = { copies: ['1', '1', '1', '2', '2', '1-2', '2-3'], on: PEER }
 export const PIN_OPTIONS = {
   ...COPIES,
   expire: ['soon', 'soon', 'late'],
+  gold: FLAG,
   protect: FLAG,
   mark: ['shard-of', 'managed-by-quorate', 'car-parts-until', 'mirrored-from', 'name']
 }
@@ -47,6 +51,7 @@ export function pinOptions(world: World, args: Args): { options: Partial<PinOpti
     ...(args.direct && { mode: 'direct' }),
     ...(expireAtMs && { expireAtMs }),
     ...(args.protect && { protected: true }),
+    ...(args.gold && { name: GOLD }),
     ...(args.mark && { name: `part of ${cid}`, metadata: { [args.mark]: marks[args.mark] ?? 'true' } })
   }
   const claim: Claim = {

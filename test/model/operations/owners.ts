@@ -7,11 +7,11 @@ import { UNFETCHABLE } from '../items.ts'
 import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
 import type { Args } from '../script.ts'
-import { demand, Violation, type World } from '../world.ts'
+import { demand, demandNow, Violation, type World } from '../world.ts'
 import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, pinOptions } from './operation.ts'
 import { upload } from './pins.ts'
 
-const OWNER = ['x', 'x', 'y']
+export const OWNER = ['x', 'x', 'y']
 /** In bytes, `a` has a little more than 1,000,000 and `ab` than 1,300,000. */
 const LIMITS = {
   quota: ['0', '1000', '1100000', '1400000', '2400000'],
@@ -25,7 +25,7 @@ const limitsOf = (args: Args, former?: OwnerLimits): OwnerLimits => ({
   maxCopies: Number(args['max-copies'] ?? former?.maxCopies ?? 0)
 })
 
-interface Acting {
+export interface Acting {
   readonly world: World
   readonly owner: string
   readonly client: QuorateClient
@@ -33,7 +33,7 @@ interface Acting {
 }
 
 /** An operation of an owner on an item. It creates the owner if that is missing, and compares all owners with the model afterwards. */
-function ofOwner(more: Partial<Operation>, run: (acting: Acting, args: Args) => Promise<boolean>): Operation {
+export function ofOwner(more: Partial<Operation>, run: (acting: Acting, args: Args) => Promise<boolean>): Operation {
   return {
     usesClaims: true,
     args: { owner: OWNER, item: ITEM, at: PEER },
@@ -50,7 +50,7 @@ function ofOwner(more: Partial<Operation>, run: (acting: Acting, args: Args) => 
   }
 }
 
-async function setLimits(world: World, args: Args): Promise<boolean> {
+export async function setLimits(world: World, args: Args): Promise<boolean> {
   const { owner = 'x' } = args
   const former = world.owners.get(owner)
   const limits = limitsOf(args, former)
@@ -65,9 +65,10 @@ async function setLimits(world: World, args: Args): Promise<boolean> {
 function excess({ world, owner, entry }: Acting, bytes: number, isPin: boolean): { must: boolean; may: boolean } {
   const { quotaBytes, maxPins } = world.owners.get(owner)!
   const [used, holding] = [usageOf(world, owner), entry.holding(owner)]
-  const exceeds = (added: number): boolean => quotaBytes > 0 && added > 0 && used.bytes + added > quotaBytes
-  const must = exceeds(bytes - holding.bytes) || (isPin && holding.pins === 0 && maxPins > 0 && used.pins >= maxPins)
-  return { must, may: must || exceeds(bytes) }
+  const exceeds = (before: number, added: number): boolean => quotaBytes > 0 && added > 0 && before + added > quotaBytes
+  const must =
+    exceeds(used.least, bytes - holding.bytes) || (isPin && holding.pins === 0 && maxPins > 0 && used.pins >= maxPins)
+  return { must, may: must || exceeds(used.most, bytes) }
 }
 
 /** What is refused must not depend on other holders. @returns whether it was accepted */
@@ -131,25 +132,37 @@ export const ownerOperations: Operations = {
   /** Also creates the owner. */
   'owner-set': { args: { owner: OWNER, at: PEER }, options: LIMITS, run: setLimits },
 
-  'owner-rm': ofOwner({ args: { owner: OWNER, at: PEER } }, async ({ world, owner }, args) => {
-    await allowShardsToStay(world)
-    const isInUse = usageOf(world, owner).pins > 0
-    const isRemoved = await world.request(false, () =>
-      world.cluster
-        .client(args.at)
-        .ownerRemove(owner)
-        .then(
-          () => true,
-          (error: unknown) =>
-            error instanceof ApiError && error.code === 'owner-in-use' ? false : Promise.reject(error)
-        )
-    )
-    demand(isRemoved === !isInUse, 'owners', `${owner} ${isInUse ? 'was removed with its pins' : 'cannot be removed'}`)
-    if (isInUse) return true
-    world.owners.delete(owner)
-    for (const entry of world.entries) entry.changeFor(owner, () => entry.holdings.delete(owner))
-    return true
-  }),
+  'owner-rm': ofOwner(
+    { args: { owner: OWNER, at: PEER }, options: { 'purge-trash': FLAG } },
+    async ({ world, owner }, args) => {
+      const { cluster, entries } = world
+      await allowShardsToStay(world)
+      const keepsContent = entries.some(({ holdings }) => holdings.get(owner)?.claims.length)
+      const hasPins = usageOf(world, owner).pins > 0
+      const isInUse = hasPins || (keepsContent && !args['purge-trash'])
+      const options = { purgeTrash: args['purge-trash'] !== undefined, signal: AbortSignal.timeout(60_000) }
+      const isRemoved = await world.request(false, () =>
+        cluster
+          .client(args.at)
+          .ownerRemove(owner, options)
+          .then(
+            () => true,
+            (error: unknown) =>
+              error instanceof ApiError && error.code === 'owner-in-use' ? false : Promise.reject(error)
+          )
+      )
+      const what = hasPins ? 'its pins' : 'the content of its trash or its uploads'
+      demandNow(
+        isRemoved === !isInUse,
+        'owners',
+        `${owner} ${isInUse ? `was removed with ${what}` : 'cannot be removed'}`
+      )
+      if (isInUse) return true
+      world.owners.delete(owner)
+      for (const entry of world.entries) entry.changeFor(owner, () => entry.holdings.delete(owner))
+      return true
+    }
+  ),
 
   'owner-add': ofOwner({ options: { copies: COPIES.copies, car: FLAG, 'no-pin': FLAG } }, async (acting, args) => {
     const { client, entry } = acting
@@ -214,12 +227,15 @@ export const ownerOperations: Operations = {
     demand(removed !== undefined, 'not-in-trash', `${name} was removed by ${owner}`)
     const { copies } = claimOf(removed.pin)
     const isThere = await isObtainable(world, entry, listed.extent)
-    const { must } = excess(acting, listed.bytes, true)
+    const { must, may } = excess(acting, listed.bytes, true)
+    // A replaced version counts in full again when it is restored.
+    const grows = entry.holding(owner).counted.least < entry.holding(owner).bytes
+    const isInDoubt = usageOf(world, owner).least < usageOf(world, owner).most
     const [outcome] = (await world.request(false, () => collect(client.restorePins({ cids: [cid] })))) ?? []
     if (outcome?.error !== '') {
       const lacksPeers = !cluster.isWhole || (copies === Infinity ? 1 : copies) > cluster.takers.length
       demand(
-        must || lacksPeers || cluster.takers.length < cluster.peers.length,
+        must || (may && (grows || isInDoubt)) || lacksPeers || cluster.takers.length < cluster.peers.length,
         'refused',
         `${name} was not restored: ${outcome?.error}`
       )

@@ -7,7 +7,7 @@ import { harm, readCopies } from '../copies.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
 import { demand, Undecided } from '../world.ts'
-import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
+import { FLAG, ITEM, type Operations, PEER, UNDER_GC } from './operation.ts'
 
 /** A move may be stuck with reason. The user then interrupts the command, and goes on. */
 const MOVE_MS = 8000
@@ -78,11 +78,13 @@ export const peerOperations: Operations = {
   drain: {
     isSlow: true,
     args: { peer: PEER, at: PEER },
-    async run({ cluster }, args) {
+    options: UNDER_GC,
+    async run({ cluster, entries }, args) {
       const peer = cluster.peer(args.peer)
       const client = cluster.client(args.at)
       if (peer.isDrained || cluster.takers.length < 2) return false
       peer.isDrained = true
+      for (const { keepers } of entries) keepers.delete(peer.daemon.id)
       try {
         for await (const { stuck } of client.peerDrain(peer.daemon.id, { signal: AbortSignal.timeout(MOVE_MS) }))
           if (stuck > 0) break
@@ -135,7 +137,9 @@ export const peerOperations: Operations = {
       const { cluster } = world
       const peer = cluster.peer(args.peer)
       const others = cluster.peers.filter((other) => other !== peer)
-      if (others.length === 0 || !others.every(({ isRunning }) => isRunning) || peer.missingDisk) return false
+      if (others.every(({ isClient }) => isClient) || cluster.hasSkewedServer) return false
+      if (!others.every(({ isRunning }) => isRunning) || peer.missingDisk) return false
+      for (const { keepers } of world.entries) keepers.delete(peer.daemon.id)
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
       const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
@@ -146,7 +150,8 @@ export const peerOperations: Operations = {
         return true
       }
       // A warning excuses the loss of kept content, but not that of a pin.
-      if (stderr !== '') for (const entry of world.entries) if (entry.owed > entry.pin.extent) entry.destroy()
+      if (stderr !== '')
+        for (const entry of world.entries) if (entry.owed > Math.max(entry.pin.extent, entry.awaiting)) entry.destroy()
       await cluster.forget(peer)
       return true
     }
@@ -156,6 +161,18 @@ export const peerOperations: Operations = {
     async run({ cluster }) {
       if (cluster.peers.length === 3 || !cluster.isWhole) return false
       await cluster.join()
+      return true
+    }
+  },
+
+  transfer: {
+    args: { peer: PEER },
+    async run(world, args) {
+      const { cluster } = world
+      const { daemon } = cluster.peer(args.peer, cluster.servers)
+      if (cluster.servers.length < 2 || !cluster.isWhole) return false
+      await daemon.ctl('peers', 'transfer', daemon.id)
+      await world.eventually(() => cluster.pins())
       return true
     }
   },

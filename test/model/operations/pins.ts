@@ -2,13 +2,23 @@
 
 import type { AddOptions, AddSource, QuorateClient } from '@quorate/client'
 import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
-import { isObtainable, untilStored } from '../copies.ts'
+import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
 import { ALL, type Entry, ONE_COPY } from '../model.ts'
 import { demand } from '../world.ts'
-import { COPIES, FLAG, ITEM, lacksPeers, type Operations, PEER, PIN_OPTIONS, pinOptions } from './operation.ts'
+import {
+  COPIES,
+  FLAG,
+  ITEM,
+  lacksPeers,
+  type Operations,
+  PEER,
+  PIN_OPTIONS,
+  pinOptions,
+  UNDER_GC
+} from './operation.ts'
 
-const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
+export const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
   { path: 'file.car', content: archive([item.cid], blocks) }
 ]
 
@@ -26,7 +36,7 @@ export const pinOperations: Operations = {
   add: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG },
+    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG, ...UNDER_GC },
     async run(world, args) {
       const entry = await world.entry(args.item)
       // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
@@ -40,7 +50,8 @@ export const pinOperations: Operations = {
       // Options may contradict the pin that exists. Content that an owner has in one piece stays so.
       const mayRefuse =
         entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || lacksPeers(world, entry, claim)
-      if (await world.request(mayRefuse, () => upload(world.cluster.client(args.at), entry, { ...options, ...how }))) {
+      const send = () => upload(world.cluster.client(args.at), entry, { ...options, ...how })
+      if (await world.request(mayRefuse, () => (world.isCollecting ? watchUpload(world, entry, send) : send()))) {
         entry.claim('operator', claim)
         entry.store(ALL)
       } else world.mayHaveLeftovers ||= args.shard !== undefined
@@ -81,7 +92,7 @@ export const pinOperations: Operations = {
   pin: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, direct: FLAG },
+    options: { ...PIN_OPTIONS, direct: FLAG, ...UNDER_GC },
     async run(world, args) {
       const entry = await world.entry(args.item)
       const { options, claim } = pinOptions(world, args)
@@ -92,29 +103,6 @@ export const pinOperations: Operations = {
       const wasOwed = entry.owed >= entry.pin.extent
       entry.claim('operator', claim)
       if (isThere && (wasOwed || claim.extent === ALL)) await untilStored(world, entry)
-      return true
-    }
-  },
-
-  'pin-update': {
-    usesClaims: true,
-    args: { from: ITEM, item: ITEM, at: PEER },
-    async run(world, args) {
-      const [from, entry] = [await world.entry(args.from), await world.entry(args.item)]
-      const claim = from.claims.get('operator')
-      const isPlain = ({ claims, mayStay }: Entry): boolean => !mayStay && claims.size === +claims.has('operator')
-      if (claim === undefined || from === entry || !isPlain(from) || !isPlain(entry)) return false
-      const isThere = await isObtainable(world, entry, claim.extent)
-      const client = world.cluster.client(args.at)
-      const pin = await world.request(true, () => client.pin(entry.item.cid, { pinUpdate: from.item.cid }))
-      if (pin === undefined) return true
-      // The manual does not say whether these two are among the copied options.
-      entry.claim('operator', {
-        ...claim,
-        expiresAtMs: pin.expireAtMs ?? Infinity,
-        isProtected: pin.protected === true
-      })
-      if (isThere) await untilStored(world, entry)
       return true
     }
   },
@@ -179,17 +167,20 @@ export const pinOperations: Operations = {
     async run(world, args) {
       const entry = await world.entry(args.item)
       if (entry.claims.size === 0) {
-        // The operators cannot end the claim of an owner.
-        if (!entry.isOwned || entry.mayStay) return false
+        // The operators cannot end the claim of an owner, or a superseded one.
+        if ((!entry.isOwned && entry.superseded === undefined) || entry.mayStay) return false
         await world.request(true, () => world.cluster.client(args.at).unpin(entry.item.cid))
         return true
       }
       const { isProtected } = entry.pin
+      const holders = await holdersToKeep(world, entry)
       const removed = await world.request(isProtected, () => world.cluster.client(args.at).unpin(entry.item.cid))
       demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)
       if (isProtected) return true
       entry.mayStay = false
+      entry.doubtSuperseded()
       entry.release(...entry.claims.keys())
+      if (entry.kept === ALL) for (const { daemon } of holders) entry.keepers.add(daemon.id)
       return true
     }
   },

@@ -15,7 +15,8 @@ import { upload } from './pins.ts'
 /** The milliseconds from the request to the kill. An erasure takes about as long as the last. */
 const INTERRUPT = ['5', '20', '50', '100', '200']
 
-const isNeeded = (entry: Entry): boolean => entry.mayStay || entry.pin.extent + entry.kept + entry.inherited > NOTHING
+const isNeeded = (entry: Entry): boolean =>
+  entry.mayStay || entry.superseded !== undefined || entry.pin.extent + entry.kept + entry.inherited > NOTHING
 
 /** Kills the asked peer during a request, and starts it again. @returns the answer, if it came before */
 async function interrupted<T>(world: World, peer: Peer, afterMs: string, request: Promise<T>): Promise<T | undefined> {
@@ -23,7 +24,7 @@ async function interrupted<T>(world: World, peer: Peer, afterMs: string, request
   await delay(Number(afterMs))
   world.hadFault = true
   await peer.daemon.stop('SIGKILL')
-  await peer.daemon.start().ready()
+  await peer.start()
   await world.eventually(() => world.cluster.pins())
   return await answer
 }

@@ -5,12 +5,13 @@ import { isObtainable, untilStored } from '../copies.ts'
 import { ALL, ROOT } from '../model.ts'
 import { allowShardsToStay } from '../owners.ts'
 import { demand } from '../world.ts'
-import { FLAG, ITEM, lacksPeers, type Operations, PEER } from './operation.ts'
+import { FLAG, ITEM, lacksPeers, type Operations, PEER, UNDER_GC } from './operation.ts'
 
 export const undoOperations: Operations = {
   restore: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
+    options: UNDER_GC,
     async run(world, args) {
       const entry = await world.entry(args.item)
       const { name, cid } = entry.item

@@ -1,0 +1,163 @@
+/** Operations that overlap in time. Each is built so that the manual promises the same result for every order of its parts. */
+
+import { randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AddSource } from '@quorate/client'
+import { collect } from '../../../packages/ipfs/test/blocks.ts'
+import { inlineCid } from '../../e2e/support/content.ts'
+import { until } from '../../e2e/support/daemon.ts'
+import { watchUpload } from '../copies.ts'
+import { GOLD } from '../mirror.ts'
+import { mirroredPins, untilFollowed } from '../mirroring.ts'
+import { ALL } from '../model.ts'
+import type { Args } from '../script.ts'
+import { demand, demandNow, type World } from '../world.ts'
+import { COPIES, FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, pinOptions } from './operation.ts'
+import { peerOperations } from './peers.ts'
+import { pinOperations } from './pins.ts'
+import { undoOperations } from './undo.ts'
+
+/** A collection of this many small blocks takes longer than a step. */
+const BALLAST_BLOCKS = 3000
+/** A slow upload pauses before this many last bytes. */
+const LAST_BYTES = 500
+/** The number of pins of `renew-many`. */
+const CROWD = 30
+
+/** The option `under-gc`: all peers collect garbage again and again while an operation runs. */
+export function whileCollecting(run: Operation['run']): Operation['run'] {
+  return async (world, args) => {
+    const { cluster } = world
+    // A collection waits half a minute for each block that a pin has lost.
+    if (world.harmed.size > 0 || !cluster.isWhole) return await run(world, args)
+    const isLong = args['under-gc'] === 'long'
+    const { client } = cluster.peer(args.at).daemon
+    if (isLong) {
+      const ballast = [{ path: 'ballast', content: randomBytes(32 * BALLAST_BLOCKS) }]
+      await collect(client.add(ballast, { noPin: true, chunker: 'size-32', rawLeaves: true })).catch(() => undefined)
+    }
+    world.isCollecting = true
+    const collecting = cluster.peers.map(async ({ daemon }) => {
+      while (world.isCollecting) await daemon.client.repoGc({ local: true }).catch(() => delay(50))
+    })
+    try {
+      await delay(isLong ? 5 : Number(args['under-gc']))
+      return await run(world, args)
+    } finally {
+      world.isCollecting = false
+      await Promise.all(collecting)
+    }
+  }
+}
+
+/** What happens while an upload pauses. */
+const INTERRUPTIONS: Readonly<Record<string, (world: World, args: Args) => Promise<unknown>>> = {
+  gc: (world) => peerOperations.gc!.run(world, {}),
+  'block-rm': peerOperations['block-rm']!.run,
+  /** The upload may rely on the blocks of a pin that goes meanwhile. */
+  async 'rm-all'(world) {
+    for (const { item } of world.entries) await pinOperations.rm!.run(world, { item: item.name })
+    await undoOperations.purge!.run(world, { all: 'yes' })
+    await peerOperations.gc!.run(world, {})
+  }
+}
+
+let crowds = 0
+
+export const overlapOperations: Operations = {
+  /** An upload that pauses before its last bytes, once the peer has stored its first blocks. */
+  'add-slowly': {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER, meanwhile: ['gc', 'gc', 'block-rm', 'rm-all'] },
+    options: { ...COPIES, shard: FLAG },
+    async run(world, args) {
+      const { cluster } = world
+      const entry = await world.entry(args.item)
+      const { sources, encoding, blocks, cid } = entry.item
+      const { options, claim } = pinOptions(world, args)
+      const interrupt = INTERRUPTIONS[args.meanwhile ?? 'gc']!
+      if (blocks.length < 3 || lacksPeers(world, entry, claim) || world.harmed.size > 0) return false
+      // Otherwise the upload has nothing to lose.
+      if (entry.owed === ALL && args.meanwhile !== 'rm-all') return false
+      const peer = cluster.peer(args.at)
+      const [paused, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      async function* slowly(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+        yield bytes.subarray(0, -LAST_BYTES)
+        paused.resolve()
+        await resumed.promise
+        yield bytes.subarray(-LAST_BYTES)
+      }
+      const slow = sources.map(
+        (source, at): AddSource => (at > 0 ? source : { ...source, content: slowly(source.content as Uint8Array) })
+      )
+      const shard = args.shard && { shard: true, shardSizeBytes: 2 ** 20 }
+      const adding = collect(cluster.client(args.at).add(slow, { ...encoding, ...options, ...shard }))
+      await Promise.race([paused.promise, adding.catch(() => undefined)])
+      try {
+        const hasBegun = async () => (await Promise.all(blocks.map((block) => peer.read(block.cid)))).some(Boolean)
+        await until('the peer has a block of the upload', hasBegun, 1000, 20).catch(() => undefined)
+        await interrupt(world, args)
+      } finally {
+        resumed.resolve()
+      }
+      const mayRefuse = entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || world.hadFault
+      const added = await world.request(mayRefuse, () => watchUpload(world, entry, () => adding))
+      if (added === undefined) {
+        world.mayHaveLeftovers ||= args.shard !== undefined
+        return true
+      }
+      demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
+      entry.claim('operator', claim)
+      entry.store(ALL)
+      return true
+    }
+  },
+
+  /** Many small pins expire together, and are pinned again for good while the leader removes them. All of them must be there afterwards, also in a mirror. */
+  'renew-many': {
+    isSlow: true,
+    args: { at: PEER },
+    async run(world, args) {
+      const { cluster } = world
+      const { mirror } = cluster
+      if (!cluster.isWhole) return false
+      const client = cluster.client(args.at)
+      const cids = Array.from({ length: CROWD }, (_, at) => inlineCid(2 ** 31 + CROWD * crowds + at))
+      crowds++
+      const missingIn = (pins: readonly { cid: string }[]) => cids.filter((cid) => !pins.some((it) => it.cid === cid))
+      const expireAtMs = 1000 * Math.ceil((Date.now() + 500) / 1000)
+      const pinAll = (options: object) =>
+        world.request(false, () => collect(client.pinMany(cids.map((cid) => ({ cid, name: GOLD, ...options })))))
+      await pinAll({ expireAtMs })
+      await until('the time has come', () => Date.now() >= expireAtMs, 5000, 10)
+      const hasBegun = async () => missingIn(await collect(cluster.client().allocations())).length > 0
+      await until('the first pin has expired', hasBegun, 3000, 1).catch(() => undefined)
+      await Promise.all(cids.map((cid) => world.request(false, () => client.pin(cid, { name: GOLD }))))
+      await world.eventually(async () => {
+        const workers = (
+          await Promise.all(cluster.servers.map(({ daemon }) => collect(daemon.client.workers())))
+        ).flat()
+        demand(
+          !workers.some(({ name, state }) => name === 'expiry' && state === 'working'),
+          'stuck',
+          'pins still expire'
+        )
+      })
+      const { length } = missingIn(await world.eventually(() => cluster.pins()))
+      demandNow(
+        length === 0,
+        'unpinned',
+        `${length} pins have expired, although they were pinned again without an expiry`
+      )
+      if (mirror?.peer.isRunning) {
+        await untilFollowed(world, mirror)
+        await world.eventually(async () => {
+          const missed = missingIn(await mirroredPins(mirror)).length
+          demand(missed === 0, 'mirror-missed', `the mirror follows, but lacks ${missed} renewed pins`)
+        })
+      }
+      await Promise.all(cids.map((cid) => world.request(false, () => client.unpin(cid))))
+      return true
+    }
+  }
+}

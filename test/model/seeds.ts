@@ -1,0 +1,41 @@
+/** Runs consecutive seeds on several clusters at once. Daemons mostly wait, so that uses the processors better than one cluster does. */
+
+import { SetupError } from '../e2e/support/setup-error.ts'
+import { draw, SEEDS_PER_SETUP } from './draw.ts'
+import type { Result, Runner } from './runner.ts'
+import type { Args } from './script.ts'
+
+export interface SeedRun {
+  /** One for each cluster. */
+  readonly runners: readonly Runner[]
+  readonly firstSeed: number
+  /** For all seeds, in place of the drawn one. */
+  readonly setup?: Args | undefined
+  /** No sequence but the first begins after this time. */
+  readonly endMs: number
+  /** Ends the running sequences as `undecided`. */
+  readonly signal: AbortSignal
+  readonly onResult: (seed: number, result: Result, runner: Runner) => Promise<void> | void
+}
+
+export async function runSeeds({ runners, firstSeed, setup, endMs, signal, onResult }: SeedRun): Promise<void> {
+  let nextSeed = firstSeed
+  const goesOn = (seed: number): boolean => seed === firstSeed || (Date.now() < endMs && !signal.aborted)
+  async function work(runner: Runner): Promise<void> {
+    while (goesOn(nextSeed)) {
+      // The seeds with the same setup stay on one cluster.
+      const first = nextSeed
+      const end = SEEDS_PER_SETUP * (Math.floor(first / SEEDS_PER_SETUP) + 1)
+      nextSeed = end
+      for (let seed = first; seed < end && goesOn(seed); seed++) {
+        const script = draw(seed, setup)
+        const result = await runner.run(script, signal).catch((error: unknown): Result => {
+          if (!(error instanceof SetupError)) throw error
+          return { verdict: 'no-cluster', message: error.message, script: script.slice(0, 1), logs: '' }
+        })
+        await onResult(seed, result, runner)
+      }
+    }
+  }
+  await Promise.all(runners.map(work))
+}
