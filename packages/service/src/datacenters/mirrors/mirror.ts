@@ -272,7 +272,8 @@ export class Mirror {
         if (event.type !== 'pin' && event.type !== 'unpin') continue
         const cid = event.type === 'pin' ? event.pin.cid : event.cid
         this.#asking.delete(cid)
-        this.#successors.noteChange(cid, event.type === 'unpin' ? event.successor : undefined)
+        if (event.type === 'pin') this.#successors.notePinned(event.pin)
+        else this.#successors.noteRemoved(cid, event.successor)
         this.#put(cid, event.type === 'pin' ? event.pin : undefined)
         this.#waitingIndex = index ?? this.#waitingIndex
         while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await delay(10, undefined, { signal })
@@ -342,7 +343,7 @@ export class Mirror {
       const successor = await this.#successors.find(held.get(cid)!, isWanted)
       if (successor === undefined || !isLacking(successor)) return await remove(cid, successor)
       // For the next attempt, which may come after the comparison has ended.
-      this.#successors.noteChange(cid, successor)
+      this.#successors.noteRemoved(cid, successor)
       return new Error(`${cid} is kept, because its successor ${successor} could not be copied`)
     })
     const refusals = [...(await Promise.all(ofRemoved)), ...ofRequests]

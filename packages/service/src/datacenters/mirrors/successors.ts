@@ -16,13 +16,17 @@ export class Successors {
   /** The pins that the running comparison has found to be new. */
   readonly #byName = new BoundedMap<string, CidString>(MAX_SUCCESSORS)
 
-  /** @param successor - undefined if the pin was added, or removed without one */
-  noteChange(cid: CidString, successor: CidString | undefined): void {
-    if (successor === undefined) this.#byCid.delete(cid)
-    else this.#byCid.set(cid, successor)
+  noteRemoved(cid: CidString, successor: CidString | undefined): void {
+    if (successor !== undefined) this.#byCid.set(cid, successor)
   }
 
-  /** A replacement names its source, and the versions of a site or a follow have the same name. */
+  /** An updated pin names its source, also in releases whose events name no successor. */
+  notePinned({ cid, pinUpdate }: Pin): void {
+    this.#byCid.delete(cid)
+    if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
+  }
+
+  /** The versions of a site or a follow have the same name. */
   noteCompared({ cid, pinUpdate, name }: Pin, isNew: boolean): void {
     if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
     if (isNew && name !== '' && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)

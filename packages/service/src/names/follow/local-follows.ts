@@ -39,6 +39,12 @@ const MAX_SEQUENCES = 64
 /** For the name, and the blocks on the way to the end of the path. */
 const LOOKUP_MS = 90_000
 
+/** How much of its successor was measured to be in `replaces` too. That CID may no longer be the current one of the follow. */
+interface Shared {
+  readonly replaces: CidString | undefined
+  readonly sharedBytes: number
+}
+
 export type FollowSeries = Series & { readonly follow: FollowState }
 
 export const isFollowing = (series: Series | undefined): series is FollowSeries =>
@@ -127,7 +133,8 @@ export class LocalFollows implements Follows {
     checkRoom()
     const target = await this.#lookUp(path, call)
     let cid = target.cid
-    const begin = async (bytes?: number): Promise<SeriesChange> => {
+    const replaces = this.get(id)?.versions[0]?.cid
+    const begin = async (bytes?: number, shared?: Shared): Promise<SeriesChange> => {
       const known = this.get(id)
       const before = writer.state.series().get(id) ?? emptySeries(id, 1)
       checkRoom()
@@ -135,14 +142,15 @@ export class LocalFollows implements Follows {
       const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow', owner)
       cid = known?.versions[0]?.cid ?? target.cid
       if (known !== undefined)
-        return (await this.#towards({ ...known, follow }, target, bytes)) ?? { series: { ...known, follow } }
+        return (await this.#towards({ ...known, follow }, target, bytes, shared)) ?? { series: { ...known, follow } }
       const versions = [{ number: 1, cid, atMs: clusterClock.now(), by: '' }]
       return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin, bytes }
     }
     if (owner === undefined) await writer.change(begin, call)
     else {
-      const claim = (bytes: number) => this.#beginning.run(() => writer.change(() => begin(bytes), call))
-      await this.#parts.measure(owner, target.cid, pinOptions, claim, call)
+      const claim = (bytes: number, sharedBytes: number) =>
+        this.#beginning.run(() => writer.change(() => begin(bytes, { replaces, sharedBytes }), call))
+      await this.#parts.measure(owner, target.cid, pinOptions, claim, { ...call, replaces })
     }
     return await writer.pinOf(cid, owner)
   }
@@ -162,12 +170,8 @@ export class LocalFollows implements Follows {
   async update({ id, follow, versions, pending }: FollowSeries, call: AbortOptions): Promise<number> {
     const target = await this.#lookUp(follow.path, call)
     const replaces = versions[0]?.cid
-    const change = (bytes?: number, shared?: number) =>
-      this.#change(
-        id,
-        (series) => this.#towards(series, target, bytes, series.versions[0]?.cid === replaces ? shared : 0),
-        call
-      )
+    const change = (bytes?: number, sharedBytes = 0) =>
+      this.#change(id, (series) => this.#towards(series, target, bytes, { replaces, sharedBytes }), call)
     const owner = ownerIn(id)
     // An older record is refused before its content is fetched.
     withSequences(follow, target)
@@ -216,7 +220,7 @@ export class LocalFollows implements Follows {
     before: FollowSeries,
     target: Target,
     bytes: number | undefined,
-    sharedBytes?: number
+    shared?: Shared
   ): Promise<SeriesChange | undefined> {
     const { cid } = target
     const series = { ...before, follow: withSequences(before.follow, target) }
@@ -227,6 +231,7 @@ export class LocalFollows implements Follows {
     // The follow has changed during the lookup. The next one measures the content.
     if (owner !== undefined && bytes === undefined) return undefined
     const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
     return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
   }
 
