@@ -26,6 +26,8 @@ export interface ClockWatchComponents {
   /** All servers, including this peer if it is one. */
   readonly servers: () => readonly PeerIdString[]
   readonly connected: () => ReadonlySet<PeerIdString>
+  /** Such a server has a majority by itself, so it must not wait for the others. */
+  readonly isOnlyVoter?: () => boolean
   /** On a server: asks one other server. On a client: asks for all servers. */
   readonly ask:
     | { readonly one: (server: PeerIdString, options: AbortOptions) => Promise<Status> }
@@ -111,14 +113,14 @@ export class ClockWatch implements AsyncDisposable {
 
   /** @param hasAskedAll - no further answer is on its way, so that two clocks must be enough */
   #publish(hasAskedAll: boolean): void {
-    const { clock, id, ask } = this.#parts
+    const { clock, id, ask, isOnlyVoter } = this.#parts
     const servers = this.#parts.servers()
     if (servers.length === 0) return
     for (const server of this.#readings.keys()) if (!servers.includes(server)) this.#readings.delete(server)
     const readings = [...this.#readings.values()]
     // A client that has read only one of several servers cannot tell which of the two clocks is wrong.
     const countsOwn = 'one' in ask || readings.length < Math.min(2, servers.length)
-    const isAlone = servers.length === 1 && servers[0] === id
+    const isAlone = (servers.length === 1 && servers[0] === id) || (hasAskedAll && isOnlyVoter?.() === true)
     const isEnough = readings.length > 0 && (hasAskedAll || readings.length + 1 > servers.length / 2)
     if (clock.isKnown || isAlone || isEnough) clock.set(readings, countsOwn)
   }

@@ -77,6 +77,14 @@ describe('the watch of the clocks', () => {
     assert.deepEqual(timesOf(clock), [0, 0, 3])
   })
 
+  it('uses the own clock of the only voter, if no other server answers', { timeout: 5_000 }, async () => {
+    const clock = new ClusterClock()
+    const one = async (id: string) => status(id, undefined)
+    await using _watch = new ClockWatch({ ...parts, clock, id: 'a', ask: { one }, isOnlyVoter: () => true })
+    await clock.whenKnown(undefined)
+    assert.deepEqual(timesOf(clock), [0, 0, 0])
+  })
+
   it('counts the clock of a client only if one of several servers has answered', async () => {
     for (const [hours, expected] of [
       [

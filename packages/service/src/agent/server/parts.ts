@@ -7,6 +7,7 @@ import type { JoinedServer } from '../../bootstrap/server.ts'
 import { clusterClock } from '../../cluster-clock.ts'
 import { ClockWatch } from '../../consensus/clock-watch.ts'
 import { ownRaftState } from '../../consensus/leadership.ts'
+import { peersOf } from '../../consensus/member-names.ts'
 import { removeClientFile } from '../../data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../data-folder/group-file.ts'
 import { isMigrated } from '../../data-folder/migration-file.ts'
@@ -179,6 +180,7 @@ function watchClocks(network: Network, { raft, consensus }: ReplicatedState, par
       clock: clusterClock,
       id: network.id,
       servers: () => consensus.peers(),
+      isOnlyVoter: () => peersOf(raft.status().config.voters).join() === network.id,
       connected: () => network.connected(),
       ask: { one: (server, options) => network.rpc.call(server, rpcMethods.consensus.status, null, options) }
     })

@@ -114,30 +114,33 @@ export class Replacements extends LoopWorker {
   }
 
   /**
-   * Follows the successors to the newest version. A version that was replaced several times is followed along its first claim.
+   * Follows the successors to the newest version. A version that was replaced several times has several successors, and the claim waits for all.
    *
    * @param known - the results of this round, by the holder that names the successor
    */
   async #progressOf(first: Claim, known: Map<string, Progress>, call: AbortOptions): Promise<Progress> {
     const { state, hasCopies } = this.#parts
     const owner = ownerOf(first.holder)
-    const path = new Set<string>()
-    let progress: Progress | undefined
-    for (let claim: Claim | undefined = first; progress === undefined; ) {
-      progress = claim === undefined || path.has(claim.holder) ? { outcome: 'gone', steps: 0 } : known.get(claim.holder)
-      if (claim === undefined || progress !== undefined) break
-      path.add(claim.holder)
-      const cid = successorOf(claim)!
-      const own: Claim[] = (await state.claims(cid))?.claims.filter(({ holder }) => ownerOf(holder) === owner) ?? []
-      if (own.some(owner === undefined ? isOfOperators : isListed))
-        progress = { outcome: (await hasCopies(cid, owner, call)) ? 'complete' : 'waiting', steps: 0 }
-      claim = own.find(successorOf)
+    const distances = new Map([[first.holder, 0]])
+    const ends: Progress[] = []
+    // The loop also visits what it adds.
+    for (const [holder, distance] of distances) {
+      let end = known.get(holder)
+      if (end === undefined) {
+        const cid = successorOf({ holder })!
+        const own = (await state.claims(cid))?.claims.filter((claim) => ownerOf(claim.holder) === owner) ?? []
+        const isPinned = own.some(owner === undefined ? isOfOperators : isListed)
+        for (const next of isPinned ? [] : own.filter(successorOf))
+          if (!distances.has(next.holder)) distances.set(next.holder, distance + 1)
+        end = { outcome: !isPinned ? 'gone' : (await hasCopies(cid, owner, call)) ? 'complete' : 'waiting', steps: 1 }
+        if (isPinned) known.set(holder, end)
+      }
+      ends.push({ outcome: end.outcome, steps: end.steps + distance })
     }
-    for (const holder of [...path].reverse()) {
-      progress = { outcome: progress!.outcome, steps: progress!.steps + 1 }
-      known.set(holder, progress)
-    }
-    return progress!
+    const outcome = (['waiting', 'complete'] as const).find((one) => ends.some((end) => end.outcome === one)) ?? 'gone'
+    const progress = { outcome, steps: ends.reduce((most, { steps }) => Math.max(most, steps), 0) } as const
+    known.set(first.holder, progress)
+    return progress
   }
 
   async #end({ holder, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {

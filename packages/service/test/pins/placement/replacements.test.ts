@@ -82,6 +82,24 @@ describe('a replaced pin of the operators', () => {
     assert.deepEqual(await pinned(), [])
   })
 
+  for (const [other, newest] of [
+    [C, testCid(4)],
+    [testCid(4), C]
+  ] as const)
+    it(`waits for the newest version after a replacement by ${other} was taken back`, async (t) => {
+      const { pin, replace, release, complete, waiting, pinned } = await open(t)
+      await pin(A)
+      await replace(A, B)
+      await replace(B, other)
+      await replace(other, B)
+      await replace(B, newest)
+      await release()
+      assert.deepEqual(new Set(await waiting()), new Set([A, B, other]))
+      complete.add(newest)
+      await release()
+      assert.deepEqual(await pinned(), [newest])
+    })
+
   it('can be pinned again by a bulk request, and protected', async (t) => {
     const { pin, replace, release, complete, pins, holders } = await open(t)
     await pin(A)
