@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { absentCid, allocationsOf } from './support/content.ts'
-import { bootstrapCluster, cleanUp, Daemon, type Finished, run, until } from './support/daemon.ts'
+import { bootstrapCluster, cleanUp, Daemon, type Finished, freePort, run, until } from './support/daemon.ts'
 import { ipfsClusterFolder } from './support/ipfs-cluster-folder.ts'
 import { statusOf } from './support/leader.ts'
 import { outsideProgram } from './support/outside-programs.ts'
@@ -82,6 +82,19 @@ it('commands find a peer whose API --client-addr has moved, and never take anoth
   const named = await command('state export', { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: address })
   assert.deepEqual(cidsIn(named.stdout), new Set([own, migrated]))
   assert.deepEqual(await exported(other), new Set())
+})
+
+it('a running peer exports a replaced pin that waits for its successor', async (t) => {
+  const port = await freePort()
+  const env = { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+  const daemon = await Daemon.init({ name: 'replacing', env })
+  t.after(() => cleanUp([daemon]))
+  await daemon.start().ready()
+  const [old, next] = [absentCid(), absentCid()]
+  await daemon.client.pin(old)
+  await fetch(`http://127.0.0.1:${port}/api/v0/pin/update?arg=${old}&arg=${next}`, { method: 'POST' })
+  assert.deepEqual(await allocationsOf(daemon, 'linearizable'), new Set([next]))
+  assert.deepEqual(await exported(daemon), new Set([old, next]))
 })
 
 describe('a backup', () => {

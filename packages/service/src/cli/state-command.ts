@@ -64,7 +64,9 @@ async function exportRunning(
   const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
   const series = await ifKnown(Array.fromAsync(client.backup.series()))
   noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine).length, io)
-  if (owners.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
+  // The list of pins lacks those that were replaced, although they may be the only complete versions.
+  const replaced = await ifKnown(Array.fromAsync(client.replacements()))
+  if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
   const { readLine } = await import('../api/backup/saved-pins.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {

@@ -77,8 +77,11 @@ export interface StateView extends PinsetView {
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
   /** The stored pins with their keys, in the order of `list`. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
-  /** The same, with the pins as they would be without owners. */
-  recordsWithoutOwners(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
+  /** The same, with the pins as they would be without owners. @param withSuperseded - whether superseded claims count. They do by default */
+  recordsWithoutOwners(
+    options?: AbortOptions,
+    withSuperseded?: boolean
+  ): AsyncIterable<[key: string, record: Uint8Array]>
   /** Leaves out the pins that have only superseded claims. */
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
@@ -320,10 +323,13 @@ class LevelPinsetState implements PinsetState {
     for await (const page of this.#pages({ ...options, ...afterKey(after) })) yield page.map(toRecord)
   }
 
-  async *recordsWithoutOwners(options: AbortOptions = {}): AsyncGenerator<[key: string, record: Uint8Array]> {
+  async *recordsWithoutOwners(
+    options: AbortOptions = {},
+    withSuperseded = true
+  ): AsyncGenerator<[key: string, record: Uint8Array]> {
     for await (const page of this.#storedPages(PIN_PREFIX, options))
       for (const [key, stored] of page) {
-        const record = recordWithoutOwners(stored)
+        const record = recordWithoutOwners(stored, withSuperseded)
         if (record !== undefined) yield [key, record]
       }
   }

@@ -92,11 +92,12 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
 }
 
 /** The record of the pin as it would be without owners; undefined if only owners have claims. Backups and exports save a superseded claim as a pin. */
-export function recordWithoutOwners(stored: Uint8Array): Uint8Array | undefined {
+export function recordWithoutOwners(stored: Uint8Array, withSuperseded = true): Uint8Array | undefined {
   if (!hasClaims(stored)) return stored
   const claimed = decodeClaims(stored, new Map())
-  if (!claimed.claims.some(isOfOwner)) return recordIn(stored)
-  const rest = withOnly(claimed, (claim) => !isOfOwner(claim))
+  const stays = (claim: Claim): boolean => !isOfOwner(claim) && (withSuperseded || !isSuperseded(claim))
+  if (claimed.claims.every(stays)) return recordIn(stored)
+  const rest = withOnly(claimed, stays)
   return rest && encodePin(rest.pin)
 }
 

@@ -47,7 +47,8 @@ export async function finishImport(
   }
   const outcome = await commitStagedPins(
     folder,
-    { records: (options) => state.recordsWithoutOwners(options), commit },
+    // A replaced pin that the import has must be pinned again, although its record has not changed.
+    { records: (options) => state.recordsWithoutOwners(options, false), commit },
     { signal }
   )
   logger.info({ ...outcome, pinned: outcome.pinned - erasedCount }, 'the pins of `state import` are in the cluster')

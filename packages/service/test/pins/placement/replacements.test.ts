@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions } from '@quorate/client/api'
+import { finishImport } from '../../../src/agent/server/finish-import.ts'
 import { OwnerLog } from '../../../src/consensus/owner-log.ts'
 import { Replacements } from '../../../src/pins/placement/replacements.ts'
 import { ownerHolder } from '../../../src/state/claims.ts'
+import { stagePins } from '../../../src/state/imported-pins.ts'
 import { decodePin } from '../../../src/state/pin-codec.ts'
 import { silent, until } from '../../consensus/fakes.ts'
-import { testCid, testPin } from '../../state/fixtures.ts'
+import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { openServer } from '../single-server.ts'
 
 const [A, B, C] = [1, 2, 3].map(testCid) as [string, string, string]
@@ -99,6 +103,18 @@ describe('a replaced pin of the operators', () => {
       await release()
       assert.deepEqual(await pinned(), [newest])
     })
+
+  it('is pinned again by the import of an earlier export', async (t) => {
+    const { pin, replace, release, list, state, consensus } = await open(t)
+    await pin(A)
+    const exported = await list()
+    await replace(A, B)
+    const folder = join(await temporaryFolder(t), 'import')
+    await stagePins(folder, Readable.from([exported]), Date.now())
+    await finishImport({ folder, state, consensus, logger: silent }, t.signal)
+    await release()
+    assert.deepEqual(await list(), exported)
+  })
 
   it('can be pinned again by a bulk request, and protected', async (t) => {
     const { pin, replace, release, complete, pins, holders } = await open(t)
