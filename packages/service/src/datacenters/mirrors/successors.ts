@@ -22,13 +22,13 @@ export class Successors {
 
   /** An updated pin names its source, also in releases whose events name no successor. */
   notePinned({ cid, pinUpdate }: Pin): void {
-    this.#byCid.delete(cid)
     if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
   }
 
   /** The versions of a site or a follow have the same name. */
-  noteCompared({ cid, pinUpdate, name }: Pin, isNew: boolean): void {
-    if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
+  noteCompared(pin: Pin, isNew: boolean): void {
+    const { cid, name } = pin
+    this.notePinned(pin)
     if (isNew && name !== '' && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)
   }
 

@@ -214,6 +214,17 @@ describe('a running mirror', () => {
     assert.deepEqual(copies(ours), [testCid(3)])
   })
 
+  it('remembers the successor of a pin that only another holder keeps in the other datacenter', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1, { name: 'site' }))
+    const mirror = start(t, theirs, ours, undefined, ['site'])
+    await until(() => copies(ours).length === 1 && mirror.status().state === 'following')
+    theirs.set(testPin(2, { name: 'site', pinUpdate: testCid(1) }))
+    theirs.set(testPin(1, { name: '' }))
+    await until(() => ours.successors.size === 1)
+    assert.equal(ours.successors.get(testCid(1)), testCid(2))
+  })
+
   it('finds the successors of replaced copies in a comparison', async (t) => {
     const [theirs, ours] = [new Datacenter(), new Datacenter()]
     for (const [at, name] of ['', 'site', 'other'].entries()) theirs.set(testPin(1 + at, { name }))
