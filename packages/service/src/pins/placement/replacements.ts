@@ -96,7 +96,9 @@ export class Replacements extends LoopWorker {
         page.flatMap(({ claims }) => claims.filter(successorOf)),
         CONCURRENT_CLAIMS,
         async (claim) => {
-          const progress = await this.#progressOf(claim, known, call)
+          let progress = await this.#progressOf(claim, known, call)
+          // A replacement that is taken back between two reads of the chain makes it look like a circle.
+          if (progress.outcome === 'gone') progress = await this.#progressOf(claim, new Map(), call)
           if (progress.outcome === 'waiting') waiting++
           else due.push({ ...claim, ...progress })
         }
