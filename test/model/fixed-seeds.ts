@@ -1,7 +1,7 @@
 /** The seeds that `model.e2e.ts` runs, and what they must draw. `draw.test.ts` checks that they still do after a change of the operations. */
 
 /** The seeds of a group have the same setup, and share a cluster. */
-export const GROUPS: readonly (readonly number[])[] = [[3321], [443], [1262], [952], [1726], [35]]
+export const GROUPS: readonly (readonly number[])[] = [[1666], [262], [4379], [3094], [197], [4]]
 
 /** Each must match the script of at least one seed. */
 export const COVERED: readonly RegExp[] = [

@@ -65,7 +65,8 @@ export async function settleReplacements(world: World): Promise<void> {
     }
     // In this order, because the claim ends only after the new content has arrived.
     const isShown = await world.eventually(() => isWaiting(world, entry))
-    const isDue = awaited.expiresAtMs < Date.now() + 2000
+    // It may expire in the middle of a later step.
+    const isDue = (claim?.expiresAtMs ?? Infinity) < Date.now() + 600_000
     if (claim === undefined || isDue || (await mayComplete(world, awaited))) entry.doubtSuperseded()
     if (isShown) continue
     if (entry.superseded!.isCertain) await reportRelease(world, entry, awaited, isDirect)

@@ -32,6 +32,14 @@ export interface Result {
 
 export const isFailure = ({ verdict }: Result): boolean => verdict !== 'passed' && verdict !== 'undecided'
 
+/** The milliseconds that this process has spent on each operation. The names in brackets are the start of clusters and the checks. */
+export const spentMs = new Map<string, number>()
+
+async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
+  const startMs = performance.now()
+  return await work().finally(() => spentMs.set(what, (spentMs.get(what) ?? 0) + performance.now() - startMs))
+}
+
 export class Runner {
   readonly #patienceMs: number
   readonly #trace: (line: string) => void
@@ -48,24 +56,24 @@ export class Runner {
     if (setup?.name !== 'cluster') throw new Error('A script begins with the step "cluster"')
     for (const { name } of steps) if (OPERATIONS[name] === undefined) throw new Error(`There is no operation "${name}"`)
     const items = await sharedItems()
-    const cluster = await this.#clusterFor(setup)
+    const cluster = await timed('(start)', () => this.#clusterFor(setup))
     const world = new World(cluster, items, this.#patienceMs, await mkdtemp(join(tmpdir(), 'quorate-model-')), signal)
     const script = [setup]
     try {
       for (const step of steps) {
         if (signal?.aborted) throw new Undecided('the time is up')
         script.push(step)
-        if (!(await perform(world, step))) script.pop()
+        if (!(await timed(step.name, () => perform(world, step)))) script.pop()
         else {
           this.#trace(formatStep(step))
-          await settleReplacements(world)
-          if (await looksLost(world)) await judge(world)
-          await followSource(world)
+          await timed('(replacements)', () => settleReplacements(world))
+          if (await timed('(losses)', () => looksLost(world))) await judge(world)
+          await timed('(mirror)', () => followSource(world))
         }
       }
-      await judge(world)
-      await judgeRemoval(world)
-      await judgeBackups(world)
+      await timed('(judge)', () => judge(world))
+      await timed('(removal)', () => judgeRemoval(world))
+      await timed('(backups)', () => judgeBackups(world))
       cluster.isUsedUp ||= cluster.mayKeepGarbage || cluster.missingPeers < 0
       return { verdict: 'passed', message: '', script, logs: '' }
     } catch (error) {

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { stopItems } from './items.ts'
-import { isFailure, type Result, Runner } from './runner.ts'
+import { isFailure, type Result, Runner, spentMs } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 import { runSeeds } from './seeds.ts'
 import { shrink } from './shrink.ts'
@@ -79,6 +79,10 @@ try {
   }
 } finally {
   await close()
+  const seconds = [...spentMs]
+    .map(([name, ms]) => [name, Math.round(ms / 1000)] as const)
+    .filter(([, time]) => time > 0)
+  printCounts('seconds', new Map(seconds.sort(([, one], [, other]) => other - one)))
   printCounts('operations', operations)
   printCounts('sequences', verdicts)
 }

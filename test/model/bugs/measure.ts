@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util'
 import { buildPrograms } from '../../tools/build-programs.ts'
 import { sharedItems, stopItems } from '../items.ts'
 import { isFailure, type Result, Runner } from '../runner.ts'
-import { formatScript } from '../script.ts'
+import { formatScript, parseScript } from '../script.ts'
 import { runSeeds } from '../seeds.ts'
 import { BUGS } from './patches.ts'
 
@@ -22,6 +22,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '5' },
     jobs: { type: 'string', default: '3' },
     only: { type: 'string' },
+    script: { type: 'string' },
     verbose: { type: 'boolean', default: false }
   }
 })
@@ -110,6 +111,12 @@ async function measure(name: string, soundPrograms: string): Promise<Finding | u
   return undefined
 }
 
+/** Runs the steps of `--script` with a bug. */
+async function replay(name: string, script: string): Promise<void> {
+  const { verdict, message } = await withRunners(buildWith(name), 1, ([runner]) => runner!.run(parseScript(script)))
+  console.log(`${name}: ${verdict}. ${message}`)
+}
+
 const close = async (): Promise<unknown> =>
   await Promise.all([...[...open].map((runner) => runner.close()), stopItems()])
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void close().finally(() => process.exit(125)))
@@ -121,6 +128,10 @@ try {
   // The items come from programs without a bug.
   await sharedItems()
   for (const name of names) {
+    if (values.script !== undefined) {
+      await replay(name, values.script)
+      continue
+    }
     const { area, isRace } = BUGS[name]!
     console.log(name)
     const finding = await measure(name, soundPrograms)
@@ -133,9 +144,11 @@ try {
 } finally {
   await close()
 }
-console.log(
-  ['', '| Bug | Kind | Found after | Seed and verdict |', '| --- | --- | --- | --- |', ...rows, ''].join('\n')
-)
-console.log(`${foundCount} of ${names.length} are found.`)
-// The goal is 13 of 15.
-if (15 * foundCount < 13 * names.length) process.exitCode = 1
+if (values.script === undefined) {
+  console.log(
+    ['', '| Bug | Kind | Found after | Seed and verdict |', '| --- | --- | --- | --- |', ...rows, ''].join('\n')
+  )
+  console.log(`${foundCount} of ${names.length} are found.`)
+  // The goal is 13 of 15.
+  if (15 * foundCount < 13 * names.length) process.exitCode = 1
+}

@@ -64,7 +64,12 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     'if (pin === undefined || !concerns(pin, id) || kept !== undefined) return kept'
   ),
   /** A replaced pin is released when its incomplete successor is replaced too. */
-  'chain-releases-oldest': bug('claims', REPLACEMENTS, 'claim = own.find(successorOf)', 'claim = undefined'),
+  'chain-releases-oldest': bug(
+    'claims',
+    REPLACEMENTS,
+    'isPinned ? [] : own.filter(successorOf)',
+    'isPinned ? own.filter(successorOf) : []'
+  ),
   /** A replaced pin stays for ever if its successor is removed before it is complete. */
   'superseded-outlives-successor': bug(
     'claims',
@@ -102,12 +107,12 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     'clusterClock.hasPassed(untilMs)',
     '(untilMs <= Date.now())'
   ),
-  /** A direct pin of a removed CID releases the blocks below it, which the trash should keep. */
-  'direct-pin-releases-kept': bug(
+  /** The removal of a direct pin overwrites the kept entry of the recursive one, so a restore brings back only the first block. */
+  'direct-pin-narrows-entry': bug(
     'trash',
-    'service/tracker/run.ts',
-    "return this.kept !== undefined || pin?.mode === 'recursive'",
-    "return pin?.mode === 'recursive'"
+    'service/state/removed-pin.ts',
+    'keepsAllOf(pin, old.pin) ? record : old.record',
+    'record'
   ),
   /** After a purge, only the peer that took the request releases its content. */
   'purge-stays-local': bug(

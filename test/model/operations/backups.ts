@@ -18,6 +18,7 @@ import {
 import { UNFETCHABLE } from '../items.ts'
 import type { Entry } from '../model.ts'
 import { saveOwners } from '../owners.ts'
+import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demand, type World } from '../world.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
@@ -150,6 +151,7 @@ export const backupOperations: Operations = {
         .map(({ item }) => item)
       if (items.length === 0 || world.backups.length === 0) return false
       for (const { name } of items) await pinOperations.rm!.run(world, { item: name })
+      await settleReplacements(world)
       if (scheduled) await backUp(world, {})
       if (direct === undefined) return true
       await undoOperations.purge!.run(world, { all: 'yes' })

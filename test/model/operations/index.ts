@@ -101,7 +101,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   follows: { operations: ['follow', 'follow', 'unfollow'], options: ['late'], hasVersions: true },
   replaces: {
     operations: ['replace', 'replace', 'replace', 'supply', 'restore'],
-    options: ['partly'],
+    options: ['partly', 'chain'],
     hasVersions: true,
     weight: () => 8
   },
@@ -128,6 +128,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     operations: ['add-slowly', 'add-slowly', 'add-no-pin', 'pin', 'rm', 'purge'],
     options: ['under-gc', 'on'],
     weight: () => 8
+  },
+  stalls: {
+    operations: ['move-stalled', 'move-stalled', 'rm'],
+    weight: ({ peers, client }) => (peers === '3' || client ? 8 : 0)
   },
   renewals: { operations: ['renew-many'], weight: () => 3 },
   mirrors: {

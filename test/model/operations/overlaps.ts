@@ -10,6 +10,8 @@ import { watchUpload } from '../copies.ts'
 import { GOLD } from '../mirror.ts'
 import { mirroredPins, untilFollowed } from '../mirroring.ts'
 import { ALL } from '../model.ts'
+import type { Peer } from '../peer.ts'
+import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demand, demandNow, type World } from '../world.ts'
 import { COPIES, FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, pinOptions } from './operation.ts'
@@ -57,9 +59,21 @@ const INTERRUPTIONS: Readonly<Record<string, (world: World, args: Args) => Promi
   /** The upload may rely on the blocks of a pin that goes meanwhile. */
   async 'rm-all'(world) {
     for (const { item } of world.entries) await pinOperations.rm!.run(world, { item: item.name })
+    await settleReplacements(world)
     await undoOperations.purge!.run(world, { all: 'yes' })
     await peerOperations.gc!.run(world, {})
   }
+}
+
+/** A peer without which the cluster still commits writes: a client, or one of three servers that does not lead. */
+async function findSparePeer({ cluster }: World): Promise<Peer | undefined> {
+  for (const peer of cluster.peers.toReversed()) {
+    if (peer.isClient) return peer
+    if (cluster.servers.length < 3) continue
+    const workers = await collect(peer.daemon.client.workers())
+    if (workers.some(({ name, state }) => name === 'expiry' && state === 'standby')) return peer
+  }
+  return undefined
 }
 
 let crowds = 0
@@ -109,6 +123,39 @@ export const overlapOperations: Operations = {
       demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
       entry.claim('operator', claim)
       entry.store(ALL)
+      return true
+    }
+  },
+
+  /** Moves the only copy of a pin to a peer that hangs meanwhile, while the other peers collect garbage. */
+  'move-stalled': {
+    usesClaims: true,
+    args: { item: ITEM },
+    async run(world, args) {
+      const { cluster } = world
+      const entry = await world.entry(args.item)
+      const isHealthy = cluster.isWhole && cluster.takers.length === cluster.peers.length && world.harmed.size === 0
+      const target = isHealthy ? await findSparePeer(world) : undefined
+      if (target === undefined || entry.mayBePinned || entry.isOwned) return false
+      const others = cluster.peers.filter((peer) => peer !== target)
+      const numberOf = (peer: Peer): string => String(cluster.peers.indexOf(peer) + 1)
+      const at = numberOf(others[0]!)
+      await pinOperations.add!.run(world, { item: entry.item.name, at, copies: '1', on: at })
+      const { options, claim } = pinOptions(world, { copies: '1', on: numberOf(target) })
+      const pid = target.daemon.pid!
+      process.kill(pid, 'SIGSTOP')
+      try {
+        // A pin keeps its holders if it has enough, so it moves by getting one more and then one less.
+        for (const max of [2, 1]) {
+          const copies = { replicationFactorMax: max }
+          await world.request(false, () => cluster.client(at).pin(entry.item.cid, { ...options, ...copies }))
+        }
+        // The second round comes after the old holder has acted on the move.
+        for (const { daemon } of [...others, ...others]) await daemon.client.repoGc({ local: true })
+      } finally {
+        process.kill(pid, 'SIGCONT')
+      }
+      entry.claim('operator', claim)
       return true
     }
   },

@@ -17,6 +17,7 @@ import {
   pinOptions,
   UNDER_GC
 } from './operation.ts'
+import { checkTrashed } from './undo.ts'
 
 export const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
   { path: 'file.car', content: archive([item.cid], blocks) }
@@ -173,6 +174,7 @@ export const pinOperations: Operations = {
         return true
       }
       const { isProtected } = entry.pin
+      const wasDirect = entry.pin.extent < ALL
       const holders = await holdersToKeep(world, entry)
       const removed = await world.request(isProtected, () => world.cluster.client(args.at).unpin(entry.item.cid))
       demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)
@@ -181,6 +183,7 @@ export const pinOperations: Operations = {
       entry.doubtSuperseded()
       entry.release(...entry.claims.keys())
       if (entry.kept === ALL) for (const { daemon } of holders) entry.keepers.add(daemon.id)
+      if (wasDirect) await checkTrashed(world, entry)
       return true
     }
   },

@@ -4,9 +4,11 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Pin } from '@quorate/client'
 import { archive } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
+import { VERSIONS } from '../items.ts'
 import { type Claim, type Entry, NOTHING } from '../model.ts'
 import { claimOf } from '../owners.ts'
 import type { Answer } from '../peer.ts'
+import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demandNow, Undecided, type World } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -47,7 +49,11 @@ function checkInherited(entry: Entry, inherited: Claim | undefined, pin: Pin | u
 
 type Send = (world: World, old: string, cid: string, args: Args) => Promise<Answer>
 
-/** @param endsOld - false if the older pin stays as it is */
+/**
+ * With `partly`, the peers get the first block of the new version beforehand. With `chain`, the new version is replaced at once by yet another.
+ *
+ * @param endsOld - false if the older pin stays as it is
+ */
 function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Operation {
   async function run(world: World, args: Args): Promise<boolean> {
     const { cluster } = world
@@ -91,12 +97,17 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
       cluster.mirror?.noteReplacement(from, entry)
     }
     if (isThere && inherited.extent >= entry.pin.extent) await untilStored(world, entry)
+    if (endsOld && args.chain) {
+      await settleReplacements(world)
+      const next = Object.keys(VERSIONS).find((name) => name !== entry.item.name)
+      await run(world, { via: args.via, at: args.at, from: entry.item.name, item: next })
+    }
     return true
   }
   return {
     usesClaims: true,
     args: { from: ITEM, item: ITEM, at: PEER, via: Object.keys(routes) },
-    options: { partly: FLAG, ...UNDER_GC },
+    options: { partly: FLAG, ...(endsOld && { chain: FLAG }), ...UNDER_GC },
     run
   }
 }

@@ -1,11 +1,29 @@
 /** The trash. */
 
+import type { Pin } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
-import { ALL, ROOT } from '../model.ts'
+import { ALL, type Entry, ROOT } from '../model.ts'
 import { allowShardsToStay } from '../owners.ts'
-import { demand } from '../world.ts'
+import { demand, demandNow, type World } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operations, PEER, UNDER_GC } from './operation.ts'
+
+function checkEntry({ item, kept, isInTrash }: Entry, { mode }: Pin): void {
+  demandNow(
+    mode !== 'direct' || kept < ALL || !isInTrash,
+    'weakened',
+    `the trash has ${item.name} only as a direct pin`
+  )
+}
+
+/** Call it after a removal. The entry of the trash must bring back all that is kept. */
+export async function checkTrashed(world: World, entry: Entry): Promise<void> {
+  if (!entry.isInTrash || entry.kept < ALL) return
+  const [removed] = await world.eventually(() =>
+    world.cluster.pins().then(() => collect(world.cluster.client().removedPins({ cids: [entry.item.cid] })))
+  )
+  if (removed !== undefined) checkEntry(entry, removed.pin)
+}
 
 export const undoOperations: Operations = {
   restore: {
@@ -22,7 +40,7 @@ export const undoOperations: Operations = {
       if (removed === undefined) return false
       const { mode, replicationFactorMin: min, expireAtMs = Infinity } = removed.pin
       const extent = mode === 'direct' ? ROOT : ALL
-      demand(extent >= entry.kept || !entry.isInTrash, 'weakened', `the trash has ${name} only as a direct pin`)
+      checkEntry(entry, removed.pin)
       const claim = { extent, copies: min < 0 ? Infinity : min, expiresAtMs: expireAtMs, isProtected: false }
       const isThere = await isObtainable(world, entry, extent)
       const [outcome] = (await world.request(false, () => collect(client.restorePins({ cids: [cid] })))) ?? []
