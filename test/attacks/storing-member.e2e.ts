@@ -127,7 +127,16 @@ describe('a member that only stores, and says what it likes', () => {
           'Peer.duplicates',
           'Peer.info'
         ],
-        ...['Pins.changes', 'Pins.get', 'Pins.list', 'Pins.refresh', 'Pins.search', 'Tracker.check', 'Tracker.status']
+        ...[
+          'Pins.changes',
+          'Pins.get',
+          'Pins.list',
+          'Pins.refresh',
+          'Pins.replacements',
+          'Pins.search',
+          'Tracker.check',
+          'Tracker.status'
+        ]
       ])
       assert.deepEqual(await allowedOf(fresh, daemon), [
         'Cluster.join',
