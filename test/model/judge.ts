@@ -60,6 +60,7 @@ export async function looksLost(world: World): Promise<boolean> {
   const { cluster, entries } = world
   if (!cluster.isWhole || world.takedown !== undefined || entries.every(({ owed }) => owed === NOTHING)) return false
   const pinset = await world.eventually(() => readPinset(world))
+  const found = new Set<string>()
   for (const entry of entries)
     for (const block of entry.blocks(entry.owed)) {
       const isDue = entry.expiresAtMs <= Date.now()
@@ -67,9 +68,11 @@ export async function looksLost(world: World): Promise<boolean> {
       const holders = holdersOf(pinset, entry, block)
       if (holders.length > 0 && holders.every((peer) => world.isHarmed(peer, [block]))) return true
       const unharmed = cluster.peers.filter((peer) => !world.isHarmed(peer, [block]))
-      let isFound = isDue || unharmed.length === 0
+      if (isDue || unharmed.length === 0 || found.has(block.key)) continue
+      let isFound = false
       for (const peer of unharmed) isFound ||= (await peer.read(block.cid)) !== undefined
       if (!isFound) return true
+      found.add(block.key)
     }
   return false
 }
@@ -131,7 +134,17 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
       demand(isWhole, 'false-status', `${name} lacks blocks of ${cid}, but shows it as pinned`)
     }
     const count = peerMap[id]?.copies.pinned ?? 0
-    demand(count <= claimed.length, 'false-count', `${name} counts ${count} copies, and has ${claimed.length}`)
+    // The copy of a superseded pin is in no list, but it is a copy.
+    const unlisted = world.entries.filter(({ item, superseded }) => {
+      const isWhole =
+        superseded &&
+        item.blocks
+          .slice(0, superseded.claim.extent === ALL ? undefined : 1)
+          .every((block) => copiesOf(block).includes(peer))
+      return isWhole && !claimed.some(({ cid }) => cid === item.cid)
+    })
+    const copies = claimed.length + unlisted.length
+    demand(count <= copies, 'false-count', `${name} counts ${count} copies, and has ${copies}`)
   }
   for (const { item, isDestroyed } of world.entries) {
     if (!isDestroyed || item.blocks.every((block) => copiesOf(block).length > 0)) continue

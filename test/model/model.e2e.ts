@@ -13,7 +13,7 @@ const PATIENCE_MS = 60_000
 const runner = new Runner(PATIENCE_MS)
 after(() => Promise.all([runner.close(), stopItems()]))
 
-/** Shrunk sequences that have failed, one with a takedown, and one with a chain of replacements and a protected pin past its expiry. */
+/** Shrunk sequences that have failed, and some with a takedown, a protected pin past its expiry, and replacements that wait. */
 const SCRIPTS = [
   'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
   'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc',
@@ -23,7 +23,8 @@ const SCRIPTS = [
   'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
   'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names',
   'cluster; add item=a shard; owner-add item=a; rm item=a; gc; add item=a; rm item=a',
-  'cluster mirror; add item=tiny expire=soon protect; add item=a; replace from=a item=a2 partly; replace from=a2 item=a3 via=service; await-expiry; gc; supply'
+  'cluster mirror; add item=tiny expire=soon protect; add item=a; replace from=a item=a2 partly; replace from=a2 item=a3 via=service; await-expiry; gc; supply',
+  'cluster; add item=a; pin-update from=a item=a2 via=rest; pin-update from=a item=a3 via=ctl; add-slowly item=ab; replace from=ab item=a2'
 ]
 
 for (const script of SCRIPTS)
