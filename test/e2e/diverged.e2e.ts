@@ -36,7 +36,8 @@ describe('a peer whose state is wrong', () => {
     await victim.ready()
     assert.equal((await allocationsOf(victim)).has(lost), false)
 
-    const ended = victim.exited()
+    // The limit includes the time of all the pins below.
+    const ended = victim.exited(300_000)
     // One after the other, because concurrent pins share a log entry.
     for (let count = 0; count < PINS; count++) await load.send(daemons.slice(0, 2), 1)
     assert.notEqual(await ended, 0)
