@@ -35,7 +35,7 @@ async function heldBy(world: World, peer: Peer): Promise<Block[]> {
     .flatMap(({ blocks }) => blocks)
 }
 
-/** A client of a rebuilt cluster keeps its content, also after it has joined the new cluster. It is then retired, because it keeps that content for good. */
+/** A client of a rebuilt cluster keeps its content, also after it has joined the new cluster. It is then retired, because it keeps that content permanently. */
 async function checkSurvivor(world: World, client: Peer, held: readonly Block[]): Promise<void> {
   const { cluster } = world
   const { daemon } = client

@@ -160,7 +160,7 @@ export const overlapOperations: Operations = {
     }
   },
 
-  /** Many small pins expire together, and are pinned again for good while the leader removes them. All of them must be there afterwards, also in a mirror. */
+  /** Many small pins expire together, and are pinned again permanently while the leader removes them. All of them must be there afterwards, also in a mirror. */
   'renew-many': {
     isSlow: true,
     args: { at: PEER },
