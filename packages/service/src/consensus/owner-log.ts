@@ -129,13 +129,18 @@ export class OwnerLog {
    * Makes a pending pin pinned or failed. Does nothing if the owner has changed or removed it.
    *
    * @param pin - the pending pin, with the allocations that it is to get
+   * @throws {ApiError} `rate-limited` if it stays pending until earlier replacements have ended
    */
   async settle(owner: string, pin: Pin, result: Measurement, call: AbortOptions = {}): Promise<void> {
     const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
     const claim = this.#superseding({ pin, replaces, ...('bytes' in result && result) })
     const error = 'error' in result ? result.error.slice(0, MAX_ERROR_LENGTH).toWellFormed() : ''
     const removal = this.#parts.consensus.removal({ by: 'replacement' })
-    await this.#parts.consensus.commit({ kind: 'owner-settle', owner, claim, error, removal }, call)
+    const { result: outcome } = await this.#parts.consensus.commit(
+      { kind: 'owner-settle', owner, claim, error, removal },
+      call
+    )
+    if (!outcome.ok && outcome.code === 'REPLACEMENTS_WAITING') throw new ApiError('rate-limited', outcome.message)
   }
 
   /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */

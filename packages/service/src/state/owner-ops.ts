@@ -38,6 +38,8 @@ export type OwnerErrorCode =
   | 'OWNER_IN_USE'
   | 'TOO_MANY_OWNERS'
   | 'OVER_QUOTA'
+  /** A pending replacement stays pending, because the old versions of earlier ones take the room for its own. */
+  | 'REPLACEMENTS_WAITING'
   /** It lacks a size or an expiry, or is not one that an owner can make. */
   | 'INVALID_CLAIM'
 

@@ -38,6 +38,7 @@ import {
   excessOf,
   MAX_OWNERS,
   MAX_RECORDS_OF_A_KIND,
+  mustAwaitReplacements,
   NO_USAGE,
   type StoredOwner,
   withUsage
@@ -223,8 +224,14 @@ export class OwnerWrites {
       !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.holder === holder)
     const usage = withUsage(grown, usageOf(replaced), usageOf(old))
     const excess = excessOf(limited, usage, 0, isLeaving ? usageOf(old).bytes : 0)
+    const mustWait = excess === undefined && mustAwaitReplacements(limited, usage)
     // It may fit once the leader has measured what the two have in common.
-    return excess !== undefined && bytes === undefined && isPin ? asPending() : attempt(after, excess, old)
+    if ((excess !== undefined || mustWait) && bytes === undefined && isPin) return asPending()
+    if (!mustWait) return attempt(after, excess, old)
+    return {
+      code: 'REPLACEMENTS_WAITING',
+      message: `${pin.cid} waits until earlier replacements of the owner ${name} have their copies`
+    }
   }
 
   /** @returns `skipped`: a replacement that was itself pending or had failed. The new claim takes its place */
@@ -276,6 +283,8 @@ export class OwnerWrites {
       claim.bytes === undefined
         ? failing(error || 'it cannot be fetched')
         : this.planClaim(step, name, ownerHolder(name), claim)
+    if ('code' in planned && planned.code === 'REPLACEMENTS_WAITING')
+      return this.#failed(step, planned.code, planned.message)
     const settled = 'write' in planned ? planned : failing(planned.message)
     settled.write()
     return { result: { ok: true, kind: 'pin' } }

@@ -64,10 +64,6 @@ export function excessOf(
   const quotaBytes = before.quotaBytes || Number.MAX_SAFE_INTEGER
   if (after.bytes > Math.max(before.bytes, quotaBytes + spareBytes))
     return `${has} uses ${size(before.bytes)} of its quota of ${size(quotaBytes)}, and this content adds ${size(after.bytes - before.bytes)}`
-  // The first replacement always fits, also if the quota was lowered below the size of the old version.
-  const isWaiting = before.superseded > 0 && after.superseded > before.superseded
-  if (isWaiting && (after.supersededBytes > quotaBytes || after.superseded > MAX_RECORDS_OF_A_KIND))
-    return `${has} has ${before.superseded} replaced pins of ${size(before.supersededBytes)} that are kept until their successors have their copies. Try again when they do`
   if (before.maxPins > 0 && after.pins > Math.max(before.pins, before.maxPins + sparePins))
     return `${has} has ${before.pins} pins, and its limit is ${before.maxPins}`
   const waiting = before.pending + before.failed
@@ -79,6 +75,12 @@ export function excessOf(
     return `${has} has ${before.trashed} pins in its trash, and the limit is ${MAX_RECORDS_OF_A_KIND}. Purge some first`
   return undefined
 }
+
+/** Whether a replacement must wait until earlier ones have ended. The first one always fits, also if the quota was lowered below the size of the old version. */
+export const mustAwaitReplacements = (before: StoredOwner, after: StoredOwner): boolean =>
+  before.superseded > 0 &&
+  after.superseded > before.superseded &&
+  (after.supersededBytes > (before.quotaBytes || Infinity) || after.superseded > MAX_RECORDS_OF_A_KIND)
 
 export function encodeOwner(owner: StoredOwner): Uint8Array {
   const version = owner.superseded > 0 ? 2 : 1

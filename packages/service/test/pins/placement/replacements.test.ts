@@ -174,17 +174,18 @@ describe('a replaced pin of an owner', () => {
   })
 
   it('is kept without a trash, but no more of them than one quota', async (t) => {
-    const { log, bytes, release, complete, consensus, waiting } = await openOwner(t)
+    const { log, bytes, release, complete, consensus, waiting, state } = await openOwner(t)
     t.mock.method(consensus, 'removal', () => ({ removedAtMs: 1, keptUntilMs: undefined, by: '' }))
-    const replace = async (number: number) =>
-      (await log.claim('a', [{ pin: testPin(number), bytes: 600, replaces: testCid(number - 1) }]))[0]?.message
-    assert.equal(await replace(2), undefined)
+    await log.claim('a', [{ pin: testPin(2), bytes: 600, replaces: A }])
     await release()
     assert.deepEqual([bytes(), await waiting()], [600, [A]])
-    assert.match((await replace(3))!, /1 replaced pins of 600 B that are kept/)
+    await log.claim('a', [{ pin: testPin(3), replaces: B }])
+    await assert.rejects(log.settle('a', testPin(3), { bytes: 600 }), { code: 'rate-limited' })
+    assert.equal((await state.owners.pin('a', C))!.state, 'pending')
     complete.add(B)
     await release()
-    assert.equal(await replace(3), undefined)
+    await log.settle('a', testPin(3), { bytes: 600 })
+    assert.deepEqual(await waiting(), [B])
     await consensus.logUnpin(C, { holder: ownerHolder('a') })
     await log.remove('a')
     assert.deepEqual(await waiting(), [])
