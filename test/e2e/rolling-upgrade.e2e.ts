@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createClient } from '@quorate/client'
+import { SUPPORTED_LEVEL } from '../../packages/service/src/consensus/feature-levels.ts'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
@@ -52,7 +53,7 @@ async function shareContent(peer: Daemon, folder: string): Promise<(peers: reado
 
   return async (peers) => {
     await until('the cluster has its new feature level', async () =>
-      /level\D*9/i.test((await peer.ctl('peers', 'raft')).stdout)
+      new RegExp(`level\\D*${SUPPORTED_LEVEL}`, 'i').test((await peer.ctl('peers', 'raft')).stdout)
     )
     await peer.client.unpin(grown)
     for (const number of [3, 4]) await publish(number)

@@ -88,7 +88,8 @@ export class Cluster {
   async join(disks?: readonly string[], isClient = false): Promise<void> {
     if (this.peers.length === 0) this.generation++
     const peer = await this.#init(disks, isClient)
-    await peer.start(...this.running.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
+    const servers = this.running.filter((other) => !other.isClient)
+    await peer.start(...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
   }
 

@@ -39,6 +39,8 @@ export const faultOperations: Operations = {
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
       // A peer that loses its tracker does not release the content that it kept for the trash.
       cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && 'keep-removed' in cluster.setup
+      // A client does not read the log again, so it also keeps what was removed just before it stopped, or while it was down.
+      cluster.mayKeepGarbage ||= args.lose === 'tracker' && peer.isClient
       const disk = diskOf(peer, args.unmount)
       if (disk !== undefined) await peer.unmount(disk)
       await start(world, peer)
