@@ -151,6 +151,14 @@ it('restores and erases a pin that waits for its successor', async () => {
   const [restored, erased] = [await pinned([block()], { name: 'back' }), await pinned([secretBlock])]
   const next = await version([], [block()])
   for (const old of [restored, erased]) await proxy(`pin/update?arg=${old}&arg=${next}`)
+  await admin.pin(restored, { mode: 'direct' })
+  const [{ pin }, all, found] = await Promise.all([
+    admin.allocation(restored),
+    Array.fromAsync(admin.allocations()),
+    admin.searchPins({})
+  ])
+  for (const listed of [[pin], all, found.pins])
+    assert.equal(listed.find(({ cid }) => cid === restored)?.mode, 'direct')
   await succeed(client, 'pin', 'restore', restored)
   await succeed(client, 'erase', rawCid(secretBlock), '--reason', 'test', '--yes')
   assert.deepEqual(await holders(erased), [])

@@ -14,24 +14,31 @@ type Status = PinOperationsComponents['status']
 
 const NEXT = 'it was replaced, and is kept until its successor has its copies: see quorate-ctl pin why'
 
-/** A client that reaches no server hides nothing, because its local status must still work. */
-async function hiddenIn(pins: Pick<Pins, 'replacements'>, call: AbortOptions = {}): Promise<ReadonlySet<CidString>> {
-  const hidden = new Set<CidString>()
+/** Whether each pin with a superseded claim is listed. A client that reaches no server hides nothing, because its local status must still work. */
+async function replacedIn(pins: Pins, call: AbortOptions = {}): Promise<ReadonlyMap<CidString, boolean>> {
+  const replaced = new Map<CidString, boolean>()
   try {
-    for await (const page of pins.replacements(call))
-      for (const { cid, isListed } of page) if (!isListed) hidden.add(cid)
+    for await (const page of pins.replacements(call)) for (const { cid, isListed } of page) replaced.set(cid, isListed)
   } catch {
     call.signal?.throwIfAborted()
   }
-  return hidden
+  return replaced
+}
+
+async function hiddenIn(pins: Pins, call?: AbortOptions): Promise<ReadonlySet<CidString>> {
+  return new Set((await replacedIn(pins, call)).entries().flatMap(([cid, isListed]) => (isListed ? [] : [cid])))
 }
 
 export const listedPins = (pins: Pins): PinOperationsComponents['pins'] =>
   forwardTo<PinOperationsComponents['pins']>(() => pins, {
     get: (cid, call) => (call?.withHidden === true ? pins.get(cid) : pins.listed(cid)),
     async *list(call: ListOptions = {}) {
-      const hidden = call.withHidden === true ? new Set() : await hiddenIn(pins, call)
-      for await (const pin of pins.list(call)) if (!hidden.has(pin.cid)) yield pin
+      const replaced = call.withHidden === true ? undefined : await replacedIn(pins, call)
+      for await (const stored of pins.list(call)) {
+        const isListed = replaced?.get(stored.cid)
+        const pin = isListed === undefined ? stored : isListed && (await pins.listed(stored.cid))
+        if (pin) yield pin
+      }
     }
   })
 

@@ -195,7 +195,11 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   const handle = checkedHandlers(rpc, checks)
   handle(rpcMethods.pins.get, async ({ cid }) => {
     const { pin, kept } = await components.trash.lookUp(cid)
-    return { pin: pin && encodePin(pin), kept, ...(pin && (await pins.isHidden(cid)) && { isHidden: true }) }
+    if (pin === undefined) return { kept }
+    const shown = await pins.listed(cid)
+    const [record, listed] = [encodePin(pin), shown && encodePin(shown)]
+    if (listed === undefined) return { pin: record, kept, isHidden: true }
+    return { pin: record, kept, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
   })
   rpc.handleStream(rpcMethods.pins.replacements, async function* ({ after }, { peer, signal }) {
     await caughtUp(after, signal)

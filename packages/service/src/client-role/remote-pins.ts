@@ -87,8 +87,8 @@ export class RemotePins implements Pins {
   }
 
   async listed(cid: CidString): Promise<Pin | undefined> {
-    const { pin, isHidden } = await this.#read(cid, {})
-    return pin === undefined || isHidden === true ? undefined : decodePin(pin).pin
+    const { pin, isHidden, listed = pin } = await this.#read(cid, {})
+    return listed === undefined || isHidden === true ? undefined : decodePin(listed).pin
   }
 
   async isHidden(cid: CidString): Promise<boolean> {

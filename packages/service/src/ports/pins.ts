@@ -137,7 +137,7 @@ export interface PinCall extends RemovalOptions, WarnOptions {
 export interface Pins extends PinsetReader {
   /** Validates, allocates and commits. Resolves with the pin once this node can read it. @throws {BadRequestError} beyond `pinLimits` */
   pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
-  /** The same as `get`, but undefined for a pin that is {@link Hidden}. */
+  /** The same as `get`, but without the options of superseded claims, and undefined for a pin that is {@link Hidden}. */
   listed(cid: CidString): Promise<Pin | undefined>
   isHidden(cid: CidString): Promise<boolean>
   /** The superseded claims, many at a time. There are usually none. */

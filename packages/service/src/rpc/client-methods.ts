@@ -56,7 +56,9 @@ export const clientMethods = {
       {
         pin: pinRecord.optional(),
         kept: z.object({ untilMs: count, mode: pinMode }).optional(),
-        isHidden: z.boolean().optional()
+        isHidden: z.boolean().optional(),
+        /** Only if the API lists the pin with other options, because it also has a superseded claim. */
+        listed: pinRecord.optional()
       }
     ),
     /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */

@@ -185,7 +185,7 @@ export function onlyOwnersHave({ claims }: ClaimedPin): string {
 
 /** The pin as the API lists it. @returns undefined if it has only superseded claims */
 export const unlessHidden = (claimed: ClaimedPin | undefined): Pin | undefined =>
-  claimed?.claims.every(isSuperseded) === true ? undefined : claimed?.pin
+  claimed?.claims.some(isSuperseded) === true ? withOnly(claimed, (claim) => !isSuperseded(claim))?.pin : claimed?.pin
 
 /**
  * Turns claims into one superseded claim, which keeps the same content with the same copies. It has no expiry, because it ends with its successor.

@@ -49,7 +49,14 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
-import { decodeClaims, hasSuperseded, isHidden, recordIn, recordWithoutOwners } from './stored-claims.ts'
+import {
+  decodeClaims,
+  hasSuperseded,
+  isHidden,
+  listedRecordIn,
+  recordIn,
+  recordWithoutOwners
+} from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
 import { TokenTable } from './token-table.ts'
 
@@ -92,7 +99,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
   /** Only the pins that have a superseded claim, many at a time. */
   supersededPages(options?: AbortOptions): AsyncIterable<readonly ClaimedPin[]>
-  /** The same as `get`, but undefined for a pin that has only superseded claims. */
+  /** The same as `get`, but without superseded claims. Undefined for a pin that has no others. */
   listed(cid: CidString): Promise<Pin | undefined>
   isHidden(cid: CidString): Promise<boolean>
   withEntry(cid: CidString): Promise<PinAndEntry>
@@ -276,7 +283,8 @@ class LevelPinsetState implements PinsetState {
 
   async listed(cid: CidString): Promise<Pin | undefined> {
     const stored = await this.#stored(cid)
-    return stored === undefined || isHidden(stored) ? undefined : decodePin(recordIn(stored)).pin
+    const record = stored && listedRecordIn(stored)
+    return record && decodePin(record).pin
   }
 
   async isHidden(cid: CidString): Promise<boolean> {
@@ -384,7 +392,7 @@ class LevelPinsetState implements PinsetState {
     for await (const all of this.#storedPages(PIN_PREFIX, options)) {
       const page = withHidden ? all : all.filter(([, stored]) => !isHidden(stored))
       if (page.length === 0) continue
-      for (const entry of page) entry[1] = recordIn(entry[1])
+      for (const entry of page) entry[1] = withHidden ? recordIn(entry[1]) : listedRecordIn(entry[1])!
       yield page
     }
   }

@@ -29,6 +29,7 @@ import {
   sharing,
   successorOf,
   UPLOAD,
+  unlessHidden,
   withOnly
 } from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
@@ -99,6 +100,13 @@ export function recordWithoutOwners(stored: Uint8Array, withSuperseded = true): 
   if (claimed.claims.every(stays)) return recordIn(stored)
   const rest = withOnly(claimed, stays)
   return rest && encodePin(rest.pin)
+}
+
+/** The record of the pin as the API lists it, without the options of superseded claims. Undefined if it has no other claims. */
+export function listedRecordIn(stored: Uint8Array): Uint8Array | undefined {
+  if (!hasSuperseded(stored)) return recordIn(stored)
+  const pin = unlessHidden(decodeClaims(stored, new Map()))
+  return pin && encodePin(pin)
 }
 
 /** @throws {MalformedError} */

@@ -186,7 +186,7 @@ export class LocalPins implements Pins {
     const warning = weakening(claimOf(existing, OPERATORS), pin)
     if (warning !== undefined) warn?.(warning, cid)
     const isShared = existing?.claims.some(({ holder }) => holder !== OPERATORS) === true
-    return (isShared ? await state.get(cid) : undefined) ?? pin
+    return (isShared ? await state.listed(cid) : undefined) ?? pin
   }
 
   async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {
