@@ -53,7 +53,7 @@ export const noContent = (owner: string, cid: CidString): OwnedContent => ({ own
 
 export const isPending = ({ request }: OwnedContent): boolean => request?.error === ''
 
-/** Whether it is the claim of a pin, a version or a follow. Those of uploads and of the trash, and superseded ones, are in no list. */
+/** Whether it is the claim of a pin, a version or a follow. The claims of uploads and of the trash, and superseded claims, are in no list. */
 export const isListed = ({ holder }: Claim): boolean => !/\/(?:upload$|trash$|superseded:)/.test(holder)
 
 export const ownClaim = ({ claims }: OwnedContent, holder: Holder): Pin | undefined =>

@@ -21,7 +21,7 @@ import type { Series, SeriesWrite } from '../../state/series.ts'
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
 
-/** The sizes are those of `pin`, if the series is an owner's. */
+/** If the series is an owner's, the write also has the measured sizes of `pin`. */
 export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
 
 /** What the series of owners need. Neither result tells anything of other holders. */
