@@ -1,6 +1,6 @@
 /**
  * `npm run release [FOLDER]`: builds the npm tarball, an archive and a Debian package for each architecture, and their checksums. It needs Linux, `tar`
- * and `dpkg-deb`. Native modules have the versions of the lock file, and Node.js has that of the tests. It warns if there is a newer Node.js.
+ * and `dpkg-deb`. Native modules have the versions of the lock file, and Node.js has the version that the tests use. The script warns if a newer Node.js exists.
  */
 
 import { execFileSync } from 'node:child_process'

@@ -21,7 +21,7 @@ import type { BootstrapContext } from './context.ts'
 /** Delays the start of a server while another one hangs. */
 const ASK_TIMEOUT_MS = 3_000
 
-/** Whether the content in the folder may be that of an earlier cluster. @param current - of the cluster that answers */
+/** Whether the content in the folder may belong to an earlier cluster. @param current - of the cluster that answers */
 export async function isRebuilt(folder: string, current: Founding | undefined): Promise<boolean> {
   const known = await readFoundingId(folder)
   // An ID that a cluster got at an upgrade is no sign of a rebuild. If it has had one from its bootstrap, its members would know it.

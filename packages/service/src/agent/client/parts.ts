@@ -152,7 +152,7 @@ export async function openClientParts(
     serverIds: servers,
     connect() {
       parts.defer(keepDenials(denials, { folder: config.folder, clusterId: init.clusterId }, logger('cluster')))
-      // A member that only stores may not ask for the clocks. It sets no deadlines, and a server judges those of its copies.
+      // A member that only stores may not ask for the clocks. It sets no deadlines, and a server decides when its copies expire.
       if (config.cluster.role !== 'storing') parts.use(watchClocks(init, members, managed))
       follower.start()
       parts.defer(() => follower.stop())
