@@ -160,6 +160,8 @@ export async function judgeMirror(world: World): Promise<void> {
 export async function emptyMirror(world: World): Promise<void> {
   const { cluster, entries } = world
   const { mirror } = cluster
+  // The source has removed their pins, so the mirror no longer owes these copies.
+  mirror?.copies.clear()
   if (mirror === undefined || cluster.isUsedUp) return
   const { client } = mirror.peer.daemon
   if (mirror.removedRule !== undefined) {
@@ -178,5 +180,5 @@ export async function emptyMirror(world: World): Promise<void> {
     for (const { cid } of world.blocks)
       demand((await mirror.peer.read(cid)) === undefined, 'garbage', `after all removals, the mirror keeps ${cid}`)
   })
-  for (const promises of [mirror.copies, mirror.own, mirror.mayStay]) promises.clear()
+  for (const promises of [mirror.own, mirror.mayStay]) promises.clear()
 }

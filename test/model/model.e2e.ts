@@ -24,7 +24,8 @@ const SCRIPTS = [
   'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names',
   'cluster; add item=a shard; owner-add item=a; rm item=a; gc; add item=a; rm item=a',
   'cluster mirror; add item=tiny expire=soon protect; add item=a; replace from=a item=a2 partly; replace from=a2 item=a3 via=service; await-expiry; gc; supply',
-  'cluster; add item=a; pin-update from=a item=a2 via=rest; pin-update from=a item=a3 via=ctl; add-slowly item=ab; replace from=ab item=a2'
+  'cluster; add item=a; pin-update from=a item=a2 via=rest; pin-update from=a item=a3 via=ctl; add-slowly item=ab; replace from=ab item=a2',
+  'cluster; add item=a; replace from=a item=a2; add item=a copies=1; replace from=a item=tiny; supply'
 ]
 
 for (const script of SCRIPTS)

@@ -55,6 +55,8 @@ export class Entry {
   /** The IDs of the peers that had a whole copy at its removal. With `keep_removed`, each of them keeps it. */
   readonly keepers = new Set<string>()
   superseded: Superseded | undefined
+  /** A pin that is restored and replaced again has a superseded claim for each successor. These are the earlier ones. */
+  #earlier: Superseded[] = []
   isInTrash = false
   /** The manual does not say whether a pin stays after the last claim. */
   mayStay = false
@@ -132,6 +134,7 @@ export class Entry {
   /** The operators' claim leaves all lists, and has an entry in the trash at once. */
   supersede(successor: Entry): void {
     const claim = this.claims.get('operator')!
+    this.#earlier = [...this.#earlier, this.superseded ?? []].flat().filter((it) => it.successor !== successor)
     // The manual does not say whether such a claim keeps its expiry.
     this.superseded = { claim, successor, isCertain: claim.expiresAtMs > Date.now() + 600_000 }
     this.release('operator')
@@ -143,8 +146,8 @@ export class Entry {
   }
 
   endSuperseded(): void {
-    this.superseded = undefined
-    this.#limitOwed()
+    this.superseded = this.#earlier.pop()
+    this.doubtSuperseded()
   }
 
   holding(owner: string): Holding {
@@ -199,6 +202,7 @@ export class Entry {
     this.inherited = this.owed
     this.mayStay = false
     this.superseded = undefined
+    this.#earlier = []
     this.claims.clear()
     this.holdings.clear()
     this.purge()

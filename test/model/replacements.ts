@@ -6,10 +6,11 @@ import { type Entry, NOTHING } from './model.ts'
 import type { Peer } from './peer.ts'
 import { demand, Violation, type World } from './world.ts'
 
-/** Whether `pin why` shows a superseded claim. */
-async function isWaiting({ cluster }: World, { item }: Entry): Promise<boolean> {
+/** Whether `pin why` shows the superseded claim. */
+async function isWaiting({ cluster }: World, { item, superseded }: Entry): Promise<boolean> {
   await cluster.pins()
-  return (await cluster.client().claims(item.cid)).claims.some(({ holder }) => holder === 'superseded')
+  const { claims } = await cluster.client().claims(item.cid)
+  return claims.some(({ holder, id }) => holder === 'superseded' && id === superseded!.successor.item.cid)
 }
 
 /** The version that an entry waits for. If a successor is replaced too, it is the newer one. */
@@ -41,7 +42,9 @@ async function mayComplete(world: World, entry: Entry): Promise<boolean> {
 /** Call it after each step. An older version must stay while the newer one cannot be complete, and must go once that has its copies or was removed. */
 export async function settleReplacements(world: World): Promise<void> {
   const { cluster } = world
-  const waiting = world.entries.flatMap((entry) => (entry.superseded ? [[entry, awaitedBy(entry)] as const] : []))
+  const waiting = world.entries.flatMap((entry) =>
+    entry.superseded ? [[entry, awaitedBy(entry), entry.superseded] as const] : []
+  )
   for (const [entry, awaited] of waiting) {
     const { name } = entry.item
     const claim = awaited.claims.get('operator')
@@ -72,6 +75,8 @@ export async function settleReplacements(world: World): Promise<void> {
     if (entry.superseded!.isCertain) await reportRelease(world, entry, awaited, isDirect)
     entry.endSuperseded()
   }
+  if (waiting.some(([entry, , claim]) => entry.superseded && entry.superseded.successor !== claim.successor))
+    await settleReplacements(world)
 }
 
 /** Shows what an early release costs, by collecting garbage. */

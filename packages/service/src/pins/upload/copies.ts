@@ -263,9 +263,10 @@ export const holdersIn = (members: Members): readonly Member[] => members.list()
 
 export const holderIds = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
 
-/** The peers that should hold a pin. */
+/** The peers that should hold a pin. One without allocations is on every peer, also if it asks for fewer copies: another claim may need them all. */
 export function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
-  return isEverywhere(pin) ? members : pin.allocations
+  const isOnAll = isEverywhere(pin) || (pin.allocations.length === 0 && pin.type !== 'meta-pin')
+  return isOnAll ? members : pin.allocations
 }
 
 /** The minimum number of copies: `replication_factor_min`, or a majority of the members whose copies count if every peer holds the pin. */
