@@ -15,7 +15,9 @@ export const SEEDS_PER_SETUP = 3
 /** About half of the steps do not apply, and are skipped. */
 const STEPS = 45
 /** The mean number of steps that take seconds, at most. */
-const SLOW_STEPS = 5
+const SLOW_STEPS = 4
+/** How often a step takes the item of the step before it. Most faults need several steps on the same content. */
+const SAME_ITEM_RATE = 0.4
 
 /**
  * Each seed is this much further through the list of features than the one before, once for each of its features. Irrational steps spread any run of seeds
@@ -26,7 +28,7 @@ const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1, Math.
 export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
   const features = Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
-  const strides = STRIDES.slice(0, random.pick([2, 3, 3, 4]))
+  const strides = STRIDES.slice(0, random.pick([2, 3, 4, 4]))
   const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
   const hasVersions = chosen.some((feature) => feature.hasVersions)
   const items = hasVersions ? random.pick([['a'], ['a', 'ab'], ['a', 'folder']]) : drawItems(random)
@@ -38,14 +40,17 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
 
   const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
 
+  const steps: Step[] = []
+
   // More peers than the setup has are rarely drawn.
   function choicesOf(name: string, key: string, values: readonly string[]): readonly string[] {
+    const last = steps.findLast(({ args }) => args.item !== undefined)?.args.item ?? ''
+    if (values === ITEM && key === 'item' && items.includes(last) && random.next() < SAME_ITEM_RATE) return [last]
     if (values === ITEM) return name.includes('add') && random.next() < 0.9 ? items : [...items, ...versions]
     if ((values !== PEER && key !== 'copies') || random.next() < 0.1) return values
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
   }
 
-  const steps: Step[] = []
   for (let count = 0; count < STEPS; count++) {
     const name = random.pick(names)
     const { args = {}, options = {}, isSlow } = OPERATIONS[name]!

@@ -12,6 +12,7 @@ import { demand, demandNow, type World } from './world.ts'
 const MARGIN_MS = 2000
 /** A marker that has not arrived after this time is followed by another one. */
 const MARKER_MS = 2000
+const BURST = 10
 
 /** The mirror learns of a new IPFS node in the source only after a while. */
 const LEARNING_MS = 30_000
@@ -35,6 +36,20 @@ export async function untilFollowed(world: World, mirror: Mirror): Promise<void>
     })
     demand(hasArrived, 'mirror-behind', 'the mirror does not copy a new pin')
   })
+}
+
+/** Pins markers in quick succession, so that some arrive while the mirror commits others. It applies changes in order, so it must have them all before a later one. */
+async function checkBurst(world: World, mirror: Mirror): Promise<void> {
+  const client = world.cluster.client()
+  const cids = Array.from({ length: BURST }, () => inlineCid(++markers))
+  for (const cid of cids) await world.request(false, () => client.pin(cid, { name: GOLD }))
+  await untilFollowed(world, mirror)
+  await world.eventually(async () => {
+    const copies = new Set((await mirroredPins(mirror)).map(({ cid }) => cid))
+    const { length } = cids.filter((cid) => !copies.has(cid))
+    demand(length === 0, 'mirror-missed', `the mirror follows, but lacks ${length} of ${BURST} earlier pins`)
+  })
+  for (const cid of cids) await world.request(false, () => client.unpin(cid))
 }
 
 /** Ends the promises for the copies whose pins the source has removed or changed. */
@@ -138,6 +153,7 @@ export async function judgeMirror(world: World): Promise<void> {
   const { mirror } = cluster
   if (mirror === undefined) return
   if (!mirror.peer.isRunning) await mirror.restart()
+  await checkBurst(world, mirror)
   await followSource(world)
   await mirror.peer.daemon.client.repoGc()
   await checkCopies(world, mirror)

@@ -48,7 +48,7 @@ export interface Feature {
 /** Every sequence has `add`, and most of these. */
 export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
 
-/** Each sequence combines two to four of these. Those that can delete content have more weight. */
+/** Each sequence combines two to four of these. Those that can delete content have more weight, and so have those that need an expensive layout. */
 export const FEATURES: Readonly<Record<string, Feature>> = {
   shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 12) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
@@ -131,13 +131,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   stalls: {
     operations: ['move-stalled', 'move-stalled', 'rm'],
-    weight: ({ peers, client }) => (peers === '3' || client ? 8 : 0)
+    weight: ({ peers, client }) => (peers === '3' || client ? 20 : 0)
   },
-  renewals: { operations: ['renew-many'], weight: () => 3 },
+  renewals: { operations: ['renew-many'], weight: () => 4 },
   mirrors: {
     operations: ['mirror-stop', 'mirror-start', 'mirror-rule', 'mirror-pin', 'mirror-rm', 'mirror-gc'],
     options: ['gold'],
-    weight: ({ mirror }) => (mirror ? 25 : 0)
+    weight: ({ mirror }) => (mirror ? 35 : 0)
   },
   protectedExpiry: {
     operations: ['protect', 'await-expiry'],
@@ -146,7 +146,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   rebuilds: {
     operations: ['rebuild'],
-    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed ? 25 : 10) : 0)
+    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed ? 25 : mirror ? 20 : 8) : 0)
   },
   clocks: {
     operations: ['rm', 'restore', 'transfer', 'await-expiry'],
@@ -172,6 +172,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
   members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
+  lostFiles: {
+    operations: ['rm', 'restart', 'restore'],
+    options: ['lose'],
+    weight: ({ peers, 'keep-removed': keepsRemoved }) => (keepsRemoved && !peers ? 8 : 0)
+  },
   crashes: { operations: ['restart', 'restart', 'stop', 'check-reports'], options: ['kill', 'lose'], weight: () => 4 },
   disks: {
     operations: ['restart', 'toggle-disk', 'gc'],
