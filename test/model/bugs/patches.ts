@@ -38,9 +38,9 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** A version that leaves its list takes the claims of the operators and of follows with it. */
   'version-ends-all-claims': bug(
     'claims',
-    PIN_WRITES,
-    'this.#release(step, stored, (claim) => claim.holder === holder)',
-    'this.#release(step, stored, isOfOperators)'
+    'service/state/series-writes.ts',
+    'this.#pins.release(step, stored, (claim) => claim.holder === holder)',
+    'this.#pins.release(step, stored, isOfOperators)'
   ),
   /** The leader's removal of an expired pin also removes a pin that was renewed after the leader had read it. */
   'expiry-ignores-renewal': race(

@@ -1,5 +1,5 @@
 /**
- * Applies the commands that change pins, the trash and the series, as a part of a batch (`pin-batch.ts`). `claims.ts` has the rules.
+ * Applies the commands that change pins and the trash, as a part of a batch (`pin-batch.ts`). `claims.ts` has the rules.
  *
  * A command without a scope was proposed below feature level 8. It takes a pin for one claim of the operators, because servers of earlier releases apply
  * the same log and compare digests.
@@ -30,28 +30,17 @@ import {
   withoutOwners
 } from './claims.ts'
 import { type Ending, erasedMessage } from './erase-ops.ts'
-import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { decodeOwned, ownedKey } from './owned-content.ts'
 import { claimsIn } from './owner-ops.ts'
-import { missing, OwnerWrites, type SharedChange } from './owner-writes.ts'
+import { OwnerWrites, type SharedChange } from './owner-writes.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import type { DecodedOperation } from './read-op.ts'
 import { decodeEntry, encodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
-import {
-  cidsOf,
-  encodeSeries,
-  holderOf,
-  isEmpty,
-  isNamed,
-  listedBy,
-  type Series,
-  type SeriesWrite,
-  seriesWith,
-  withoutPin
-} from './series.ts'
-import { OWNED_PREFIX, PIN_PREFIX, SERIES_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
+import { holderOf, listedBy, type Series } from './series.ts'
+import { SeriesWrites } from './series-writes.ts'
+import { OWNED_PREFIX, PIN_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
 import type { NameOperation, StoredNames } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
@@ -91,24 +80,24 @@ export interface BatchAccess {
 }
 
 /** The command that is being applied. */
-interface Step {
+export interface Step {
   readonly index: number
   readonly removal: Removal | undefined
   readonly scope: ClaimScope | undefined
 }
 
 /** A pin in the state. */
-interface Stored extends ClaimedPin {
+export interface Stored extends ClaimedPin {
   readonly cidBytes: Uint8Array
   readonly value: Uint8Array
 }
 
 export class PinWrites {
   pinCount: number
-  series: ReadonlyMap<string, Series>
   readonly changes: { change: PinsetChange; readonly index: number }[] = []
   readonly owners: OwnerWrites
   readonly #batch: BatchAccess
+  readonly #series: SeriesWrites
 
   constructor(
     batch: BatchAccess,
@@ -119,7 +108,25 @@ export class PinWrites {
     this.#batch = batch
     this.owners = new OwnerWrites(batch, owners, (...change) => this.#share(...change))
     this.pinCount = pinCount
-    this.series = series
+    this.#series = new SeriesWrites(
+      batch,
+      {
+        read: (step, cid) => this.#read(step, cidToBytes(cid)),
+        claim: (step, pin) =>
+          this.#claim(step, { kind: 'pin', pin, cidBytes: cidToBytes(pin.cid), record: encodePin(pin) }),
+        change: (step, before, after) =>
+          this.#store(step, before.cidBytes, encodeClaims(after), changeOf(after, before)),
+        release: (step, before, hasEnded) => this.#release(step, before, hasEnded),
+        ended: (step) => this.#ended(step),
+        failed: (step, code, message) => this.#failed(step, code, message)
+      },
+      this.owners,
+      series
+    )
+  }
+
+  get series(): ReadonlyMap<string, Series> {
+    return this.#series.all
   }
 
   /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
@@ -187,7 +194,7 @@ export class PinWrites {
       case 'batch':
         return this.#many(step, command)
       case 'series-write':
-        return this.#writeSeries(step, command)
+        return this.#series.write(step, command)
       case 'purge':
         for (const { cidBytes, removedAtMs } of command.entries) {
           const entry = this.#batch.get(trashKey(cidBytes))
@@ -224,40 +231,11 @@ export class PinWrites {
     if (command.kind === 'unpin-unchanged')
       return this.owners.unpin(step, owner, holder, command.cid, decodePin(command.record).pin)
     if (command.kind === 'series-write' && holder === holderOf(command.series))
-      return this.#writeOwnedSeries(owner, step, scope, command)
+      return this.#series.writeOwned(owner, step, scope, command)
     if (command.kind === 'purge') this.owners.purge(step, owner, command.entries)
     else if (command.kind === 'batch' && command.changes.every((change) => change.kind === 'unpin'))
       for (const { cid } of command.changes) this.owners.unpin(step, owner, holder, cid)
     else return this.#failed(step, 'INVALID_CLAIM', `${holder} cannot make a claim with the command ${command.kind}`)
-    return this.#ended(step)
-  }
-
-  /** As `#writeSeries` and `#retireClaims`, but the owner's own pin takes a claim over, and a protection keeps none. */
-  #writeOwnedSeries(owner: string, step: Step, scope: ClaimScope, { series, pin, name }: SeriesWrite): Performed {
-    const { holder, bytes, sharedBytes, replaces: takesOver } = scope
-    const before = this.series.get(series.id)
-    if ((before?.revision ?? 0) !== series.revision)
-      return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
-    const needed = cidsOf(series)
-    if (needed.length > 0 && this.owners.get(owner) === undefined)
-      return this.#failed(step, 'OWNER_NOT_FOUND', missing(owner).message)
-    // Before the name changes, so that it does not point to content that is refused.
-    const replaces = sharedBytes === undefined ? undefined : series.versions[0]?.cid
-    const planned =
-      pin && this.owners.planClaim(step, owner, holder, { pin, bytes, replaces, sharedBytes }, { takesOver })
-    if (planned !== undefined && 'code' in planned) return this.#failed(step, planned.code, planned.message)
-    const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
-    if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
-    planned?.write()
-    const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))].filter(
-      (cid) => !needed.includes(cid) && this.owners.has(owner, holder, cid)
-    )
-    const retired = unneeded.filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
-    this.#setSeries(step, { ...series, retired })
-    for (const cid of unneeded) {
-      if (!series.retired.includes(cid)) this.owners.handOver(step, owner, holder, cid)
-      else if (!retired.includes(cid)) this.owners.unpin(step, owner, holder, cid)
-    }
     return this.#ended(step)
   }
 
@@ -273,7 +251,7 @@ export class PinWrites {
     const write = (): void => {
       if (after !== undefined) this.#store(step, cidBytes, value!, changeOf(after, before))
       else if (before !== undefined) this.#delete(step, before)
-      this.#leaveSeries(step, cid, (holder) => ended.includes(holder))
+      this.#series.leave(step, cid, (holder) => ended.includes(holder))
     }
     const isTooLarge = (value?.length ?? 0) > Math.max(MAX_SHARED_BYTES, before?.value.length ?? 0)
     return { before: before?.pin, after: after?.pin, isTooLarge, write }
@@ -410,7 +388,7 @@ export class PinWrites {
     }
     if (after === undefined) this.#delete(step, before)
     else this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
-    this.#leaveSeries(step, pin.cid, (holder) => (after === undefined ? !isOfOwner({ holder }) : hasEnded({ holder })))
+    this.#series.leave(step, pin.cid, (holder) => (after === undefined ? !isOfOwner({ holder }) : hasEnded({ holder })))
     this.#batch.chain(index, OUTCOME.unpin, record)
     return { result: { ok: true, kind: 'unpin', pin }, record }
   }
@@ -439,11 +417,6 @@ export class PinWrites {
     this.changes.push({ change: hidden ? { ...change, hidden } : change, index })
   }
 
-  #leaveSeries(step: Step, cid: CidString, hasEnded: (holder: Holder) => boolean): void {
-    for (const series of seriesWith(this.series, cid))
-      if (hasEnded(holderOf(series)) && cidsOf(series).includes(cid)) this.#setSeries(step, withoutPin(series, cid))
-  }
-
   /** Changes what belongs to the pin, and no claim. */
   #changeShared(step: Step, command: Command<'reallocate' | 'protect'>): Performed {
     const cannot = `cannot ${command.kind === 'protect' ? 'protect' : 'move'} ${command.cid}`
@@ -456,76 +429,6 @@ export class PinWrites {
     const after = derivePin(before.claims, { ...before.pin, ...changed })
     const value = usesClaims(step, before) ? encodeClaims(after) : encodePin(after.pin)
     return this.#store(step, command.cidBytes, value, changeOf(after, before))
-  }
-
-  #writeSeries(step: Step, { series, pin, name }: SeriesWrite): Performed {
-    if (isOfOwner({ holder: holderOf(series) }))
-      return this.#failed(step, 'INVALID_CLAIM', `${series.id} belongs to an owner, and the command does not`)
-    const before = this.series.get(series.id)
-    if ((before?.revision ?? 0) !== series.revision)
-      return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
-    // Before the name changes, so that it does not point to content that is refused.
-    if (pin !== undefined && this.#batch.isErased(pin.cid))
-      return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
-    const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
-    if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
-    if (pin !== undefined) {
-      const cidBytes = cidToBytes(pin.cid)
-      if (step.scope !== undefined || this.#batch.get(pinKey(cidBytes)) === undefined) {
-        const claimed = this.#claim(step, { kind: 'pin', pin, cidBytes, record: encodePin(pin) })
-        if (!claimed.result.ok) return claimed
-      }
-    }
-    if (step.scope === undefined) this.#retirePins(step, series)
-    else this.#retireClaims(step, series, before, step.scope.holder)
-    return this.#ended(step)
-  }
-
-  /** A claim stays while a name points to its content. The operators take it over if the pin is protected, or if the series ends without a successor. */
-  #retireClaims(step: Step, series: Series, before: Series | undefined, holder: Holder): void {
-    const needed = cidsOf(series)
-    // Read before the series changes, because it says who claims a pin of an earlier feature level.
-    const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))]
-      .filter((cid) => !needed.includes(cid))
-      .flatMap((cid) => this.#read(step, cidToBytes(cid)) ?? [])
-      .filter((stored) => claimOf(stored, holder) !== undefined)
-    const retired = unneeded
-      .map(({ pin }) => pin.cid)
-      .filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
-    this.#setSeries(step, { ...series, retired })
-    for (const stored of unneeded) {
-      const { cid } = stored.pin
-      if (retired.includes(cid)) continue
-      if (series.retired.includes(cid) && stored.pin.protected !== true)
-        this.#release(step, stored, (claim) => claim.holder === holder)
-      else {
-        const after = handedOver(stored, holder)
-        this.#store(step, stored.cidBytes, encodeClaims(after), changeOf(after, stored))
-      }
-    }
-  }
-
-  /** Without claims, a pin is removed if it has the mark of a series, and no series or name needs it. */
-  #retirePins(step: Step, series: Series): void {
-    const all = new Map(this.series).set(series.id, series)
-    const isNeeded = (cid: CidString): boolean => seriesWith(all, cid).some((other) => cidsOf(other).includes(cid))
-    const unneeded = [...new Set(series.retired)]
-      .flatMap((cid) => this.#read(step, cidToBytes(cid)) ?? [])
-      .filter(({ pin }) => !isNeeded(pin.cid) && pin.protected !== true && isManaged(pin))
-    const retired = unneeded.map(({ pin }) => pin.cid).filter((cid) => isNamed(this.#batch.names(), cid, series))
-    this.#setSeries(step, { ...series, retired })
-    for (const stored of unneeded) if (!retired.includes(stored.pin.cid)) this.#release(step, stored, isOfOperators)
-  }
-
-  #setSeries({ index }: Step, changed: Series): void {
-    const series = { ...changed, revision: index }
-    const record = encodeSeries(series)
-    const all = new Map(this.series)
-    if (isEmpty(series)) all.delete(series.id)
-    else all.set(series.id, series)
-    this.series = all
-    this.#batch.set(SERIES_PREFIX + series.id, isEmpty(series) ? undefined : record)
-    this.#batch.chain(index, OUTCOME.series, record)
   }
 
   #read({ scope }: Step, cidBytes: Uint8Array): Stored | undefined {

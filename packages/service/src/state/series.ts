@@ -1,6 +1,6 @@
 /**
  * A series is content that is replaced from time to time: the versions of a name, or a pin that follows a name. This file defines its stored record and
- * the rules of the state machine for it (decision 0060). `pin-writes.ts` applies them.
+ * the rules of the state machine for it (decision 0060). `series-writes.ts` applies them.
  *
  * Every CID in `versions` and `pending` has a claim of the series: a write adds the claim, and the CID leaves the series when the claim ends.
  */
