@@ -23,12 +23,12 @@ const SAME_ITEM_RATE = 0.4
  * Each seed is this much further through the list of features than the one before, once for each of its features. Irrational steps spread any run of seeds
  * evenly over the list, whereas independent draws often leave a feature out for minutes.
  */
-const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1, Math.sqrt(7) - 2]
+const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1, Math.sqrt(7) - 2, Math.sqrt(11) - 3]
 
 export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
   const features = Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
-  const strides = STRIDES.slice(0, random.pick([2, 3, 4, 4]))
+  const strides = STRIDES.slice(0, random.pick([2, 3, 4, 4, 5]))
   const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
   const hasVersions = chosen.some((feature) => feature.hasVersions)
   const items = hasVersions ? random.pick([['a'], ['a', 'ab'], ['a', 'folder']]) : drawItems(random)

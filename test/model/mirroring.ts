@@ -12,7 +12,7 @@ import { demand, demandNow, type World } from './world.ts'
 const MARGIN_MS = 2000
 /** A marker that has not arrived after this time is followed by another one. */
 const MARKER_MS = 2000
-const BURST = 10
+const BURST = 16
 
 /** The mirror learns of a new IPFS node in the source only after a while. */
 const LEARNING_MS = 30_000
@@ -44,11 +44,9 @@ async function checkBurst(world: World, mirror: Mirror): Promise<void> {
   const cids = Array.from({ length: BURST }, () => inlineCid(++markers))
   for (const cid of cids) await world.request(false, () => client.pin(cid, { name: GOLD }))
   await untilFollowed(world, mirror)
-  await world.eventually(async () => {
-    const copies = new Set((await mirroredPins(mirror)).map(({ cid }) => cid))
-    const { length } = cids.filter((cid) => !copies.has(cid))
-    demand(length === 0, 'mirror-missed', `the mirror follows, but lacks ${length} of ${BURST} earlier pins`)
-  })
+  const copies = new Set((await world.eventually(() => mirroredPins(mirror))).map(({ cid }) => cid))
+  const { length } = cids.filter((cid) => !copies.has(cid))
+  demandNow(length === 0, 'mirror-missed', `the mirror follows, but lacks ${length} of ${BURST} earlier pins`)
   for (const cid of cids) await world.request(false, () => client.unpin(cid))
 }
 

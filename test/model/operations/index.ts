@@ -48,9 +48,9 @@ export interface Feature {
 /** Every sequence has `add`, and most of these. */
 export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
 
-/** Each sequence combines two to four of these. Those that can delete content have more weight, and so have those that need an expensive layout. */
+/** Each sequence combines two to five of these. Those that can delete content have more weight, and so have those that need an expensive layout. */
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 12) },
+  shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 8) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
   pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
@@ -62,12 +62,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     options: ['direct'],
     weight: ({ peers }) => (peers ? 4 : 8)
   },
+  repins: { operations: ['pin', 'rm'], options: ['direct'], weight: ({ peers }) => (peers ? 2 : 10) },
   purges: { operations: ['rm', 'restore', 'purge'], options: ['all'], weight: () => 2 },
   blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 2 },
   versions: {
     operations: ['publish', 'publish', 'publish-both', 'rollback', 'name-rm'],
     options: ['by-cid'],
-    weight: () => 5
+    weight: () => 8
   },
   owners: {
     operations: [
@@ -137,8 +138,9 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   mirrors: {
     operations: ['mirror-stop', 'mirror-start', 'mirror-rule', 'mirror-pin', 'mirror-rm', 'mirror-gc'],
     options: ['gold'],
-    weight: ({ mirror }) => (mirror ? 35 : 0)
+    weight: ({ mirror }) => (mirror ? 25 : 0)
   },
+  outages: { operations: ['mirror-stop', 'rm'], weight: ({ mirror }) => (mirror ? 20 : 0) },
   protectedExpiry: {
     operations: ['protect', 'await-expiry'],
     options: ['expire', 'protect'],
@@ -146,7 +148,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   rebuilds: {
     operations: ['rebuild'],
-    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed ? 25 : mirror ? 20 : 8) : 0)
+    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed || mirror ? 25 : 8) : 0)
   },
   clocks: {
     operations: ['rm', 'restore', 'transfer', 'await-expiry'],
@@ -173,9 +175,9 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
   members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
   lostFiles: {
-    operations: ['rm', 'restart', 'restore'],
+    operations: ['rm', 'restart'],
     options: ['lose'],
-    weight: ({ peers, 'keep-removed': keepsRemoved }) => (keepsRemoved && !peers ? 8 : 0)
+    weight: ({ peers, 'keep-removed': keepsRemoved }) => (keepsRemoved && !peers ? 12 : 0)
   },
   crashes: { operations: ['restart', 'restart', 'stop', 'check-reports'], options: ['kill', 'lose'], weight: () => 4 },
   disks: {
