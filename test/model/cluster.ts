@@ -17,11 +17,11 @@ import type { Args } from './script.ts'
  * - `mirror`: a second datacenter mirrors this one.
  */
 export const LAYOUTS: readonly string[] = [
-  ['mirror', 'peers=2 client clock=fast keep-removed', 'fixed mirror', 'peers=3'],
+  ['mirror', 'peers=3 clock=fast keep-removed', 'fixed mirror', 'peers=2 client clock=fast keep-removed'],
   ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 fixed mirror', 'peers=2'],
-  ['mirror', 'peers=2 client clock=fast keep-removed', 'fixed mirror', 'peers=3 client fixed'],
-  ['mirror', 'peers=2 client clock=fast keep-removed', 'peers=2 client mirror', 'peers=3 clock=slow keep-removed'],
-  ['mirror', 'peers=2 client clock=fast keep-removed', 'fixed mirror', 'peers=2 client clock=slow keep-removed']
+  ['mirror', 'peers=3 clock=fast keep-removed', 'fixed mirror', 'peers=3 client fixed'],
+  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 client mirror', 'peers=3 clock=slow keep-removed'],
+  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=3', 'peers=2 client clock=slow keep-removed']
 ]
   .flat()
   // A sequence on one server costs a third of the processor time, and shows most faults of claims, the trash and the gate.

@@ -1,7 +1,7 @@
 /** The seeds that `model.e2e.ts` runs, and what they must draw. `draw.test.ts` checks that they still do after a change of the operations. */
 
 /** The seeds of a group have the same setup, and share a cluster. */
-export const GROUPS: readonly (readonly number[])[] = [[1666], [262], [4379], [3094], [197], [4]]
+export const GROUPS: readonly (readonly number[])[] = [[504], [919], [4077], [2376], [3375]]
 
 /** Each must match the script of at least one seed. */
 export const COVERED: readonly RegExp[] = [

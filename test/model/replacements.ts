@@ -1,5 +1,6 @@
 /** Follows the replacements of the operators that still wait for their new content. `operations/replace.ts` begins them. */
 
+import { until } from '../e2e/support/daemon.ts'
 import { isObtainable, readCopies, untilStored } from './copies.ts'
 import type { Block } from './items.ts'
 import { type Entry, NOTHING } from './model.ts'
@@ -11,6 +12,14 @@ async function isWaiting({ cluster }: World, { item, superseded }: Entry): Promi
   await cluster.pins()
   const { claims } = await cluster.client().claims(item.cid)
   return claims.some(({ holder, id }) => holder === 'superseded' && id === superseded!.successor.item.cid)
+}
+
+/** Call it after a replacement. The leader looks at once, so a claim that it wrongly releases is gone within this time, before a later step can hide that. */
+export async function watchSuperseded(world: World): Promise<void> {
+  const waiting = world.entries.filter(({ awaiting }) => awaiting > NOTHING)
+  const hasEnded = async (): Promise<boolean> =>
+    (await Promise.all(waiting.map((entry) => isWaiting(world, entry)))).includes(false)
+  if (waiting.length > 0) await until('a superseded claim has ended', hasEnded, 300, 100).catch(() => undefined)
 }
 
 /** The version that an entry waits for. If a successor is replaced too, it is the newer one. */

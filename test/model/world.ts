@@ -58,6 +58,8 @@ export class World {
   mayHaveLeftovers = false
   /** Whether a peer has been stopped, or has lost something. */
   hadFault = false
+  /** Whether a node has lost its index. It then deletes nothing while a pin lacks blocks with links. */
+  hadLostIndex = false
   /** A rebuild takes long, so a sequence has only one. */
   hadRebuild = false
   /** The entries that a newer version has replaced. */

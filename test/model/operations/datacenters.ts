@@ -63,7 +63,8 @@ async function checkSurvivor(world: World, client: Peer, held: readonly Block[])
   }
   await daemon.stop('SIGKILL')
   await world.eventually(async () => {
-    if ((await cluster.client().id()).clusterPeers.includes(daemon.id)) await cluster.client().peerRemove(daemon.id)
+    const members = await collect(cluster.client().peers())
+    if (members.some(({ id }) => id === daemon.id)) await cluster.client().peerRemove(daemon.id)
   })
 }
 
@@ -86,13 +87,13 @@ export const datacenterOperations: Operations = {
   },
 
   /** The source goes on meanwhile, so the mirror has to compare both pinsets afterwards. */
-  'mirror-stop': ofMirror({ isSlow: true, options: { kill: FLAG } }, async ({ peer }, _world, { kill }) => {
-    if (!peer.isRunning) return false
+  'mirror-stop': ofMirror({ options: { kill: FLAG } }, async ({ peer, copies }, _world, { kill }) => {
+    if (!peer.isRunning || copies.size === 0) return false
     await peer.daemon.stop(kill ? 'SIGKILL' : 'SIGTERM')
     return true
   }),
 
-  'mirror-start': ofMirror({}, async (mirror) => {
+  'mirror-start': ofMirror({ isSlow: true }, async (mirror) => {
     if (mirror.peer.isRunning) return false
     await mirror.restart()
     return true

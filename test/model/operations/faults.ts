@@ -37,6 +37,7 @@ export const faultOperations: Operations = {
       if (args.lose === 'raft' && (peer.isClient || others.length < 2)) return false
       await stop(world, peer, args)
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
+      world.hadLostIndex ||= args.lose === 'index'
       // A peer that loses its tracker does not release the content that it kept for the trash.
       cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && 'keep-removed' in cluster.setup
       // A client does not read the log again, so it also keeps what was removed just before it stopped, or while it was down.

@@ -8,7 +8,7 @@ import { VERSIONS } from '../items.ts'
 import { type Claim, type Entry, NOTHING } from '../model.ts'
 import { claimOf } from '../owners.ts'
 import type { Answer } from '../peer.ts'
-import { settleReplacements } from '../replacements.ts'
+import { settleReplacements, watchSuperseded } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demandNow, Undecided, type World } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -101,6 +101,7 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
       await settleReplacements(world)
       const next = Object.keys(VERSIONS).find((name) => name !== entry.item.name)
       await run(world, { via: args.via, at: args.at, from: entry.item.name, item: next })
+      await watchSuperseded(world)
     }
     return true
   }
