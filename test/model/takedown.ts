@@ -57,5 +57,10 @@ export async function endTakedown(world: World): Promise<void> {
   await checkRefused(world, entry)
   await world.request(false, () => cluster.client().denials.remove(entry.item.cid))
   world.takedown = undefined
-  await world.eventually(() => cluster.pins())
+  await world.eventually(async () => {
+    await cluster.pins()
+    // A client gets the list of denials by a stream of its own, a moment after the pinset.
+    for (const peer of cluster.running.filter(({ isClient }) => isClient))
+      demand(!(await peer.refuses(entry.item.cid)), 'stuck', `${peer.daemon.name} still refuses ${entry.item.name}`)
+  })
 }
