@@ -87,7 +87,8 @@ export class Mirror {
 
   noteReplacement(old: Entry, successor: Entry): void {
     const copy = this.copies.get(old)
-    if (copy !== undefined) this.copies.set(old, { ...copy, successor })
+    // The source has had this pin, if only within the step, so its copy is no orphan any more.
+    if (copy !== undefined) this.copies.set(old, { ...copy, successor, isOrphan: false })
   }
 
   /** The source has lost its pins. */
