@@ -58,7 +58,7 @@ export class World {
   mayHaveLeftovers = false
   /** Whether a peer has been stopped, or has lost something. */
   hadFault = false
-  /** Whether a node has lost its index. It then deletes nothing while a pin lacks blocks with links. */
+  /** Whether a node has lost its index. It then deletes nothing while a pin, or one that the trash keeps, lacks blocks with links. */
   hadLostIndex = false
   /** A rebuild takes long, so a sequence has only one. */
   hadRebuild = false

@@ -66,7 +66,8 @@ export const peerOperations: Operations = {
       await until('a collection has ended', hasCollected, 1500).catch(() => undefined)
       await peer.listDisks()
       await client.reload()
-      if (world.cluster.isWhole)
+      // A denied block cannot be read, so the judge looks for it after the takedown.
+      if (world.cluster.isWhole && world.takedown === undefined)
         for (const entry of world.entries.filter(({ inherited }) => inherited > 0))
           await world.eventually(async () =>
             checkContent(world, entry, await readCopies(world, entry.item.blocks), 'auto-gc')

@@ -67,7 +67,8 @@ export const takedownOperations: Operations = {
       const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && it.item.blocks[0]!.key !== root.key)
       const isProtected = hit.some(({ pin }) => pin.isProtected)
       if (name === UNFETCHABLE || isInDoubt || cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)) return false
-      if (world.hadLostIndex && !world.isComplete) return false
+      const lacksContent = !world.isComplete || world.entries.some(({ kept, owed }) => kept > owed)
+      if (world.hadLostIndex && lacksContent) return false
       if (isProtected && (!cluster.isWhole || world.hadFault)) return false
       const peer = cluster.peer(args.at, cluster.running)
       const erase = async (): Promise<ErasureReport> =>
