@@ -22,11 +22,11 @@ export async function watchSuperseded(world: World): Promise<void> {
   if (waiting.length > 0) await until('a superseded claim has ended', hasEnded, 300, 100).catch(() => undefined)
 }
 
-/** The version that an entry waits for. If a successor is replaced too, it is the newer one. */
+/** The version that an entry waits for. If a successor is replaced too, and is not pinned again or published, it is the newer one. */
 function awaitedBy(entry: Entry): Entry {
   const seen = new Set([entry])
   let awaited = entry.superseded!.successor
-  while (awaited.superseded !== undefined && !awaited.claims.has('operator') && !seen.has(awaited)) {
+  while (awaited.superseded !== undefined && !awaited.mayBePinned && !seen.has(awaited)) {
     seen.add(awaited)
     awaited = awaited.superseded.successor
   }
