@@ -8,7 +8,7 @@ import { OPERATIONS } from './operations/index.ts'
 import { formatScript, parseScript, type Script } from './script.ts'
 import { shrink } from './shrink.ts'
 
-const scripts = Array.from({ length: 500 }, (_, seed) => draw(seed))
+const scripts = Array.from({ length: 1500 }, (_, seed) => draw(seed))
 
 it('draws every operation with each of its options', () => {
   const steps = scripts.flat()
