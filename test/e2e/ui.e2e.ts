@@ -255,6 +255,21 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     })
   }
 
+  it('stays on the page that the user opened just before a search was due', async () => {
+    await visit('Pins')
+    await page.getByRole('searchbox').waitFor()
+    // The script keeps the page busy until the search is due, so the search runs before the page is drawn again.
+    await page.evaluate(`new Promise((resolve) => {
+      const field = document.querySelector('[type=search]')
+      field.value = 'late'
+      field.dispatchEvent(new Event('input'))
+      setTimeout(resolve, 300)
+      location.hash = '#/cluster'
+      for (const end = performance.now() + 300; performance.now() < end; );
+    })`)
+    assert.equal(await page.evaluate('location.hash'), '#/cluster')
+  })
+
   it('shows names of any length and direction without disturbing the text around them', async () => {
     await visit('Overview')
     const failed = page.getByRole('listitem').filter({ hasText: 'no provider found' })

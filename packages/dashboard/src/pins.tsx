@@ -9,7 +9,7 @@ import { overview } from './live.ts'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
-import { go, linkTo, route } from './route.ts'
+import { go, linkTo, route, searchIn } from './route.ts'
 import { may } from './session.ts'
 import { Usage } from './usage.tsx'
 
@@ -24,7 +24,7 @@ export function Pins() {
       <div class="list">
         <Usage />
         <div class="toolbar">
-          <SearchField search={search} filter={filter} />
+          <SearchField search={search} />
           <nav class="filters" aria-label="Filter">
             {Object.entries(pinFilters).map(([name, { label }]) => (
               <a
@@ -56,9 +56,8 @@ export function Pins() {
   )
 }
 
-function SearchField({ search, filter }: { readonly search: string; readonly filter: string }) {
+function SearchField({ search }: { readonly search: string }) {
   const waiting = useRef<ReturnType<typeof setTimeout> | undefined>(undefined)
-  // Otherwise a late search would lead back from another page.
   useEffect(() => () => clearTimeout(waiting.current), [])
   return (
     <input
@@ -68,8 +67,7 @@ function SearchField({ search, filter }: { readonly search: string; readonly fil
       value={search}
       onInput={({ currentTarget }) => {
         clearTimeout(waiting.current)
-        const text = currentTarget.value
-        waiting.current = setTimeout(() => go({ page: 'pins', search: text, filter }, { replace: true }), 250)
+        waiting.current = setTimeout(searchIn, 250, route.value.page, currentTarget.value)
       }}
     />
   )

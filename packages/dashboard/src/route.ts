@@ -34,6 +34,12 @@ export function linkTo({ page, cid = '', search = '', filter = '' }: Partial<Pag
   return `#/${path}${cid === '' ? '' : `/${cid}`}${query.size === 0 ? '' : `?${query}`}`
 }
 
+/** Sets the search of a page, unless the user has left it. This reads the address, because `route` follows it a moment later. */
+export function searchIn(page: PageRoute['page'], search: string): void {
+  const now = read()
+  if (now.page === page) go({ ...now, search }, { replace: true })
+}
+
 /** @param options - `replace`: without a step in the history of the browser */
 export function go(to: Partial<PageRoute>, { replace = false } = {}): void {
   if (replace) {
