@@ -9,13 +9,14 @@ import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 import { allRoutes, cases, ownerRoutes, type Request, resolving, type Target, upload } from './view-cases.ts'
 
 const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
+const BOB_QUOTA = 987_654_321
 const SHARED = 'of everybody'
 const shared = rawCid(Buffer.from(SHARED))
 
 let server: Daemon
 let peers: readonly Daemon[] = []
 /** The operators have none. */
-const tokens = { operators: '', alice: '', bob: '', reader: '', site: '', aliceSite: '' }
+const tokens = { operators: '', alice: '', bob: '', reader: '', site: '', aliceSite: '', monitor: '', pinner: '' }
 type Who = keyof typeof tokens
 let targets: Record<'bob' | 'operators' | 'nobody', Target>
 /** The CIDs and IPNS names of the others. */
@@ -66,7 +67,7 @@ async function furnish(who: 'bob' | 'operators', mark: number): Promise<Target> 
     await store(`old ${mark}`)
   ]
   const label = `secret${mark}`
-  const options = `name=secret-pin&meta-secret=${who}`
+  const options = `name=secret-pin-${who}&meta-secret=${who}`
   for (const pinned of [cid, removed, shared]) await must(who, 'POST', `/pins/${pinned}?${options}`)
   await settled(who)
   await must(who, 'DELETE', `/pins/${removed}`)
@@ -139,12 +140,18 @@ before(async () => {
   ])
   server = await peers[0]!.start().ready()
   await peers[1]!.start(['--bootstrap', server.address]).ready()
+  const { token } = await server.client.tokenCreate({ role: 'read' })
+  // Until the cluster has owners, this role is enough for a backup.
+  for (const path of ['/backup/pins', '/backup/owners', '/backup/series'])
+    assert.match(await send(server, 'operators', 'GET', path, { authorization: `Bearer ${token}` }), /^200/)
   await until('the cluster knows owners', () => server.client.ownerCreate('alice'))
-  await server.client.ownerCreate('bob')
+  await server.client.ownerCreate('bob', { quotaBytes: BOB_QUOTA })
   const requests = {
     alice: { role: 'pin', owner: 'alice' },
     bob: { role: 'pin', owner: 'bob' },
     reader: { role: 'read', owner: 'alice' },
+    monitor: { role: 'read' },
+    pinner: { role: 'pin' },
     site: { role: 'pin', names: ['docs'] },
     aliceSite: { role: 'pin', owner: 'alice', names: ['docs'] }
   } as const
@@ -184,6 +191,32 @@ for (const [at, kind] of ['server', 'client'].entries()) {
         if (forNames !== true) for (const who of ['site', 'aliceSite'] as const) await refuses(who)
         for (const who of ['alice', 'site'] as const) await refuses(who, '?dc=other')
         await refuses('alice', '', { [ownerHeader]: 'bob' })
+      }
+    })
+
+    it('an operator below admin gets no pin name, metadata or quota of an owner, and no partial backup', async () => {
+      const ofBob = new RegExp(`secret-pin-bob|"secret":"bob"|${BOB_QUOTA}`)
+      for (const { name, method, path } of allRoutes.filter(({ role }) => role === 'read')) {
+        // The stream of statistics has no end.
+        const requests = name === 'events' ? ['/events'] : (cases[name]?.(targets.bob, '') ?? [anyPath(path)])
+        for (const request of requests)
+          assert.doesNotMatch(await send(peers[at]!, 'monitor', method, request), ofBob, name)
+      }
+      for (const path of ['/backup/pins', '/backup/owners', '/backup/series'])
+        for (const who of ['monitor', 'pinner'] as const)
+          assert.match(await send(peers[at]!, who, 'GET', path), /^403 .*has owners.*needs the role admin/, path)
+      for (const path of ['/backup/pins', '/backup/owners'])
+        assert.match(await must('operators', 'GET', path, peers[at]), ofBob)
+
+      const events = as('monitor', peers[at]).events({ signal: AbortSignal.timeout(60_000) })
+      await events.next()
+      const { cid } = await as('bob').pin(inlineCid(10 + at), { name: 'secret-pin-bob' })
+      await settled('bob')
+      await as('bob').unpin(cid)
+      await all(as('bob').purgePins({ cids: [cid] }))
+      for await (const { event } of events) {
+        assert.doesNotMatch(JSON.stringify(event), ofBob)
+        if (event.type === 'unpin' && JSON.stringify(event).includes(cid)) break
       }
     })
 

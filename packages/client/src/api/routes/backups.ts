@@ -29,7 +29,8 @@ export const backupRoutes = {
   backupSeries: route('GET', '/backup/series', {
     role: 'read',
     answer: streamOf(extraCodec),
-    meaning: 'Each list of versions, each follow, and the denied CIDs, for a backup.'
+    meaning:
+      'Each list of versions, each follow, and the denied CIDs, for a backup. Needs the role `admin` if the cluster has owners.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
@@ -42,7 +43,8 @@ export const backupRoutes = {
   backupOwners: route('GET', '/backup/owners', {
     role: 'read',
     answer: streamOf(extraCodec),
-    meaning: 'Each owner, and each of their pins that waits to be fetched, for a backup.'
+    meaning:
+      'Each owner, and each of their pins that waits to be fetched, for a backup. Needs the role `admin` if the cluster has owners.'
   }),
   backupRestoreOwners: route('POST', '/backup/owners', {
     role: 'admin',
@@ -55,7 +57,8 @@ export const backupRoutes = {
   backupPins: route('GET', '/backup/pins', {
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
-    meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.'
+    meaning:
+      'The pinset at one index of the log, for a [backup](#backups). Needs the role `admin` if the cluster has owners. Not part of IPFS Cluster’s API.'
   }),
   backupBlocks: route('POST', '/backup/blocks', {
     role: 'read',

@@ -36,19 +36,14 @@ const UNSENT_BYTES = 1024 * 1024
 const MAX_LISTS = 32
 
 export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: DenyListSource): void {
-  /** The operators of another datacenter must not learn the owners, or the names and metadata of their pins. */
-  async function keepOwnersHere(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
-    if (sender?.datacenter === undefined) return
-    for await (const _owner of peer.backup.owners(signal))
-      throw new ApiError(
-        'forbidden',
-        'a cluster with owners is not backed up through another datacenter. Ask one of its own peers'
-      )
+  /** A backup has the limits of the owners and the names and metadata of their pins. It is refused, because a filtered one would look complete. */
+  async function refuseIfOwners(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
+    if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners(signal)) throw ownersRefusal(sender)
   }
 
   server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
     await using pinset = await peer.backup.pinset(signal)
-    await keepOwnersHere(sender, signal)
+    await refuseIfOwners(sender, signal)
     async function* texts(): AsyncGenerator<string> {
       yield encodeLine(pinsetHeadCodec, pinset)
       for await (const lines of pinset.lines()) if (lines.length > 0) yield `${lines.join('\n')}\n`
@@ -60,7 +55,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: 
   server.raw(routes.backupBlocks, async ({ sender, signal }, request, reply) => {
     const cids = await readCids(request.raw, sender, (bytes) => CID.decode(bytes))
     // An admin could remove the denial anyway. For all others the block is missing, so that the rest is still backed up.
-    const guard = new ReadGuard(sender?.role === 'admin' && sender.datacenter === undefined ? undefined : denyList)
+    const guard = new ReadGuard(isOwnAdmin(sender) ? undefined : denyList)
     const response = reply.raw
     const start = (): void => {
       if (!response.headersSent) response.writeHead(200, { ...headersOf(reply), 'Content-Type': blockFramesType })
@@ -88,7 +83,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: 
   server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
     const owners: (string | undefined)[] = []
     const cids = await readCids(request.raw, sender, cidFromBytes, owners)
-    if (owners.some(Boolean)) await keepOwnersHere(sender, signal)
+    if (owners.some(Boolean)) await refuseIfOwners(sender, signal)
     const stored = await peer.backup.stored(cids, signal, owners)
     reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
     reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
@@ -107,14 +102,16 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: 
   })
 
   server.stream(routes.backupOwners, async function* ({ sender, signal }) {
-    await keepOwnersHere(sender, signal)
-    for await (const json of peer.backup.owners(signal)) yield JSON.parse(json)
+    for await (const json of peer.backup.owners(signal)) {
+      if (!isOwnAdmin(sender)) throw ownersRefusal(sender)
+      yield JSON.parse(json)
+    }
   })
   server.object(routes.backupRestoreOwners, ({ body, signal }) =>
     peer.backup.restoreOwners(JSON.stringify(body ?? null), signal)
   )
   server.stream(routes.backupSeries, async function* ({ sender, signal }) {
-    await keepOwnersHere(sender, signal)
+    await refuseIfOwners(sender, signal)
     for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
   })
   server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
@@ -123,6 +120,22 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: 
   server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
   server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
     peer.backup.restoreExtra(params.kind, body, signal)
+  )
+}
+
+/** An admin of this datacenter. */
+const isOwnAdmin = (sender: Sender | undefined): boolean => sender?.role === 'admin' && sender.datacenter === undefined
+
+function ownersRefusal(sender: Sender | undefined): ApiError {
+  if (sender?.datacenter !== undefined)
+    return new ApiError(
+      'forbidden',
+      'a cluster with owners is not backed up through another datacenter. Ask one of its own peers'
+    )
+  const who = sender?.name ? `${sender.name} has` : 'requests without credentials have'
+  return new ApiError(
+    'role-missing',
+    `the cluster has owners, so a backup or an export needs the role admin, and ${who} the role ${sender?.role}`
   )
 }
 
