@@ -2,7 +2,7 @@
 
 import type { AbortOptions, BackgroundWorker, Startable, WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { DenyList } from './deny/deny-list.ts'
+import type { DenyList, NamedPath } from './deny/deny-list.ts'
 import type { NetworkFeatures } from './network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
@@ -245,8 +245,15 @@ export interface IpfsConnector extends Startable {
   putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: PutBlocksOptions): Promise<{ release(): void }>
   /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Not needed if it notices them by itself. */
   wakePin?(cid: CidString): void
-  /** Returns a block, from the network if necessary. @param options - `isLocal`: only if this node has it */
-  getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array>
+  /**
+   * Returns a block, from the network if necessary.
+   *
+   * @param options - `isLocal`: only if this node has it. `along`: the path that the block is read for. It matters only to a connector that refuses denied blocks
+   */
+  getBlock(
+    cid: CidString,
+    options?: AbortOptions & { readonly isLocal?: boolean; readonly along?: NamedPath }
+  ): Promise<Uint8Array>
   /**
    * Searches for blocks as a pin does, but the caller asks for each one.
    *

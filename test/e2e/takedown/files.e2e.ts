@@ -66,7 +66,8 @@ describe('denylist files', { skip: withoutKubo }, () => {
     const rules: string[] = []
     for (let left = only ? 6 : 3; left > 0; left--) {
       const path = pick(PATHS)
-      const allows = only !== undefined && !path.includes('/') && random() < 0.5
+      const isRootDenied = rules.some((rule) => /^\/ipfs\/\w+[/*]*$|of=\w+\/?$/.test(rule))
+      const allows = only !== undefined && !isRootDenied && !path.includes('/') && random() < 0.5
       rules.push(`${allows ? '!' : ''}${await (only ?? pick(forms))(path, pick(FILES))}`)
     }
     rulesOf.set(site, rules)
@@ -83,7 +84,14 @@ describe('denylist files', { skip: withoutKubo }, () => {
       ['the case of a domain', '/ipns/UPPER.test/ab', '/ipns/upper.test/ab', 200, 410],
       ['a folder below a name', '/ipns/upper.test/page', '/ipns/upper.test/page/index.html?format=raw', 200, 410],
       ['a path through a denied block', `/ipfs/${cidOf(ODD, 'g')}`, `${at}/g/h/i`, 200, 410],
-      ['an exception in a denied folder', `${at}/j*\n!${at}/j/k`, `${at}/j/k`, 410, 200],
+      ['an exception in a denied folder', `${at}/l*\n!${at}/l/m`, `${at}/l/m`, 410, 200],
+      [
+        'an exception in a denied root',
+        `/ipfs/${cidOf(ODD, 'j')}/*\n!/ipfs/${cidOf(ODD, 'j')}/k`,
+        `/ipfs/${cidOf(ODD, 'j')}/k`,
+        410,
+        200
+      ],
       ['a plain path', '/plain', `${at}/plain`, 200, 410],
       ['a plus', `${at}/x+y`, `${at}/x+y`, 200, 410],
       ['a later rule of another form', `!${at}/a\n${legacy(`${cidOf(ODD)}/a`)}`, `${at}/a`, 200, 410],
@@ -100,7 +108,7 @@ describe('denylist files', { skip: withoutKubo }, () => {
     for (let site = 0; site <= ODD; site++) {
       for (const path of [
         ...FILES,
-        ...(site < OWN ? [] : ['plain', 'x+y', 'g/h/i', 'j/k', 'page/index.html', '_redirects'])
+        ...(site < OWN ? [] : ['plain', 'x+y', 'g/h/i', 'j/k', 'l/m', 'page/index.html', '_redirects'])
       ]) {
         const file = join(top, `${site}`, path)
         await mkdir(dirname(file), { recursive: true })
@@ -128,7 +136,7 @@ describe('denylist files', { skip: withoutKubo }, () => {
     await mkdir(dirname(file))
     await writeFile(file, '')
     ;[gateway, proxy] = [await freePort(), await freePort()]
-    const shared = { CLUSTER_SECRET: secret(), CLUSTER_DNSSERVERS: dns.address }
+    const shared = { CLUSTER_MONITORPINGINTERVAL: '1s', CLUSTER_SECRET: secret(), CLUSTER_DNSSERVERS: dns.address }
     const env = {
       ...shared,
       CLUSTER_DENYLISTFILES: file,
@@ -235,6 +243,25 @@ describe('denylist files', { skip: withoutKubo }, () => {
     assert.equal(await statusOf(peer.apiPort, `/pins/ipfs/${root}/ab`, undefined, 'DELETE'), 200)
   })
 
+  it('serve only the allowed file of a denied folder, at every endpoint', async () => {
+    const root = cidOf(OWN, 'd')
+    await appendFile(file, `/ipfs/${root}/*\n!/ipfs/${root}/e/f\n`)
+    await until('the new rules hold', async () => (await statusOf(gateway, `/ipfs/${root}/`)) === 410)
+    const statuses = (path: string) =>
+      Promise.all([
+        statusOf(gateway, `/ipfs/${root}${path}`),
+        statusOf(gateway, `${path}?format=raw`.replace(/^\?/, '/?'), `${root}.ipfs.localhost`),
+        statusOf(peer.apiPort, `/ipfs/${root}${path}`),
+        ...['cat', 'block/get'].map((command) =>
+          statusOf(proxy, `/api/v0/${command}?arg=${root}${path}`, undefined, 'POST')
+        )
+      ])
+    assert.deepEqual(await statuses('/e/f'), Array(5).fill(200))
+    for (const path of ['', '/a', '/e']) assert.deepEqual(await statuses(path), Array(5).fill(410), path)
+    assert.equal(await statusOf(peer.apiPort, `/pins/ipfs/${root}/e/f`, undefined, 'POST'), 200)
+    assert.equal(await statusOf(gateway, `/ipfs/${root}/e/f?format=car`), 410)
+  })
+
   it('show their faults in the log, in workers and in doctor, and follow the key at a reload', async () => {
     const other = peers[1]!
     const settings = join(other.folder, 'service.json')
@@ -250,5 +277,11 @@ describe('denylist files', { skip: withoutKubo }, () => {
     const [workers, here, there] = await Promise.all([other.ctl('workers'), other.ctl('doctor'), peer.ctl('doctor')])
     for (const text of [other.log, workers.stdout, here.stdout]) assert.match(text, fault)
     assert.match(there.stdout, /other: a denylist file cannot be read, or has a wrong line/)
+
+    await writeFile(join(other.folder, 'own.deny'), '<html>503</html>')
+    await until('an alert is raised', async () =>
+      (await peer.client.healthAlerts()).some(({ name, peer }) => name === 'unusable_denylists' && peer === other.id)
+    )
+    assert.equal(await statusOf(other.apiPort, `/ipfs/${cidOf(OWN, 'a')}`), 410)
   })
 })

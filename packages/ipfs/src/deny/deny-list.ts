@@ -1,7 +1,7 @@
 /** Decides whether a block or a path may be served. The main thread and the thread of the embedded node use the same list. */
 
 import type { CID } from 'multiformats/cid'
-import { blockKey, parseCid } from '../dag/cids.ts'
+import { blockKey, DAG_PB, parseCid } from '../dag/cids.ts'
 import type { CidString } from '../types.ts'
 import { FileRules } from './file-rules.ts'
 import type { RuleTable } from './rule-table.ts'
@@ -48,9 +48,12 @@ export class DenyList {
   /** False if `path` can deny only for the block at the root. */
   readonly hasFileRules: boolean
   readonly #rules: FileRules
+  /** The `blockKey` of the block that `along` has exempted from the rules of the files. */
+  readonly #passed: string | undefined
 
-  constructor(data: DenyListData) {
+  constructor(data: DenyListData, passed?: string) {
     this.data = data
+    this.#passed = passed
     this.hasFileRules = data.tables.some(({ count }) => count > 0)
     this.#rules = new FileRules(data.tables)
     this.isEmpty = data.blocks.size === 0 && !this.hasFileRules && !data.isPending
@@ -71,8 +74,10 @@ export class DenyList {
   block(cid: CID): DenyVerdict {
     if (this.isEmpty) return 'allowed'
     if (this.data.isPending) return 'denied'
-    const listed = this.data.blocks.get(blockKey(cid))
-    return listed ?? (this.hasFileRules && this.#rules.denies({ kind: 'block', cid }, []) ? 'denied' : 'allowed')
+    const key = blockKey(cid)
+    const listed = this.data.blocks.get(key)
+    if (listed !== undefined || !this.hasFileRules || key === this.#passed) return listed ?? 'allowed'
+    return this.#rules.denies({ kind: 'block', cid }, []) ? 'denied' : 'allowed'
   }
 
   /** Judges a path as it is written, with the block at its root. The caller asks for each further block, and for the target of a name. */
@@ -83,13 +88,26 @@ export class DenyList {
       namespace === 'ipns'
         ? rootOfName(String(root))
         : ({ kind: 'block', cid: typeof root === 'string' ? parseCid(root) : root } as const)
-    const verdict = start?.kind === 'block' ? this.block(start.cid) : 'allowed'
-    if (verdict !== 'allowed' || start === undefined || !this.hasFileRules) return verdict
-    return this.#rules.denies(
-      start,
-      segments.filter((name) => name !== '')
-    )
-      ? 'denied'
-      : 'allowed'
+    if (start === undefined) return 'allowed'
+    const names = segments.filter((name) => name !== '')
+    if (start.kind === 'block') {
+      const verdict = this.block(start.cid)
+      // A path into a document may end inside its block.
+      const mayPass = start.cid.code === DAG_PB && !this.data.blocks.has(blockKey(start.cid))
+      if (verdict !== 'allowed' && !mayPass) return verdict
+    }
+    return this.hasFileRules && this.#rules.denies(start, names) ? 'denied' : 'allowed'
+  }
+
+  /**
+   * The list for following one path. After `/ipfs/CID/*` and `!/ipfs/CID/a`, the denied folder has to be read to find `a`, but must not be served.
+   *
+   * @returns this list, unless a rule allows the path although its root is denied
+   */
+  along({ namespace, root, segments }: NamedPath): DenyList {
+    if (!this.hasFileRules || namespace === 'ipns' || segments.length === 0) return this
+    const cid = typeof root === 'string' ? parseCid(root) : root
+    const isException = this.block(cid) !== 'allowed' && this.path({ namespace, root: cid, segments }) === 'allowed'
+    return isException ? new DenyList(this.data, blockKey(cid)) : this
   }
 }

@@ -1,6 +1,7 @@
 /** Finds the last rule of the denylist files that matches a block or a path. Used by `deny-list.ts`. */
 
 import { packCid, SHA2_256 } from '../dag/cids.ts'
+import { isEmptyBlock } from './empty-blocks.ts'
 import { type RuleTable, rankIn } from './rule-table.ts'
 import { clearDigest, digestOf, type Root, type Spellings, spellingsOf } from './rule-texts.ts'
 
@@ -46,7 +47,12 @@ export class FileRules {
       if (isDenying(rank)) denying = Math.max(denying, rank)
       path += `/${names[depth]}`
     }
-    return isDenying(Math.max(denying, this.#rankOf(root, known, path)))
+    const rank = this.#rankOf(root, known, path)
+    if (isDenying(Math.max(denying, rank))) return true
+    // Only a rule that names a denied block opens a path through it. Otherwise `!/index.html` would open all denied sites.
+    if (root.kind !== 'block' || !isDenying(known.rank)) return false
+    const own = this.#search(root, known.below!.spellings, path, false)
+    return own < known.rank || isDenying(own)
   }
 
   #knownOf(root: Root): Known {
@@ -54,7 +60,9 @@ export class FileRules {
       root.kind === 'block' ? packCid(root.cid) : `/${root.kind === 'domain' ? root.domain : packCid(root.cid)}`
     let known = this.#known.get(key)
     if (known === undefined) {
-      known = { rank: this.#search(root, spellingsOf(root), '') }
+      // A double hash does not show what it denies, so the parser cannot drop those of empty content.
+      const isExempt = root.kind === 'block' && isEmptyBlock(root.cid)
+      known = { rank: isExempt ? 0 : this.#search(root, spellingsOf(root), '') }
       this.#remember(this.#known, key, known)
     }
     return known
@@ -76,8 +84,9 @@ export class FileRules {
     map.set(key, value)
   }
 
-  #search(root: Root, { modern, legacy }: Spellings, path: string): number {
-    const digests = this.#hasClearRules ? this.#clearDigests(root, path) : []
+  /** @param withAnyRoot - whether the rules for a path below any root count */
+  #search(root: Root, { modern, legacy }: Spellings, path: string, withAnyRoot = path !== ''): number {
+    const digests = this.#hasClearRules ? this.#clearDigests(root, path, withAnyRoot) : []
     for (const code of this.#hashCodes) {
       if (modern !== undefined) digests.push(digestOf(code, path === '' ? modern : `${modern}/${path}`))
       // Another codec does not lead along the same path.
@@ -92,9 +101,9 @@ export class FileRules {
     return 0
   }
 
-  #clearDigests(own: Root, path: string): string[] {
+  #clearDigests(own: Root, path: string, withAnyRoot: boolean): string[] {
     const prefixes = this.#prefixLengths.filter((length) => length <= path.length).map((end) => path.slice(0, end))
-    return (path === '' ? [own] : [own, undefined]).flatMap((root) => [
+    return (withAnyRoot ? [own, undefined] : [own]).flatMap((root) => [
       clearDigest(root, path, false),
       ...prefixes.map((prefix) => clearDigest(root, prefix, true))
     ])

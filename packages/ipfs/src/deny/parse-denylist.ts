@@ -7,8 +7,9 @@
 import type { AbortOptions } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import type { CID } from 'multiformats/cid'
-import { blockKey, parseCid } from '../dag/cids.ts'
+import { parseCid } from '../dag/cids.ts'
 import { readDoubleHash } from './double-hashes.ts'
+import { isEmptyBlock } from './empty-blocks.ts'
 import { type RuleTable, TableBuilder } from './rule-table.ts'
 import { clearDigest, type Root, rootOfName } from './rule-texts.ts'
 
@@ -32,7 +33,7 @@ export interface ParsedDenylist {
 
 /**
  * @param pieces - the text, with LF as its line end
- * @throws {Error} if its header has another version than 1, or if it has too many rules
+ * @throws {Error} if its header has another version than 1, if it has too many rules, or if it is a web page or binary data
  */
 export async function parseDenylist(
   pieces: AsyncIterable<string> | Iterable<string>,
@@ -98,6 +99,10 @@ class Parser {
     this.#line++
     // Nearly all lines of a large list.
     if (this.#addDoubleHash(line, 2 * this.#line)) return
+    // Lines of such a file may look like rules: the start of a comment in CSS would deny all paths.
+    if (!isInHeader && !this.hasClearRules && this.hashCodes.size === 0 && /^\s*<[!?a-z]/i.test(line))
+      throw new Error(`it is a web page and not a denylist: line ${this.#line} is ${shown(line.trim())}`)
+    if (this.#line === 1 && line.includes('\0')) throw new Error('it is not text. Unpack it, or save it as UTF-8')
     if (isInHeader && /^(?:\s|- |[^!/#][^:]*:)/.test(line)) checkVersion(line, this.#line)
     else if (line.length > MAX_LINE_CHARACTERS) this.#report('it is longer than 2 MiB')
     else if (/^[^#]*?[\0\ufffd]/.test(line))
@@ -166,18 +171,6 @@ function hintProblem(words: readonly string[]): string | undefined {
 
 const nameIn = (name: string): Root | string => rootOfName(name) ?? `${shown(name)} is neither an IPNS key nor a domain`
 
-/** The empty folder, file, block and documents. Countless unrelated sites contain them, and Kubo ignores rules for them too. */
-const EMPTY_CIDS = [
-  'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
-  'bafyaabakaieac',
-  'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
-  'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
-  'bafkqaaa',
-  'bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua',
-  'baguqeeraiqjw7i2vwntyuekgvulpp2det2kpwt6cd7tx5ayqybqpmhfk76fa'
-]
-let emptyKeys: ReadonlySet<string> | undefined
-
 function blockIn(text: string): Root | string {
   let cid: CID
   try {
@@ -185,6 +178,5 @@ function blockIn(text: string): Root | string {
   } catch {
     return `${shown(text)} is not a CID`
   }
-  emptyKeys ??= new Set(EMPTY_CIDS.map((empty) => blockKey(parseCid(empty))))
-  return emptyKeys.has(blockKey(cid)) ? `${text} is empty content, which is not denied` : { kind: 'block', cid }
+  return isEmptyBlock(cid) ? `${text} is empty content, which is not denied` : { kind: 'block', cid }
 }

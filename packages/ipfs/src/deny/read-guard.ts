@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { inlineBytes, packCid, SHA2_256, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
-import { DenyList } from './deny-list.ts'
+import { DenyList, type NamedPath } from './deny-list.ts'
 
 /** The first blocks with links lead to the content of a request. The last ones lead to the file that an archive has reached. */
 const FIRST_PARENTS = 64
@@ -15,6 +15,18 @@ const LAST_PARENTS = 512
 export interface DenyListSource {
   /** The same object until something changes. */
   get(): DenyList
+}
+
+/** The lists of `source` for following one path. See `DenyList.along`. */
+export function sourceAlong(source: DenyListSource, path: NamedPath): DenyListSource {
+  let last: readonly [plain: DenyList, along: DenyList] | undefined
+  return {
+    get() {
+      const list = source.get()
+      if (last?.[0] !== list) last = [list, list.along(path)]
+      return last[1]
+    }
+  }
 }
 
 /** It does not tell why the block is denied. */
@@ -69,6 +81,11 @@ export class ReadGuard {
     }
     this.#list = list
     return list
+  }
+
+  /** The guard for the blocks on the way to the end of a path. It is this one, unless a rule allows the path through a denied root. */
+  along(path: NamedPath): ReadGuard {
+    return this.list().along(path) === this.#list ? this : new ReadGuard(sourceAlong(this.#source!, path))
   }
 
   /** @throws as `list` does */

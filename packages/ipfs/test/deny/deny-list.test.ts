@@ -60,6 +60,10 @@ describe('a rule', () => {
     [`/ipfs/${A.toV0()}`, [`/ipfs/${cidOf('a', RAW)}`, `/ipld/${A}/x`], [`/ipfs/${B}`, `/ipns/${A}`]],
     [`/ipfs/${A}/x/`, [`/ipfs/${A}/x`, `/ipfs/${A}//x/`, `/ipfs/${A}/x/y`], [`/ipfs/${A}`, `/ipfs/${A}/xy`]],
     [`/ipfs/${A}/x*\n!/ipfs/${A}/x/y`, [`/ipfs/${A}/x/z`], [`/ipfs/${A}/x/y`]],
+    [`/ipfs/${A}/*\n!/ipfs/${A}/d/x`, [`/ipfs/${A}`, `/ipfs/${A}/d`, `/ipfs/${A}/d/xy`], [`/ipfs/${A.toV0()}/d/x`]],
+    [`${modern(base58(A))}\n!/ipfs/${A}/x*\n!/y`, [`/ipfs/${A}`, `/ipfs/${A}/y`], [`/ipfs/${A}/x/y`]],
+    [`!/ipfs/${A}/x\n/ipfs/${A}/*`, [`/ipfs/${A}/x`], []],
+    [`/ipfs/${A}/*\n!/ipfs/${A}/x`, [`/ipfs/${cidOf('a', DAG_CBOR)}/x`], []],
     [`/ipfs/${A}/x/*`, [`/ipfs/${A}/x`, `/ipfs/${A}/xy`, `/ipfs/${A}/x/y`], [`/ipfs/${A}/y`, `/ipfs/${B}/x`]],
     [`/ipfs/${A}/a%20b+%C3%A4%2A`, [`/ipfs/${A}/a b+ä*`], [`/ipfs/${A}/a b+äx`]],
     [`/ipfs/${A}/%E4`, [`/ipfs/${A}/\udce4`], [`/ipfs/${A}/\udce5`]],
@@ -94,6 +98,21 @@ describe('a rule', () => {
     })
   }
 
+  it('opens a denied folder only on the way to a path that it allows', async () => {
+    const list = await listOf(`/ipfs/${A}/*\n!/ipfs/${A}/x\n/ipfs/${B}`)
+    const along = (...segments: string[]) => list.along({ namespace: 'ipfs', root: A, segments })
+    assert.deepEqual([list.block(A), along('x').block(A), along('x').block(B)], ['denied', 'allowed', 'denied'])
+    for (const other of [along(), along(''), along('y')]) assert.equal(other, list)
+  })
+
+  it('denies no empty folder or file, in whatever form', async () => {
+    const empty = ['\n\x02\b\x01', '\n\x04\b\x02\x18\0'].map((block) => cidOf(block))
+    for (const cid of [...empty, cidOf('', RAW)]) {
+      const list = await listOf([legacy(`${cid}/`), modern(base58(cid)), `/ipfs/${cid}/*`, `/ipfs/${A}`].join('\n'))
+      assert.deepEqual([list.block(cid), denies(list, `/ipfs/${cid}`), list.block(A)], ['allowed', false, 'denied'])
+    }
+  })
+
   it('may be a double hash of any known function', async () => {
     for (const { name } of hashFunctions) {
       const list = await listOf(modern(base58(A), name))
@@ -104,7 +123,7 @@ describe('a rule', () => {
   it('may be the hexadecimal double hash of any CID', async () => {
     const property = fc.asyncProperty(
       fc.nat(300),
-      fc.uint8Array({ maxLength: 80, size: 'max' }),
+      fc.uint8Array({ minLength: 5, maxLength: 80, size: 'max' }),
       async (codec, bytes) => {
         const cid = CID.createV1(codec, Digest.create(0, bytes))
         assert.equal((await listOf(legacy(`${cid}/`))).block(cid), 'denied')
@@ -208,7 +227,8 @@ describe('a wrong line', () => {
     const words = fc.constantFrom('/ipfs/', '/ipns/', '//', '/', '!', '*', '%', ' ', '\n', '---', '#', ':', '1', `${B}`)
     const noise = fc.array(fc.oneof(words, words, fc.string({ unit: 'binary' })), { maxLength: 30 })
     const property = fc.asyncProperty(noise, async (pieces) => {
-      const all = [...pieces, `\n/ipfs/${A}`]
+      // Before its first rule, a file may turn out to be a web page.
+      const all = ['/x\n', ...pieces, `\n/ipfs/${A}`]
       const [cut, whole] = await Promise.all([parseDenylist(all), parseDenylist([all.join('')])])
       assert.deepEqual([cut.problems, cut.table.count], [whole.problems, whole.table.count])
       assert.equal(DenyList.of([], [cut.table]).block(A), 'denied')

@@ -8,6 +8,7 @@ import {
   InvalidPinError,
   type PeerIdString,
   type PinOptions,
+  parseContentPath,
   type Shortfall
 } from '@quorate/client/api'
 import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
@@ -274,7 +275,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     }
     const source = elsewhere ? withoutFetching(connector, elsewhere, signal) : connector
     const { read } = readableBlocks(source, signal, undefined, allowance, guard)
-    yield* readFile(await resolveInBlocks(path, read, signal), read, signal, allowance, sentBytes)
+    const onPath = readableBlocks(source, signal, undefined, allowance, guard.along(parseContentPath(path)))
+    yield* readFile(await resolveInBlocks(path, onPath.read, signal), read, signal, allowance, sentBytes)
   }
 
   /** An upload is a write, so it waits for an election as other writes do. */

@@ -52,12 +52,15 @@ export interface FolderLayout {
   readonly ipfs: string
   /** The sizes of the pins in a Kubo daemon: one LevelDB, which is only a cache. */
   readonly sizes: string
+  /** The last good version of each denylist file. */
+  readonly denylistCopies: string
 }
 
 export function folderLayout(folder: string): FolderLayout {
   return {
     config: join(folder, 'service.json'),
     identity: join(folder, 'identity.json'),
+    denylistCopies: join(folder, 'denylist-copies'),
     lock: join(folder, 'cluster.lock'),
     state: join(folder, 'state'),
     imports: join(folder, 'import'),

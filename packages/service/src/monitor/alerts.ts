@@ -1,5 +1,5 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, a mirror has orphaned copies, or the cluster has no leader. The
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, a denylist file cannot be used, a mirror has orphaned copies, or the cluster has no leader. The
  * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
  * can ask any of them. Read by `health.ts`.
  */
@@ -11,6 +11,7 @@ import { nameOfPeer } from '../peer-names.ts'
 import type { Members, PeerMonitor } from '../ports.ts'
 import { systemClock, type TrackerClock } from '../tracker/clock.ts'
 import { COLLECTION_METRIC } from './informers/collection.ts'
+import { DENYLISTS_METRIC } from './informers/denylists.ts'
 import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 
@@ -35,6 +36,7 @@ export interface Problem {
     | 'pin_errors'
     | 'missing_copies'
     | 'lost_writes'
+    | 'unusable_denylists'
     | 'leader'
     | 'backup'
     | 'mirror'
@@ -109,6 +111,12 @@ function* reportedProblems(
   const missing = value('missing_copies') ?? 0
   const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
   if (missing > 0) yield ['missing_copies', `${which} should`]
+  const unusable = value(DENYLISTS_METRIC) ?? 0
+  if (unusable > 0)
+    yield [
+      DENYLISTS_METRIC,
+      `${unusable} of its denylist files cannot be used. Run quorate-ctl workers there to see why`
+    ]
   if ((value(LOST_WRITES_METRIC) ?? 0) > 0) yield [LOST_WRITES_METRIC, LOST_WRITES]
 }
 

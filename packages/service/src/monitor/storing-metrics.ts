@@ -12,7 +12,8 @@ const NUMBERS: ReadonlySet<string> = new Set([
   'copysize',
   'pinqueue',
   'pin_errors',
-  'failed_disks'
+  'failed_disks',
+  'unusable_denylists'
 ])
 const MAX_TAG_LENGTH = 256
 const MAX_ADDRESSES = 16

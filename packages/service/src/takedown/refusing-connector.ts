@@ -3,7 +3,16 @@
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { DagFetch, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { DeniedBlockError, type DenyListSource, inlineBytes, isDenied, parseCid, resolvePath } from '@quorate/ipfs/dag'
+import {
+  DeniedBlockError,
+  type DenyListSource,
+  inlineBytes,
+  isDenied,
+  type NamedPath,
+  parseCid,
+  resolvePath,
+  sourceAlong
+} from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { forwardTo } from '../ports/forward-to.ts'
 
@@ -21,12 +30,18 @@ export function refuseDenied(source: DenyListSource | undefined, cid: CidString)
   if (refusal !== undefined) throw refusal
 }
 
+/** A connector that also gives the denied root of a path that a rule allows. */
+export const readingAlong = <T extends Pick<IpfsConnector, 'getBlock'>>(connector: T, along: NamedPath): T =>
+  forwardTo<Pick<IpfsConnector, 'getBlock'>>(() => connector, {
+    getBlock: (cid, options) => connector.getBlock(cid, { ...options, along })
+  }) as T
+
 /** It neither gives nor takes a denied block, and resolves no path through one. A path may end at one, so that its pin can be found and removed. */
 export function refusingConnector(connector: IpfsConnector, source: DenyListSource): IpfsConnector {
   const readFrom =
     (node: Pick<IpfsConnector, 'getBlock'>): IpfsConnector['getBlock'] =>
-    async (cid, options) => {
-      refuseDenied(source, cid)
+    async (cid, { along, ...options } = {}) => {
+      refuseDenied(along ? sourceAlong(source, along) : source, cid)
       return await node.getBlock(cid, options)
     }
 
@@ -37,11 +52,15 @@ export function refusingConnector(connector: IpfsConnector, source: DenyListSour
     }
   }
 
-  async function checkPath(path: string, { signal = new AbortController().signal }: AbortOptions): Promise<void> {
+  async function checkPath(
+    path: string,
+    list: DenyListSource,
+    { signal = new AbortController().signal }: AbortOptions
+  ): Promise<void> {
     let denied: CID | undefined
     const read = async (cid: CID): Promise<Uint8Array> => {
       if (denied !== undefined) throw new DeniedBlockError(denied)
-      if (isDenied(source.get(), cid)) denied = cid
+      if (isDenied(list.get(), cid)) denied = cid
       return inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal }))
     }
     // The node reports all other faults in its own words.
@@ -54,9 +73,10 @@ export function refusingConnector(connector: IpfsConnector, source: DenyListSour
     const { namespace, root, segments } = parseContentPath(path)
     if (segments.length === 0) return await connector.resolve(path, options)
     const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, options) : root
-    refuseDenied(source, first)
+    const along = sourceAlong(source, { namespace: 'ipfs', root: first, segments })
+    refuseDenied(along, first)
     const whole = namespace === 'ipns' ? formatContentPath({ namespace: 'ipfs', root: first, segments }) : path
-    await checkPath(whole, options)
+    await checkPath(whole, along, options)
     return await connector.resolve(whole, options)
   }
 

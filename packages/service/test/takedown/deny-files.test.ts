@@ -1,23 +1,25 @@
 import assert from 'node:assert/strict'
-import { appendFile, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { gzipSync } from 'node:zlib'
 import { CurrentList } from '../../src/takedown/current-list.ts'
 import { DenyFiles } from '../../src/takedown/deny-files.ts'
 
 const NAMES = ['a', 'b', 'ä']
 
-async function setUp(t: TestContext) {
-  const folder = await mkdtemp(join(tmpdir(), 'quorate-deny-'))
+/** @param earlier - the folder of a peer that restarts */
+async function setUp(t: TestContext, earlier?: string) {
+  const folder = earlier ?? (await mkdtemp(join(tmpdir(), 'quorate-deny-')))
   const list = new CurrentList()
   const warnings: string[] = []
   const quiet = (): void => undefined
   const logger = { debug: quiet, info: quiet, error: quiet, warn: (text: unknown) => void warnings.push(String(text)) }
-  const files = new DenyFiles((tables) => list.setRules(tables), logger)
+  const files = new DenyFiles((tables) => list.setRules(tables), join(folder, 'copies'), logger)
   t.after(async () => {
     await files[Symbol.asyncDispose]()
-    await rm(folder, { recursive: true })
+    await rm(folder, { recursive: true, force: true })
   })
   const denied = (): string =>
     NAMES.filter(
@@ -72,6 +74,52 @@ describe('a denylist file', { concurrency: true }, () => {
     ])
     await files.set([])
     assert.deepEqual([denied(), files.statuses()], ['', []])
+  })
+
+  const foreign = {
+    'a web page': '\n<!DOCTYPE html>\n<style>\n/* all */\n/b\n</style>',
+    'an answer with its headers': 'HTTP/1.1 502 Bad Gateway\n\n<html>\n/b\n/b\n/b',
+    JSON: '{"error": "rate limit"}',
+    'a message': 'Too Many Requests\n',
+    'an archive': gzipSync('/b\n')
+  }
+  for (const [what, content] of Object.entries(foreign)) {
+    it(`keeps its rules when it is overwritten by ${what}, also after a restart`, async (t) => {
+      const first = await setUp(t)
+      await writeFile(first.file, '/a\n')
+      await first.files.set([first.file])
+      await writeFile(first.file, content)
+      await first.files.set([first.file])
+      assert.deepEqual([first.denied(), first.files.unusableCount()], ['a', 1])
+      await first.files[Symbol.asyncDispose]()
+      const { folder, file, files, denied } = await setUp(t, first.folder)
+      await files.set([file])
+      assert.deepEqual([denied(), files.unusableCount(), files.statuses()[0]?.state], ['a', 1, 'failing'])
+      await writeFile(file, '/ä\n')
+      await files.set([file])
+      assert.deepEqual([denied(), files.unusableCount()], ['ä', 0])
+      await files.set([])
+      assert.deepEqual(await readdir(join(folder, 'copies')), [])
+    })
+  }
+
+  it('gets its rules back if a download empties it first, and then fails', async (t) => {
+    const { file, files, untilDenied } = await setUp(t)
+    await writeFile(file, '/a\n')
+    await files.set([file])
+    await writeFile(file, '')
+    await untilDenied('')
+    await writeFile(file, '<html>')
+    await untilDenied('a')
+  })
+
+  it('only adds rules while most of its lines are wrong', async (t) => {
+    const { file, files, denied } = await setUp(t)
+    await writeFile(file, '/a\n')
+    await files.set([file])
+    await writeFile(file, 'one\ntwo\n/b\n')
+    await files.set([file])
+    assert.deepEqual([denied(), files.unusableCount()], ['ab', 1])
   })
 
   it('overrides the files before it, and reports a wrong line once', async (t) => {

@@ -45,7 +45,13 @@ export class Endpoints implements AsyncDisposable {
   constructor(init: EndpointsInit) {
     const { config, logger } = init
     this.#init = init
-    this.denyFiles = this.#listeners.use(new DenyFiles((tables) => this.denyList.setRules(tables), logger('service')))
+    this.denyFiles = this.#listeners.use(
+      new DenyFiles(
+        (tables) => this.denyList.setRules(tables),
+        folderLayout(config.folder).denylistCopies,
+        logger('service')
+      )
+    )
     readBudget.maxBytes = config.cluster.readMemoryBytes
     const file = folderLayout(config.folder).services
     this.registry = new ServiceRegistry({

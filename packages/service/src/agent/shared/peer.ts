@@ -15,6 +15,7 @@ import { PeerDirectory } from '../../members/peer-directory.ts'
 import { MetricsExchange } from '../../monitor/exchange.ts'
 import { createPeerHealth } from '../../monitor/health.ts'
 import { createCollectionInformer } from '../../monitor/informers/collection.ts'
+import { createDenylistsInformer } from '../../monitor/informers/denylists.ts'
 import { createDiskInformer } from '../../monitor/informers/disk.ts'
 import { createFailedDisksInformer } from '../../monitor/informers/failed-disks.ts'
 import { createPingInformer } from '../../monitor/informers/ping.ts'
@@ -370,7 +371,7 @@ function createApi(
 }
 
 function createExchange(
-  { config, network, endpoints: { registry }, logger }: PeerComponents,
+  { config, network, endpoints: { registry, denyFiles }, logger }: PeerComponents,
   ipfs: IpfsNode,
   sources: PeerSources,
   tracker: LocalPinTracker
@@ -382,6 +383,7 @@ function createExchange(
       rpc,
       informers: [
         ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
+        createDenylistsInformer(denyFiles, 2 * config.cluster.monitorPingIntervalMs),
         ...(sources.informers ?? [])
       ],
       logger: logger('monitor'),

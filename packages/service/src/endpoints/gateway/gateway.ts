@@ -14,6 +14,7 @@ import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
 import { holdDuringStart } from '../../http/start-gate.ts'
 import type { AccessTokens, BackupApi, Names } from '../../ports.ts'
+import { readingAlong } from '../../takedown/refusing-connector.ts'
 import { refuseName } from '../denied-paths.ts'
 import { type RoutingComponents, registerRouting } from '../routing/routing-api.ts'
 import { answerSignal } from './answer-signal.ts'
@@ -112,7 +113,11 @@ function register(
     if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
     share.root = blockKey(wanted.root)
-    const guard = new ReadGuard(parts.denyList)
+    const path = { namespace: 'ipfs', root: wanted.root, segments: [...wanted.base, ...wanted.names] } as const
+    const plain = new ReadGuard(parts.denyList)
+    // A CAR file has the blocks on the way too, so no rule for its path makes an exception for them.
+    const guard = address.form === 'car' ? plain : plain.along(path)
+    const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
     // An answer from memory has passed the list, and needs nothing of the budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
     if (mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined) {
@@ -121,9 +126,9 @@ function register(
       if (readBudget.isShort) await readBudget.enter(share, signal)
     }
     await turns.next()
-    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
+    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(source, wanted.root, signal)))
       return reply.code(412).send()
-    const held = await heldBlocks(parts, near, wanted.root, signal)
+    const held = await heldBlocks(source, near, wanted.root, signal)
     const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
     const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
     return content.send(() => isStored(parts, wanted.root, signal))

@@ -17,7 +17,7 @@ import {
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
-import { blocksOf, ipfsPath, resolve } from './reading.ts'
+import { blocksOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
 
 export interface PathEnd {
   /** The last block. */
@@ -47,6 +47,9 @@ const isSharded = ({ data }: PbNode): boolean => data?.[0] === 0x08 && data[1] =
 
 export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: string): Promise<PathEnd> {
   const { namespace, root, segments } = parseContentPath(ipfsPath(path))
+  // A rule of a denylist allows this path through a denied folder.
+  if (namespace === 'ipfs' && call.guard?.along({ namespace, root, segments }) !== call.guard)
+    return await resolveWithRest(connector, call, path)
   const { read, allowance = unlimited } = blocksOf(connector, call)
   let cid = await resolve(connector, call, `/${namespace}/${root}`)
   let rest: readonly string[] = segments

@@ -48,9 +48,12 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
 
 /** A node keeps each block that it fetches, and no quota would count it. So this reads only what the members have, and stores nothing. */
 function fromMembers({ connector, names, hasKubo }: Parts, near: NearBlocks, stopping: AbortSignal): IpfsConnector {
-  async function getBlock(cid: CidString, { signal = stopping }: AbortOptions = {}): Promise<Uint8Array> {
+  async function getBlock(
+    cid: CidString,
+    { signal = stopping, ...options }: Parameters<IpfsConnector['getBlock']>[1] = {}
+  ): Promise<Uint8Array> {
     try {
-      return await connector.getBlock(cid, { signal, isLocal: true })
+      return await connector.getBlock(cid, { ...options, signal, isLocal: true })
     } catch (error) {
       if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
     }
@@ -63,7 +66,8 @@ function fromMembers({ connector, names, hasKubo }: Parts, near: NearBlocks, sto
     const start = namespace === 'ipns' ? await names?.resolve(root, { signal, isFresh: true }) : { root, segments: [] }
     if (start === undefined) throw new IpfsRequestError(`cannot resolve the name in ${path}`, 'unsupported')
     const whole = [start.root, ...start.segments, ...segments].join('/')
-    return String(await resolvePath(whole, (cid) => getBlock(String(cid), { signal }), signal))
+    const along = { namespace: 'ipfs', root: start.root, segments: [...start.segments, ...segments] } as const
+    return String(await resolvePath(whole, (cid) => getBlock(String(cid), { signal, along }), signal))
   }
   // The embedded node may fetch the few blocks along a path, because it collects its garbage by itself.
   return forwardTo(() => connector, { getBlock, ...(hasKubo && { resolve }) })

@@ -6,6 +6,7 @@ import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
+import { readingAlong } from '../../takedown/refusing-connector.ts'
 import { loadUnixfs } from '../gateway/walk.ts'
 import type { ProxyCall } from './commands.ts'
 import { timeoutOf } from './read-call.ts'
@@ -76,7 +77,13 @@ export async function resolveWithRest(
   const [, namespace, root, ...names] = ipfsPath(path).split('/')
   try {
     const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
-    const end = await resolveToBlock([first, ...names].join('/'), blocksOf(connector, call).read, signal)
+    const along = { namespace: 'ipfs', root: first!, segments: names } as const
+    const guard = call.guard?.along(along)
+    const { read } =
+      guard === undefined || guard === call.guard
+        ? blocksOf(connector, call)
+        : blocksOf(readingAlong(connector, along), { ...call, guard })
+    const end = await resolveToBlock([first, ...names].join('/'), read, signal)
     call.guard?.check(end.cid)
     return end
   } catch (error) {
