@@ -79,11 +79,13 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
   }
   /** The hours of the example become a second, and fewer runs fill its first rule. */
   const faster = { CLUSTER_BACKUP_INTERVAL: '1s', CLUSTER_BACKUP_KEEPLAST: '1' }
-  async function start(peers: readonly Daemon[], section: Section): Promise<void> {
+  async function start(peers: readonly Daemon[], section: Section, closed?: Daemon): Promise<void> {
     const [alone, joining] = [section.take('quorate-service daemon'), section.take('quorate-service daemon --boot')]
     const begin = (peer: Daemon, command: string): Promise<Daemon> => {
       const [verb, ...words] = wordsOf(command.replace(/\/ip4\/\S+/, peers[0]!.address))
-      return peer.start(words, faster, verb).ready()
+      return peer
+        .start(words, { ...faster, ...(peer === closed && { CLUSTER_RESTAPI_ANONYMOUSROLE: 'none' }) }, verb)
+        .ready()
     }
     if (isFixed) return void (await Promise.all(peers.map((peer) => begin(peer, alone))))
     for (const peer of peers) await begin(peer, peer === peers[0] ? alone : joining)
@@ -139,14 +141,18 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
     })
   )
   all.push(...peers)
-  await start(peers, startNew)
+  const closed = peers[1]!
+  await start(peers, startNew, closed)
   const peer = peers[0]!
   await nextBackup(peer)
   assert.notEqual((await backupIds()).at(-1), lastOfOld)
   assert.deepEqual(await pinsOf(peer), [])
 
-  await ctl(peer, ...wordsOf(restore.take('quorate-ctl peers ls')))
-  await ctl(peer, ...wordsOf(restore.take('quorate-ctl backup restore')))
+  assert.match((await closed.ctl('peers', 'ls')).stdout, /401/)
+  const [, getToken] = /\$\((.*)\)/.exec(startNew.take('export QUORATE_TOKEN'))!
+  const admin = (await run(defaultPrograms.service, ['--config', closed.folder, ...wordsOf(getToken!)])).stdout.trim()
+  await ctl(closed, '--token', admin, ...wordsOf(restore.take('quorate-ctl peers ls')))
+  await ctl(closed, '--token', admin, ...wordsOf(restore.take('quorate-ctl backup restore')))
   assert.deepEqual(await pinsOf(peer), pins)
   assert.ok((await read(`/ipfs/${file}`)) === large)
   assert.equal(await read(`/ipfs/${followed}`), 'followed')

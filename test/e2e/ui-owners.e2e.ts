@@ -9,7 +9,7 @@ import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
-import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
+import { bootstrapCluster, cleanUp, type Daemon, freePort } from './support/daemon.ts'
 
 const chromium = findChromium()
 const script = '<img src=x onerror=document.title="hacked">'
@@ -358,5 +358,33 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
 
   it('runs no script of a name, and loads nothing from elsewhere', () => {
     assert.deepEqual(errors, [])
+  })
+
+  it('links to content by the public URL of the gateway, with a subdomain for each CID and name', async () => {
+    const peer = peers[0]!
+    const port = await freePort()
+    const { cid } = (await Array.fromAsync(client.add([{ path: 'linked', content: new Blob(['linked']) }]))).at(-1)!
+    assert.match(cid!, /^Qm/)
+    await client.pin(cid!, { name: 'linked' })
+    const { name } = (await client.names.list()).find(({ label }) => label === 'www')!
+    await Promise.all([admin.goto('about:blank'), guest.goto('about:blank')])
+    await peer.stop()
+    const env = {
+      CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
+      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+      // Browsers resolve these names to loopback.
+      CLUSTER_GATEWAY_PUBLICURL: `http://sites.localhost:${port}`,
+      CLUSTER_GATEWAY_SUBDOMAINHOSTS: 'sites.localhost'
+    }
+    await peer.start([], env).ready()
+    const page = await openPage(browser, `${peer.api}/ui/sign-in`, { width: 1440 }, errors)
+    await signIn(page, adminToken)
+    await visit(page, 'Names')
+    await page.locator(`a[href="http://${name}.ipns.sites.localhost:${port}/"]`).waitFor()
+    await visit(page, 'Pins')
+    await page.getByRole('table').getByRole('link', { name: 'linked' }).click()
+    const link = (await page.getByRole('link', { name: 'Open' }).getAttribute('href'))!
+    assert.match(link, /^http:\/\/bafybei\w+\.ipfs\.sites\.localhost:\d+\/$/)
+    assert.equal(await (await page.goto(link))!.text(), 'linked')
   })
 })

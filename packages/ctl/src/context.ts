@@ -53,7 +53,11 @@ const RATE_LIMIT_WAIT_MS = 30_000
 /** After this time, the command reports why a peer that is starting does not answer. */
 const START_WAIT_MS = 10_000
 
-const isOnThisMachine = (host: string): boolean =>
+/** The URLs or multiaddrs of the peers to call. */
+export const hostsOf = (args: Arguments, io: Io): string[] =>
+  (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
+
+export const isOnThisMachine = (host: string): boolean =>
   /^(?:\/unix\/|\/ip4\/127\.|\/ip6\/::1\/|\/dns[46]?\/localhost\/|https?:\/\/(?:127\.|localhost[:/]|\[::1\]))/.test(
     host
   )
@@ -65,7 +69,7 @@ function connect(
   actsAsOwner: boolean,
   onRateLimit: () => void
 ): QuorateClient {
-  const hosts = (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
+  const hosts = hostsOf(args, io)
   const urls = hosts.filter((host) => /^https?:\/\//.test(host))
   if (urls.length > 0 && urls.length < hosts.length) {
     throw new CtlError(`option --host mixes URLs and multiaddrs: ${hosts.join(',')}`)

@@ -264,6 +264,22 @@ describe('doctor', () => {
     assert.match(withClient('silent')[0]!.message, /cannot reach the cluster port of beta/)
   })
 
+  it('warns if owners exist and content can set cookies for the web page of any peer', () => {
+    const warns = (page: string, content: string, more: Partial<Facts> = {}): boolean =>
+      diagnose({
+        ...healthy,
+        hasOwners: true,
+        checks: [node(peerA, 'alpha', { pageHosts: [page] }), node(peerB, 'beta', { contentHosts: [content] })],
+        ...more
+      }).some(({ warning, message }) => warning === true && message.includes(`beta serves content at ${content}`))
+    const shared = ['10.0.0.1 10.0.0.1', 'nas nas', 'example.org ipfs.example.org', 'a.example.co.uk b.c.example.co.uk']
+    const apart = ['10.0.0.1 10.1.0.1', '127.0.0.1 127.0.0.1', 'example.org my-example.org', 'a.co.uk b.co.uk']
+    for (const pair of [...shared, ...apart])
+      assert.equal(warns(...(pair.split(' ') as [string, string])), shared.includes(pair), pair)
+    assert.ok(!warns('nas', 'nas', { hasOwners: false }))
+    assert.ok(warns('127.0.0.1', 'ipfs.example.org', { calledHosts: ['example.org'] }))
+  })
+
   it('calls unknown what it could not check', () => {
     const [a, b] = healthy.peers as [Facts['peers'][number], Facts['peers'][number]]
     const findings = diagnose({

@@ -1,6 +1,6 @@
 /** The client for the peer that serves this page. */
 
-import { createClient, type QuorateClient } from '@quorate/client'
+import { cidFromBytes, cidToBytes, createClient, type QuorateClient } from '@quorate/client'
 import { type Session, session, signOut, token } from './session.ts'
 
 /** The page is at `ui/` of the API, which a reverse proxy may serve under a path. Without a slash at the end. */
@@ -70,14 +70,25 @@ function gatewayOrigin(): string | undefined {
   return !isLocal.test(gateway.hostname) || isLocal.test(location.hostname) ? gateway.origin : undefined
 }
 
+/** The version and the codec with which a CID of version 0 becomes one of version 1. Only that fits a host name, which has no capitals. */
+const DAG_PB_PREFIX = [1, 0x70]
+const MAX_LABEL_CHARACTERS = 63
+
+/** @returns undefined if this browser cannot reach a gateway */
+function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
+  const { url = gatewayOrigin(), hasSubdomains = false } = session.value?.publicGateway ?? {}
+  if (url === undefined) return undefined
+  const label = id.startsWith('Qm') ? cidFromBytes(Uint8Array.of(...DAG_PB_PREFIX, ...cidToBytes(id))) : id
+  if (hasSubdomains && label.length <= MAX_LABEL_CHARACTERS) return `${url.replace('//', `//${label}.${namespace}.`)}/`
+  return `${url}/${namespace}/${id}${namespace === 'ipns' ? '/' : ''}`
+}
+
 /** The address of the content for other people. The gateway shows files and directories. Without it, the API sends files as downloads. */
-export const contentUrl = (cid: string): string => `${gatewayOrigin() ?? baseUrl}/ipfs/${cid}`
+export const contentUrl = (cid: string): string => gatewayLink('ipfs', cid) ?? `${baseUrl}/ipfs/${cid}`
 
 /** A link cannot carry the token that the API needs. */
-export const linksNeedToken = (): boolean => token !== undefined && gatewayOrigin() === undefined
+export const linksNeedToken = (): boolean =>
+  token !== undefined && session.value?.publicGateway === undefined && gatewayOrigin() === undefined
 
 /** Only the gateway resolves names. */
-export function nameUrl(id: string): string | undefined {
-  const origin = gatewayOrigin()
-  return origin && `${origin}/ipns/${id}/`
-}
+export const nameUrl = (id: string): string | undefined => gatewayLink('ipns', id)

@@ -14,6 +14,8 @@ export interface Session {
   readonly names?: readonly string[]
   /** The URL of the gateway, or the empty text. */
   readonly gateway: string
+  /** Set if the operator has given the gateway a public URL. All links then lead there. */
+  readonly publicGateway?: { readonly url: string; readonly hasSubdomains: boolean }
 }
 
 /** Undefined until the peer has answered. */

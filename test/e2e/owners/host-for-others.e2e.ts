@@ -17,11 +17,19 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
   const open = await server.start(daemon()).ready()
   server.env.QUORATE_TOKEN = await server.run(`${steps.take('export QUORATE_TOKEN')}; printf %s "$QUORATE_TOKEN"`)
   assert.match((await server.attempt('quorate-ctl owner create early')).stderr, /without a token in api\.restapi, /)
-  assert.match((await server.attempt('quorate-ctl doctor')).stdout, /warning access .*api\.pinsvcapi/)
+  const { stdout: findings } = await server.attempt('quorate-ctl doctor')
+  assert.match(findings, /warning access .*api\.pinsvcapi/)
+  assert.match(findings, /warning access .*serves content at 127\.0\.0\.1, .* the same host name/)
   await open.stop()
 
   const closed = [steps.take('export CLUSTER_'), steps.take('export CLUSTER_')].join(' ').replaceAll('export ', '')
+  const { api: sections } = JSON.parse(/```json\n(.*?)```/s.exec(steps.text)![1]!) as {
+    api: Record<'restapi' | 'gateway', { public_url: string; subdomain_hosts?: string[] }>
+  }
   const env = {
+    CLUSTER_RESTAPI_PUBLICURL: sections.restapi.public_url,
+    CLUSTER_GATEWAY_PUBLICURL: sections.gateway.public_url,
+    CLUSTER_GATEWAY_SUBDOMAINHOSTS: sections.gateway.subdomain_hosts!.join(),
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/${server.address}/tcp/9094`,
     CLUSTER_METRICS_ENABLESTATS: 'true'
   }
@@ -30,6 +38,7 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
   server.env.QUORATE_HOST = api
   const created = await server.attempt(steps.take('quorate-ctl owner create'))
   assert.deepEqual([created.code, created.stderr], [0, ''])
+  assert.doesNotMatch((await server.attempt('quorate-ctl doctor')).stdout, /warning access/)
   const token = (await server.run(steps.take('quorate-ctl token create'))).trim()
 
   assert.equal((await alice.http(`${api}/allocations`)).status, 401)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
+import { cp, readdir, readFile, utimes, writeFile } from 'node:fs/promises'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { after, before, it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { findChromium, openBrowser } from '../support/browser.ts'
 import { allocationsOf, readContent } from '../support/content.ts'
-import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
+import { cleanUp, Daemon, run, secret, until } from '../support/daemon.ts'
 import { succeed } from '../support/sharded.ts'
 
 let server: Daemon
@@ -24,7 +24,11 @@ before(async () => {
   await server.start().ready()
   await client.start(['--bootstrap', server.address]).ready()
 })
-after(() => cleanUp([server, client]))
+// The folder of the server may be inside that of the client.
+after(async () => {
+  await cleanUp([server])
+  await cleanUp([client])
+})
 
 const post = (url: string, body: string | FormData): Promise<Response> => fetch(url, { method: 'POST', body })
 const newUrl = async (maxBytes = 1_000_000): Promise<string> => (await client.client.uploadUrl({ maxBytes })).url
@@ -42,7 +46,9 @@ it('limits a token to its names on a client, and refuses limits that cannot hold
 })
 
 it('takes one of many parallel uploads at two peers, and logs no secret', async () => {
-  const url = (await succeed(client, 'upload-url', '--max-size', '1MB', '--expire-in', '10m')).stdout.trim()
+  const { stdout, stderr } = await succeed(client, 'upload-url', '--max-size', '1MB', '--expire-in', '10m')
+  assert.match(stderr, /only a browser on the machine of the peer.*api\.restapi\.public_url/)
+  const url = stdout.trim()
   const { pathname } = new URL(url)
   const token = pathname.slice('/upload/'.length)
   assert.equal((await fetch(`${server.api}/id`, { headers: { authorization: `Bearer ${token}` } })).status, 401)
@@ -146,4 +152,47 @@ it('limits a token of an owner to some of the names of that owner', async () => 
   await assert.rejects(ci.pin(cid), { status: 403 })
   const published = (await server.client.names.list()).filter((name) => name.published?.value === `/ipfs/${cid}`)
   assert.deepEqual([published.map(({ label }) => label), (await server.client.owner('site')).bytes], [['site/www'], 4])
+})
+
+it('gives the system user of a running server an admin token, and nobody else', async () => {
+  const ask = (folder: string, ...words: string[]) =>
+    run(server.programs.service, ['--config', folder, 'admin-token', ...words])
+  const refuses = async (folder: string, reason: RegExp, ...words: string[]): Promise<void> => {
+    const { code, stdout, stderr } = await ask(folder, ...words)
+    assert.deepEqual([code, stdout], [1, ''])
+    assert.match(stderr, reason)
+  }
+  await refuses(client.folder, /only a server/)
+  await server.stop('SIGKILL')
+  await refuses(server.folder, /no peer is running/)
+  // Its path is longer than that of a Unix socket may be.
+  const folder = join(client.folder, 'long'.repeat(40))
+  await cp(server.folder, folder, { recursive: true })
+  const original = server
+  server = Daemon.ofFolder('server', folder, original)
+  await using _original = { [Symbol.asyncDispose]: () => original.remove() }
+  const left = join(folder, 'admin-token-0123456789abcdef.request')
+  await writeFile(left, '{}')
+  await utimes(left, 0, 0)
+  const env = {
+    CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
+    CLUSTER_RESTAPI_AUDITLOGFILE: 'audit.log',
+    CLUSTER_RESTAPI_PUBLICURL: 'https://example.org/quorate/'
+  }
+  await server.start([], env).ready()
+  await refuses(original.folder, /no peer is running/)
+  await refuses(folder, /name of a token/, '--name', 'x'.repeat(1000))
+
+  const token = (await ask(folder, '--name', 'rescue')).stdout.trim()
+  const listed = await Array.fromAsync(createClient({ baseUrl: server.api, token }).tokens())
+  const { id, role } = listed.find(({ name }) => name === 'rescue')!
+  assert.equal(role, 'admin')
+  const audit = await readFile(join(folder, 'audit.log'), 'utf8')
+  assert.match(audit, new RegExp(`"user":"system user ${process.getuid!()}".*"token":"${id}"`))
+  assert.ok(!(audit + server.log).includes(token))
+  assert.doesNotMatch((await readdir(folder)).join(), /admin-token/)
+
+  const { stdout, stderr } = await succeed(server, '--token', token, 'upload-url')
+  assert.match(stdout, /^https:\/\/example\.org\/quorate\/upload\/quorate_\S+\n$/)
+  assert.equal(stderr, '')
 })

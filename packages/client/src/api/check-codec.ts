@@ -47,6 +47,9 @@ const nodeCheck = {
   stalledPins: s.list(stalledPinCodec),
   /** As in `AgentInfo`. */
   anonymousApis: s.optional(s.strings()),
+  /** The host names and addresses under which browsers reach the web page of the node, and the content of its gateway. */
+  pageHosts: s.optional(s.strings()),
+  contentHosts: s.optional(s.strings()),
   /** Set if a denylist file cannot be read, or has a wrong line. */
   hasFaultyDenylist: s.optional(s.boolean)
 }

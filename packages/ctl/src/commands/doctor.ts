@@ -3,6 +3,7 @@
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
+import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
 import { lackingCopies, nameContents, pinsText, waitingReplacements } from '../doctor/content.ts'
@@ -11,6 +12,7 @@ import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
+import { sharedHosts } from '../doctor/shared-hosts.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
@@ -83,7 +85,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
     ...denylists(facts),
-    ...openApis(facts)
+    ...openApis(facts),
+    ...sharedHosts(facts)
   ]
 }
 
@@ -263,11 +266,17 @@ function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice
   return advice === '' ? line : `${line}\n${' '.repeat(17)}→ ${printable(advice)}`
 }
 
+/** @param address - a URL or a multiaddr */
+const hostNameIn = (address: string): string[] => {
+  const name = URL.parse(address)?.hostname ?? /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1]
+  return name === undefined ? [] : [name.toLowerCase().replace(/^\[|[\].]$/g, '')]
+}
+
 export const doctor: Command = {
-  run: async (_args, context) => {
+  run: async (args, context) => {
     let findings: readonly Finding[]
     try {
-      findings = diagnose(await gather(context))
+      findings = diagnose({ ...(await gather(context)), calledHosts: hostsOf(args, context.io).flatMap(hostNameIn) })
     } catch (error) {
       if (!(error instanceof TransportError) || context.signal.aborted) throw error
       const advice = 'start it with quorate-service daemon, or name another peer with --host'

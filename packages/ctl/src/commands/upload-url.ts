@@ -4,6 +4,7 @@ import { parseSize } from '@quorate/base/format-bytes'
 import { parseOwnerName, uploadUrlCodec } from '@quorate/client'
 import { readExpiry } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
+import { isOnThisMachine } from '../context.ts'
 import { CtlError } from '../io.ts'
 
 function readSize(text: string): number {
@@ -34,6 +35,10 @@ export const uploadUrl: Command = {
       ...(expireAtMs !== undefined && { expireAtMs })
     }
     const created = await context.client.uploadUrl(request, { signal: context.signal })
+    if (isOnThisMachine(created.url))
+      await context.warn(
+        'only a browser on the machine of the peer can use this URL. For other browsers, set api.restapi.public_url there'
+      )
     await context.print(uploadUrlCodec, created, ({ url }) => url)
   }
 }

@@ -3,7 +3,7 @@
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
 
-const warning = (message: string, advice: string): Finding => ({
+export const warning = (message: string, advice: string): Finding => ({
   check: 'access',
   ok: true,
   warning: true,

@@ -58,6 +58,8 @@ export interface Facts {
   readonly replacements?: readonly Replacement[]
   /** False also if the caller may not list them. */
   readonly hasOwners?: boolean
+  /** The host names by which this command calls the peer. Its web page is there too. */
+  readonly calledHosts?: readonly string[]
   readonly names?: readonly ClusterName[]
   /** Of this peer. Undefined if it does not tell. */
   readonly workers?: readonly WorkerStatus[] | undefined

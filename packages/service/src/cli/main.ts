@@ -85,6 +85,15 @@ function commands(parser: Argv, context: Context): Argv {
     .command('state', 'write the pins of this peer to a file, or replace them', (state) =>
       stateCommands(state, io, exit)
     )
+    .command(
+      'admin-token',
+      'create an access token with the role admin. Run it as the user of a running server',
+      (command) => command.option('name', textOption('the name of the token in lists and logs [default: local]')),
+      async (parsed) => {
+        const { runAdminToken } = await import('./admin-token-command.ts')
+        await runAdminToken(configFolder(last(parsed.config), io.env), last(parsed.name) ?? 'local', io)
+      }
+    )
     .command('version', 'print the version', {}, () => {
       io.out(`${packageVersion()}\n`)
     })

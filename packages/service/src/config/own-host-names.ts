@@ -16,11 +16,16 @@ export function ownHostNames(api: ServiceConfig['api'], datacenter: string): rea
   })
 }
 
-/** Adds them to `allowed_hosts` of each API. */
+/** The host of `public_url`, if a section has one. */
+export const publicHostOf = (section: { readonly publicUrl?: string } | undefined): string[] =>
+  section?.publicUrl ? [new URL(section.publicUrl).hostname] : []
+
+/** Adds them to `allowed_hosts` of each API, and also the host of its `public_url`. */
 export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string): ServiceConfig['api'] {
   const names = ownHostNames(api, datacenter)
-  const allow = <T extends { readonly allowedHosts: readonly string[] }>(section: T | undefined) =>
-    section && { ...section, allowedHosts: [...section.allowedHosts, ...names] }
+  const allow = <T extends { readonly allowedHosts: readonly string[]; readonly publicUrl?: string }>(
+    section: T | undefined
+  ) => section && { ...section, allowedHosts: [...section.allowedHosts, ...names, ...publicHostOf(section)] }
   return {
     ...api,
     restapi: allow(api.restapi),

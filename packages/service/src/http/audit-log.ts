@@ -55,6 +55,11 @@ export class AuditLog {
     })
   }
 
+  /** Writes the line of an action that did not come through HTTP. */
+  write(entry: object): void {
+    this.#append(`${JSON.stringify({ time: new Date().toISOString(), ...entry })}\n`)
+  }
+
   /** Whether the line of a refused request may be written. */
   #takeShare(key: string, name: string, line: string): boolean {
     const share = this.#maxFileBytes * REFUSED_SHARE

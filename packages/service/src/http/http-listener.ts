@@ -128,6 +128,11 @@ export class HttpListener implements Startable {
     this.#rateLimit = new RateLimit(config)
   }
 
+  /** Undefined if none is configured, and before `start`. */
+  get auditLog(): AuditLog | undefined {
+    return this.#auditLog
+  }
+
   /** The multiaddrs of the listener, with the actual ports. */
   addresses(): readonly string[] {
     const overTcp = this.#apps.flatMap((app) =>

@@ -35,10 +35,14 @@ export interface ChecksComponents {
   readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client'> | undefined
   readonly stalledPins: () => readonly StalledPin[]
   readonly anonymousApis?: readonly string[]
+  readonly browserHosts?: { readonly pageHosts: string[]; readonly contentHosts: string[] }
   readonly hasFaultyDenylist?: () => boolean
 }
 
-type Observed = Pick<NodeCheck, 'ports' | 'stalledPins' | 'anonymousApis' | 'hasFaultyDenylist'>
+type Observed = Pick<
+  NodeCheck,
+  'ports' | 'stalledPins' | 'anonymousApis' | 'pageHosts' | 'contentHosts' | 'hasFaultyDenylist'
+>
 
 export class Checks {
   readonly #parts: ChecksComponents
@@ -53,6 +57,7 @@ export class Checks {
         ports: ports.map((port) => ({ ...port, addresses: [...port.addresses] })),
         stalledPins: [...stalledPins],
         anonymousApis: [...(components.anonymousApis ?? [])],
+        ...components.browserHosts,
         hasFaultyDenylist
       }
     })
@@ -115,6 +120,7 @@ export class Checks {
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
       ...(anonymousApis && { anonymousApis }),
+      ...this.#parts.browserHosts,
       ...(this.#parts.hasFaultyDenylist?.() === true && { hasFaultyDenylist: true })
     }
   }
@@ -148,11 +154,15 @@ export class Checks {
     const options = { signal, timeoutMs: CHECK_TIMEOUT_MS }
     const {
       anonymousApis = [],
+      pageHosts = [],
+      contentHosts = [],
       hasFaultyDenylist,
       ...found
     } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
     return {
       ...found,
+      ...(pageHosts.length > 0 && { pageHosts }),
+      ...(contentHosts.length > 0 && { contentHosts }),
       ...(anonymousApis.length > 0 && { anonymousApis }),
       ...(hasFaultyDenylist && { hasFaultyDenylist })
     }
@@ -167,7 +177,13 @@ export class Checks {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)])
       for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
         // Its APIs give no access to the owners of this datacenter.
-        const { anonymousApis: _theirs, hasFaultyDenylist: _faulty, ...own } = node
+        const {
+          anonymousApis: _theirs,
+          hasFaultyDenylist: _faulty,
+          pageHosts: _page,
+          contentHosts: _content,
+          ...own
+        } = node
         const ports = node.ports.filter(({ peer }) => ours.has(peer))
         return { ...own, name: `${node.name}.${name}`, ports, stalledPins: [] }
       }

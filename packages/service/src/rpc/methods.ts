@@ -263,6 +263,8 @@ export const rpcMethods = {
         ports: z.array(portCheck).max(256),
         stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS),
         anonymousApis: z.array(z.string().max(32)).max(8).optional(),
+        pageHosts: z.array(z.string().max(253)).max(64).optional(),
+        contentHosts: z.array(z.string().max(253)).max(64).optional(),
         hasFaultyDenylist: z.boolean().optional()
       }
     ),

@@ -6,14 +6,17 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { serveLocalTokens } from '../../access/local-token.ts'
 import { listenOptions } from '../../config/addresses/listen-options.ts'
 import { parseSection } from '../../config/parse.ts'
+import { publicGateway } from '../../config/public-urls.ts'
 import { type ServiceConfig, sections } from '../../config/schema.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { AnswerRequest } from '../../datacenters/http-datacenters.ts'
 import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
 import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { createRestApi } from '../../endpoints/rest/rest-api.ts'
+import type { AuditLog } from '../../http/audit-log.ts'
 import { readBudget } from '../../http/read-budget.ts'
 import { CurrentList } from '../../takedown/current-list.ts'
 import { DenyFiles } from '../../takedown/deny-files.ts'
@@ -40,6 +43,7 @@ export class Endpoints implements AsyncDisposable {
   /** The APIs for requests of other datacenters. */
   readonly #inside = new Map<'rest' | 'consul', AnswerRequest>()
   #isOpen = false
+  #auditLog: AuditLog | undefined
   #apiAddresses: readonly string[] = []
 
   constructor(init: EndpointsInit) {
@@ -119,6 +123,19 @@ export class Endpoints implements AsyncDisposable {
     await this.#listeners.disposeAsync()
   }
 
+  /** For `quorate-service admin-token`. */
+  async #createLocalToken(name: string, uid: number, signal: AbortSignal): Promise<string> {
+    const { ownRaft, notReady, leader, tokens } = this.#progress.requireRole()
+    if (ownRaft === undefined) throw new Error('only a server creates a token in this way, and this peer is not one')
+    const problem = notReady() ?? (leader() === undefined ? 'the cluster has no leader' : undefined)
+    if (problem !== undefined) throw new Error(problem)
+    const { id, token } = await tokens.create({ name, role: 'admin', expireAtMs: undefined }, { signal })
+    const user = `system user ${uid}`
+    this.#auditLog?.write({ user, role: 'admin', from: 'data folder', command: 'admin-token', token: id })
+    this.#init.logger('service').warn({ id, name }, `${user} has created an admin token`)
+    return token
+  }
+
   async #open(): Promise<void> {
     this.#isOpen = true
     const { config, id, logger } = this.#init
@@ -129,14 +146,17 @@ export class Endpoints implements AsyncDisposable {
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {
       const rest = { ...parts, logger: logger('restapi'), healthProblem: () => this.healthProblem() }
-      const api = createRestApi({ ...rest, gateway: () => gatewayUrl(config, gatewayAddresses[0]) }, restapi)
+      const links = { gateway: () => gatewayUrl(config, gatewayAddresses[0]), publicGateway: publicGateway(config.api) }
+      const api = createRestApi({ ...rest, ...links }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())
       this.#apiAddresses = api.addresses()
-      const inside = createRestApi(rest, { ...forDatacenters(restapi), ui: false })
+      this.#auditLog = api.auditLog
+      const inside = createRestApi(rest, { ...forDatacenters(restapi), ui: false, publicUrl: '' })
       this.#listeners.defer(() => inside.stop())
       this.#inside.set('rest', inside.answer)
     }
+    this.#listeners.use(serveLocalTokens(config.folder, this.#createLocalToken.bind(this), logger('service')))
     gatewayAddresses = await openForIpfsClients(this.#init, parts, this.#listeners)
     if (agent === undefined) return
     const { registry } = this

@@ -1,5 +1,6 @@
 /** Creates the checks that a node makes for `doctor` and `add`. */
 
+import { browserHosts } from '../../config/public-urls.ts'
 import { anonymousApis } from '../../http/open-apis.ts'
 import { Checks } from '../../monitor/checks.ts'
 import { PortChecks } from '../../monitor/port-checks.ts'
@@ -34,6 +35,7 @@ export function createChecks(
     datacenters: agent?.datacenters,
     stalledPins,
     anonymousApis: anonymousApis(config.api),
+    browserHosts: browserHosts(config),
     hasFaultyDenylist: () => endpoints.denyFiles.statuses().some(({ state }) => state === 'failing')
   })
 }

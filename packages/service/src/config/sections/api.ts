@@ -39,6 +39,14 @@ const trustedProxies: Field<readonly string[]> = {
   allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
 }
 
+const publicUrl = (meaning: string): Field<string> => ({
+  ...text('', meaning, { omit: true }),
+  schema: z
+    .string()
+    .refine((url) => url === '' || (/^https?:\/\/[^\s/?#@*][^\s?#@*]*$/i.test(url) && URL.canParse(url))),
+  allowed: 'a URL such as "https://example.org", without a user, a query or a fragment'
+})
+
 /** The keys with which every HTTP endpoint tells its callers apart and limits them. */
 export const clientsShape = {
   trustedProxies,
@@ -125,6 +133,9 @@ function httpShape(listen: string) {
 
 export const restapiShape = {
   ...httpShape('/ip4/127.0.0.1/tcp/9094'),
+  publicUrl: publicUrl(
+    'The URL at which browsers reach this API, with the path of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with it. Empty: the address that the caller has used. Its host needs no entry in `allowed_hosts`.'
+  ),
   ui: boolean(true, 'Serve the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
 } as const
 export const pinsvcapiShape = httpShape('/ip4/127.0.0.1/tcp/9097')
@@ -208,6 +219,9 @@ export const gatewayShape = {
     [...exposedHeaders, 'Content-Length', 'Content-Range', 'X-Ipfs-Path', 'X-Ipfs-Roots'],
     'Response headers that these pages may read.',
     { omit: true }
+  ),
+  publicUrl: publicUrl(
+    'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). The web page uses it for all links to content, with subdomains if its host is in `subdomain_hosts`. Its host needs no entry in `allowed_hosts`.'
   ),
   subdomainHosts: texts(
     [],

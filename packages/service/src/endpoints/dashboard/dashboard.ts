@@ -6,6 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { PublicGateway } from '../../config/public-urls.ts'
 import { type LimitRule, senderOf } from '../../http/authenticate.ts'
 import { mayBeForwarded } from '../../http/forwarded.ts'
 import { type DashboardFile, dashboardFiles } from './files.ts'
@@ -34,7 +35,11 @@ const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
  *
  * @param gateway - the URL of the gateway of this peer; undefined if it has none
  */
-export function dashboardRoutes(app: FastifyInstance, gateway: () => string | undefined): void {
+export function dashboardRoutes(
+  app: FastifyInstance,
+  gateway: () => string | undefined,
+  publicGateway?: PublicGateway
+): void {
   const open = { config: { role: 'none' } }
   const guarded = { config: { role: 'read', rule: forEverySender } }
   // Relative, like every address in the page, so that it works under any path of a proxy.
@@ -52,7 +57,7 @@ export function dashboardRoutes(app: FastifyInstance, gateway: () => string | un
     const { name, role, tokenId, owner, names } = senderOf(raw)!
     return reply
       .header('Cache-Control', 'no-store')
-      .send({ name, role, tokenId, owner, names, gateway: gatewayFor(raw, gateway()) })
+      .send({ name, role, tokenId, owner, names, gateway: gatewayFor(raw, gateway()), publicGateway })
   })
   app.get<{ Params: { '*': string } }>('/ui/*', open, async (request, reply) => {
     const file = await fileFor(reply, request.params['*'])

@@ -7,6 +7,7 @@ import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { PublicGateway } from '../../config/public-urls.ts'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
@@ -80,6 +81,8 @@ export interface RestApiComponents extends Gated, DeniedPathsComponents {
   readonly healthProblem?: () => string | undefined
   /** The URL of the gateway, for links on the web page. Undefined if there is none. */
   readonly gateway?: () => string | undefined
+  /** Takes the place of `gateway`, if the operator has set it. */
+  readonly publicGateway?: PublicGateway | undefined
 }
 
 /** @param maxConnections - for each address that it listens on */
@@ -145,7 +148,7 @@ function register(
       else askOther(datacenters, request, reply).then((answered) => answered === undefined && done(), done)
     })
 
-  if (config.ui) dashboardRoutes(app, parts.gateway ?? (() => undefined))
+  if (config.ui) dashboardRoutes(app, parts.gateway ?? (() => undefined), parts.publicGateway)
   // The requests about the node, such as the stream of its log, outlast its role.
   const nodeServer = new RouteServer(app, stopping, report)
   if (parts.agent !== undefined) agentRoutes(nodeServer, parts.agent)
@@ -165,7 +168,7 @@ function register(
   denialRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
-  if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens)
+  if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens, config.publicUrl)
   if (parts.ownNames !== undefined) nameRoutes(server, parts.peer, parts.ownNames)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
   server.refuseOtherMethods()

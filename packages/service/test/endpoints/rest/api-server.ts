@@ -284,6 +284,7 @@ const isCallOptions = (argument: unknown): boolean =>
 
 export const section: RestApiSection = {
   ui: true,
+  publicUrl: '',
   httpListenMultiaddress: ['/ip4/127.0.0.1/tcp/0'],
   sslCertFile: undefined,
   sslKeyFile: undefined,

@@ -17,6 +17,7 @@ import {
 import type { AddEntry } from '@quorate/ipfs'
 import type { FastifyRequest } from 'fastify'
 import { clusterClock } from '../../../cluster-clock.ts'
+import { baseOf } from '../../../config/public-urls.ts'
 import {
   abortWithToken,
   checkRole,
@@ -42,13 +43,15 @@ const MAX_PARTS = 1000
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
 const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
 
-export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens): void {
+/** @param publicUrl - of this API. Empty: the URLs have the address that the caller has used */
+export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens, publicUrl: string): void {
   server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
     const request = termsFor(sender!, body)
     const { token, expireAtMs } = await tokens.create(request, { signal })
     const { isHttps, prefix = '' } = clientOf(raw)
     const path = routes.upload.path.replace(':name', token)
-    const url = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}${path}`
+    const called = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}`
+    const url = (publicUrl ? baseOf(publicUrl) : called) + path
     reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
     reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: request.upload!.maxBytes, expireAtMs }))
   })

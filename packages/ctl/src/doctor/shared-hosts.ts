@@ -1,0 +1,41 @@
+/**
+ * Warns if the pages of owners can set cookies for the web page. Cookies ignore ports, and a page can set them for each parent domain that is not a public
+ * suffix. Enough cookies make the browser's requests too large, so that the web page answers 431.
+ */
+
+import { isIP } from 'node:net'
+import { isLoopbackIp } from '@quorate/base'
+import { warning } from './access.ts'
+import type { Facts } from './facts.ts'
+import type { Finding } from './finding.ts'
+
+/** The domain that its holder has registered. In place of the Public Suffix List, this knows endings such as `org` and `co.uk`. */
+const siteOf = (host: string): string =>
+  isIP(host) === 0 ? (/[^.]+\.(?:(?:ac|com?|edu|gov?|net?|org?)\.[a-z]{2}|[^.]+)$/.exec(host)?.[0] ?? host) : host
+
+const isLocal = (host: string): boolean => host === 'localhost' || isLoopbackIp(host)
+
+/** @returns one finding for each site that has both content and a web page */
+export function sharedHosts({ agent, checks = [], hasOwners, calledHosts = [] }: Facts): Finding[] {
+  if (hasOwners !== true) return []
+  const pages = checks.flatMap(({ id, name, pageHosts = [] }) =>
+    [...pageHosts, ...(id === agent.id && pageHosts.length > 0 ? calledHosts : [])].map((host) => ({ id, name, host }))
+  )
+  const bySite = new Map<string, Finding>()
+  for (const { id, name, contentHosts = [] } of checks) {
+    for (const host of contentHosts) {
+      const site = siteOf(host)
+      const page = pages.find((one) => siteOf(one.host) === site && (one.id === id || !isLocal(host)))
+      if (page === undefined || bySite.has(site)) continue
+      const shared = page.host === host ? 'the same host name' : `${page.host}, also in the domain ${site}`
+      bySite.set(
+        site,
+        warning(
+          `${name} serves content at ${host}, and the web page of ${page.name} is at ${shared}, so a page of an owner can set cookies that lock you out of it`,
+          'give the gateway a domain of its own, and set api.gateway.public_url on each peer. See docs/start/host-for-others.md'
+        )
+      )
+    }
+  }
+  return [...bySite.values()]
+}

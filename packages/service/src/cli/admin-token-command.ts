@@ -1,0 +1,20 @@
+/** `quorate-service admin-token`: prints a new admin token of the server that runs in the folder. Called by `main.ts`. */
+
+import { errorMessage } from '@quorate/base'
+import { askForToken } from '../access/local-token.ts'
+import { requireConfig } from '../config/load.ts'
+import { lockUnlessRunning } from './command-config.ts'
+import type { CommandIo } from './io.ts'
+
+export async function runAdminToken(folder: string, name: string, io: CommandIo): Promise<void> {
+  await requireConfig(folder)
+  try {
+    const lock = await lockUnlessRunning(folder)
+    lock?.release()
+    if (lock !== undefined)
+      throw new Error('no peer is running in this folder. Start it, or choose another with --config')
+    io.out(`${await askForToken(folder, name)}\n`)
+  } catch (cause) {
+    throw new Error(`Cannot get an admin token from ${folder}: ${errorMessage(cause)}`, { cause })
+  }
+}
