@@ -87,6 +87,14 @@ export class Items {
     return this.#known.get(name)!
   }
 
+  /** The keys of the roots that its sources get with the default settings, which an erasure covers too. */
+  async variantKeys({ sources, encoding: { wrapWithDirectory = false } }: Item): Promise<string[]> {
+    const added = (encoding: Partial<AddOptions> = {}) =>
+      collect(this.#peer.client.add(sources, { ...encoding, wrapWithDirectory }))
+    const all = await Promise.all([added(), added(ENCODINGS.v1), added(ENCODINGS.profile)])
+    return all.map((outputs) => multihashOf(outputs.at(-1)!.cid!))
+  }
+
   stop(): Promise<void> {
     return this.#peer.remove()
   }

@@ -68,14 +68,14 @@ export class World {
   isCollecting = false
   /** Ends the sequence without a verdict. */
   readonly signal: AbortSignal | undefined
-  readonly #items: Items
+  readonly items: Items
   readonly #entries = new Map<string, Entry>()
 
   constructor(cluster: Cluster, items: Items, patienceMs: number, folder: string, signal?: AbortSignal) {
     this.signal = signal
     this.folder = folder
     this.cluster = cluster
-    this.#items = items
+    this.items = items
     this.patienceMs = patienceMs
   }
 
@@ -95,7 +95,7 @@ export class World {
   }
 
   async entry(name = 'a'): Promise<Entry> {
-    const item = await this.#items.get(name)
+    const item = await this.items.get(name)
     if (!this.#entries.has(item.cid))
       this.#entries.set(item.cid, new Entry(item, this.cluster.setup['keep-removed'] !== undefined))
     return this.#entries.get(item.cid)!

@@ -25,6 +25,11 @@ it('erases only after the answer yes', async () => {
   assert.deepEqual(JSON.parse((await run(peer, ['--enc=json', 'erase', CID, '--yes'])).out).outstanding, outstanding)
 })
 
+it('says that an older peer covers only the given CID', async () => {
+  await using peer = await start({ done: true })
+  assert.match((await run(peer, ['erase', CID, '--yes'])).err, /could not be computed.* before 0\.13\.0/)
+})
+
 it('fails if the answer ends before the last report', async () => {
   await using peer = await start({ done: false })
   assert.match((await run(peer, ['erase', CID, '--yes'])).err, /ended early/)

@@ -13,7 +13,15 @@ const columns: readonly Column<Denial>[] = [
     cell: ({ deniedAtMs }) => formatAgo(deniedAtMs),
     compare: (a, b) => b.deniedAtMs - a.deniedAtMs
   },
-  { title: 'CID', cell: ({ cid, path }) => <code title={`${cid} ${path}`}>{shortCid(cid)}</code> },
+  {
+    title: 'CID',
+    cell: ({ cid, path, variants = [] }) =>
+      [cid, ...variants].map((one) => (
+        <div key={one}>
+          <code title={`${one} ${path}`}>{shortCid(one)}</code>
+        </div>
+      ))
+  },
   { title: 'State', cell: ({ erased }) => (erased ? 'Erased' : 'Denied') },
   { title: 'Reason', cell: ({ reason }) => <bdi>{shortName(reason)}</bdi> },
   { title: 'By', cell: ({ by }) => <bdi>{shortName(by)}</bdi> }
@@ -23,9 +31,13 @@ export function Denials() {
   const [open, setOpen] = useState<'add' | Denial | undefined>(undefined)
   const onClose = (): void => setOpen(undefined)
   const add = async (values: FormData): Promise<void> => {
-    await client.denials.add(textOf(values, 'content'), textOf(values, 'reason'))
+    const { variantsError } = await client.denials.add(textOf(values, 'content'), textOf(values, 'reason'))
     const old = (await client.denials.tooOld().catch(() => [])).map(({ name }) => name).join(', ')
-    tell(`The content is denied.${old && ` These members serve it until they are upgraded: ${old}`}`, old !== '')
+    const warnings = [
+      ...(variantsError ? [`Its other CIDs could not be computed, and may still be served: ${variantsError}.`] : []),
+      ...(old ? [`These members serve it until they are upgraded: ${old}`] : [])
+    ]
+    tell(['The content is denied.', ...warnings].join(' '), warnings.length > 0)
   }
   return (
     <Directory
@@ -33,7 +45,7 @@ export function Denials() {
       introduction="No peer serves or accepts denied content. It stays on the disks until you run quorate-ctl erase."
       list={(signal) => client.denials.list({ signal })}
       keyOf={({ cid }) => cid}
-      textOf={({ cid, path, reason, by }) => [cid, path, reason, by].join(' ')}
+      textOf={({ cid, variants = [], path, reason, by }) => [cid, ...variants, path, reason, by].join(' ')}
       columns={columns}
       actions={(denial) => (
         <button type="button" aria-label={`Allow ${denial.cid}`} onClick={() => setOpen(denial)}>
@@ -47,7 +59,7 @@ export function Denials() {
       {open === 'add' && (
         <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add} onClose={onClose}>
           <label>
-            CID or path <small>such as /ipfs/CID/photo.jpg</small>
+            CID, path or URL <small>such as https://example.org/photo.jpg</small>
             <input name="content" required autocomplete="off" spellcheck={false} />
           </label>
           <label>

@@ -103,6 +103,39 @@ it('erases a file on all peers, also on one that was down and had the only copy 
   for (const peer of all) assert.deepEqual(await readContent(peer, sharing), other)
 })
 
+it('denies, allows and erases a file under the CIDs of all default settings', async () => {
+  const [first, last] = [chunk(), chunk(1000)]
+  const content = Buffer.concat([first.bytes, last.bytes])
+  const [plain = ''] = await add(one.client, { content }, only(one))
+  const [published = '', site = ''] = await add(two.client, { 'site/a ä': content }, { cidVersion: 1, ...only(two) })
+  const statuses = (peer: Daemon) => Promise.all([plain, published].map((cid) => statusOf(peer, cid)))
+  const url = `https://${site}.ipfs.dweb.link/a%20%C3%A4?download=true#top`
+
+  const denied = await succeed(client, 'deny', 'add', url, '--reason', 'notice 8')
+  assert.match(denied.stdout, new RegExp(`^${published} \\| denied .* Same content: ${plain}, bafk\\w+ `))
+  assert.deepEqual([denied.stderr, await statuses(client)], ['', [410, 410]])
+  await one.client.denials.add(`ipfs://${plain}`, 'notice 9')
+  const listed = (await Array.fromAsync(one.client.denials.list())).filter(({ reason }) => /notice [89]/.test(reason))
+  assert.partialDeepStrictEqual(listed, [{ cid: plain, reason: 'notice 9' }])
+  assert.deepEqual([listed.length, listed[0]?.variants?.length], [1, 2])
+  assert.match((await succeed(one, 'deny', 'rm', url)).stdout, new RegExp(`allowed again .*${plain}`))
+  assert.deepEqual(await statuses(one), [200, 200])
+
+  await two.client.protect(site)
+  await assert.rejects(erase(client, plain), { code: 'pin-protected', message: new RegExp(site) })
+  assert.deepEqual(await statuses(one), [200, 200])
+  await two.client.unprotect(site)
+  assert.match((await succeed(three, 'erase', plain, '--yes')).stdout, /Removed pins: 2\nErased on 4 of 4/)
+  assert.deepEqual([await statuses(three), await having(first.text), await having(last.text)], [[410, 410], [], []])
+  assert.partialDeepStrictEqual(await erase(two, published), { variants: [plain], outstanding: [] })
+  await assert.rejects(add(one.client, { content }, { cidVersion: 1 }), { code: 'content-denied' })
+
+  await one.client.denials.remove(published)
+  const absent = await succeed(one, 'deny', 'add', plain, '--reason', 'notice 10')
+  assert.match(absent.stderr, /other CIDs of the same content could not be computed.*no peer that is up has the block/)
+  assert.deepEqual((await one.client.denials.remove(plain)).variants, [])
+})
+
 it('wipes what a collection has left in a pack, and what a refused upload leaves', async () => {
   const [first, last] = [chunk(), chunk(1000)]
   const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])

@@ -60,6 +60,7 @@ it('denies and allows by a path or any spelling of the CID, through a client and
     stdout,
     /^Qm\w+ \| denied \| .* Path: .*bad one \| Reason: notice "7" \| <b>ü\\x1b\[2J\\x0asecond line\n$/
   )
+  assert.equal(await statusOf(/Same content: (bafk\w+)/.exec(stdout)![1]!), 410)
   assert.deepEqual([stderr, await statusOf(cids.bad), await statusOf(cids.good)], ['', 410, 200])
   await server.client.denials.add(spelling, 'another')
   await client.client.denials.add(`${cids.site}/./bad one`, REASON)
@@ -169,7 +170,9 @@ it('is only for admins. A backup with the role read lacks the reasons', async ()
     assert.match(stdout + stderr, /saved without its reasons/)
   }
   await succeed(other, 'backup', 'restore', join(folder, 'read'))
-  assert.match((await other.client.denials.remove(cids.bad)).reason, /made without the reasons/)
+  const { reason, variants } = await other.client.denials.remove(cids.bad)
+  assert.match(reason, /made without the reasons/)
+  assert.equal(variants?.length, 1)
 })
 
 it('is written to a file when a server joins another cluster', async () => {

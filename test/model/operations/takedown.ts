@@ -1,8 +1,9 @@
 /** Denying and erasing the first block of an item. Other items may have that block, or only those below it. */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { ApiError, type ErasureReport } from '@quorate/client'
-import { collect } from '../../../packages/ipfs/test/blocks.ts'
+import { collect, multihashOf } from '../../../packages/ipfs/test/blocks.ts'
 import { UNFETCHABLE } from '../items.ts'
 import { ALL, type Entry, NOTHING } from '../model.ts'
 import type { Peer } from '../peer.ts'
@@ -62,9 +63,16 @@ export const takedownOperations: Operations = {
       const entry = await world.entry(args.item)
       const { cid, name, blocks } = entry.item
       const root = blocks[0]!
-      const hit = world.entries.filter(({ item }) => item.blocks.some(({ key }) => key === root.key))
+      const asked = () => cluster.client(args.at).denials.variants(cid)
+      // As `quorate-ctl erase` does, it asks first. The peer cannot compute them if content is missing.
+      const { cids: variants, error } =
+        name === UNFETCHABLE ? { cids: [], error: 'none' } : (await world.request(false, asked))!
+      const keys = new Set([root.key, ...variants.map(multihashOf)])
+      const expected = new Set([root.key, ...(error === undefined ? await world.items.variantKeys(entry.item) : [])])
+      demand(isDeepStrictEqual(keys, expected), 'not-erased', `${name} has the variants ${variants}`)
+      const hit = world.entries.filter(({ item }) => item.blocks.some(({ key }) => keys.has(key)))
       // The manual does not say whether a search finds a pin that lacks content. A peer with disks of unknown origin deletes nothing.
-      const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && it.item.blocks[0]!.key !== root.key)
+      const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && !keys.has(it.item.blocks[0]!.key))
       const isProtected = hit.some(({ pin }) => pin.isProtected)
       if (name === UNFETCHABLE || isInDoubt || cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)) return false
       const lacksContent = !world.isComplete || world.entries.some(({ kept, owed }) => kept > owed)
@@ -72,7 +80,7 @@ export const takedownOperations: Operations = {
       if (isProtected && (!cluster.isWhole || world.hadFault)) return false
       const peer = cluster.peer(args.at, cluster.running)
       const erase = async (): Promise<ErasureReport> =>
-        (await collect(cluster.client(args.at).denials.erase(cid))).at(-1)!
+        (await collect(cluster.client(args.at).denials.erase(cid, { variants }))).at(-1)!
       if (isProtected) {
         demand((await world.request(true, erase)) === undefined, 'weakened', `${name} was erased from a protected pin`)
         demand((await collect(cluster.client().denials.list())).length === 0, 'refused', `${name} is denied`)
@@ -87,7 +95,8 @@ export const takedownOperations: Operations = {
       const wiped = isClear ? blocks.filter(isUnneeded) : [root]
       let report = args.interrupt && cluster.isWhole && (await interrupted(world, peer, args.interrupt, erase()))
       // The peers finish by themselves what is committed. Otherwise the operator repeats the command.
-      if (!report && (await collect(cluster.client().denials.list()))[0]?.erased !== true)
+      const listed = report ? [] : await collect(cluster.client().denials.list({ eachCid: true }))
+      if (!report && listed.filter(({ erased }) => erased).length < keys.size)
         report = await world.request(false, erase)
       for (const other of hit) other.erase()
       world.takedown = { entry, erased: { blocks: wiped, entries: hit } }

@@ -13,7 +13,7 @@ export const isUnknownCall = (error: unknown): error is ApiError =>
 /** Undefined if the caller is no admin, or if the peer or the servers of a client run a release without the list. */
 export async function readDenials(client: QuorateClient, signal: AbortSignal): Promise<readonly Denial[] | undefined> {
   try {
-    return await Array.fromAsync(client.denials.list({ signal }))
+    return await Array.fromAsync(client.denials.list({ signal, eachCid: true }))
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
     if (['route-not-found', 'role-missing', 'forbidden', 'unauthorized'].includes(error.code)) return undefined

@@ -1,24 +1,53 @@
 /** The commands for the list of denied content. Not commands of `ipfs-cluster-ctl`. */
 
-import { type Denial, denialCodec, formatContentPath, formatTime, parseCid, parseContentPath } from '@quorate/client'
+import { type Denial, denialCodec, formatTime, parseCid, parseContentAddress, parseHashTimeout } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { CommandEntry } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError, errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'
 
-const operands = { usage: '<CID|path>', min: 1, max: 1 }
+const operands = { usage: '<CID|path|URL>', min: 1, max: 1 }
 
-export function contentOf({ operands: [text = ''] }: Arguments): string {
-  if (!text.includes('/')) return parseOption('CID', text, parseCid)
-  const path = text.startsWith('/') ? text : `/ipfs/${text}`
-  return formatContentPath(parseOption('path', path, parseContentPath))
-}
+/** @returns a CID, or a path that begins with a slash */
+export const contentOf = (text = ''): string =>
+  /[/.:]/.test(text) ? parseOption('path', text, parseContentAddress) : parseOption('CID', text, parseCid)
 
-function layoutDenial({ cid, path, reason, by, deniedAtMs, erased }: Denial): string {
+/** The CID that a denial of a CID, path or URL is about. */
+export const cidOf = ({ client, signal }: Context, text?: string): Promise<string> =>
+  client.denials.resolve(contentOf(text), { signal })
+
+export const hashTimeoutOption = (fallback: string) =>
+  ({
+    type: 'string',
+    describe: `How long the peer may read the content to compute its other CIDs. Default: ${fallback}`
+  }) as const
+
+export const hashTimeoutOf = (args: Arguments): number | undefined =>
+  args.has('hash-timeout') ? args.parsed('hash-timeout', parseHashTimeout) : undefined
+
+export const OLD_PEER = 'the peer runs a release before 0.13.0'
+
+export const uncovered = (why: string): string =>
+  printable(`the other CIDs of the same content could not be computed, and may still be served: ${why}`)
+
+const sameContent = (variants: readonly string[] = []): string =>
+  variants.length === 0 ? '' : `Same content: ${variants.join(', ')}`
+
+const lineOf = (...parts: readonly string[]): string => printable(parts.filter((part) => part !== '').join(' | '))
+
+function layoutDenial({ cid, path, reason, by, deniedAtMs, erased, variants }: Denial): string {
   const since = formatTime(Math.floor(deniedAtMs / 1000) * 1000)
-  const parts = [cid, erased ? 'erased' : 'denied', `Since: ${since}`, `By: ${by}`, path && `Path: ${path}`]
-  return printable([...parts, `Reason: ${reason}`].filter((part) => part !== '').join(' | '))
+  const state = erased ? 'erased' : 'denied'
+  return lineOf(
+    cid,
+    state,
+    `Since: ${since}`,
+    `By: ${by}`,
+    sameContent(variants),
+    path && `Path: ${path}`,
+    `Reason: ${reason}`
+  )
 }
 
 /** The denial exists, even if the peer cannot list its members. */
@@ -36,12 +65,21 @@ export const commands: readonly CommandEntry[] = [
     name: 'deny add',
     describe: 'Make all peers refuse a file or folder. This removes nothing',
     operands,
-    options: { reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' } },
+    options: {
+      reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
+      'hash-timeout': hashTimeoutOption('45s')
+    },
     run: async (args, context) => {
       const { client, signal, print } = context
-      const content = contentOf(args)
+      const content = contentOf(args.operands[0])
       if (args.text('reason').trim() === '') throw new CtlError('"deny add" needs --reason')
-      await print(denialCodec, await client.denials.add(content, args.text('reason'), { signal }), layoutDenial)
+      const denial = await client.denials.add(content, args.text('reason'), {
+        signal,
+        hashTimeoutMs: hashTimeoutOf(args)
+      })
+      await print(denialCodec, denial, layoutDenial)
+      const why = denial.variants === undefined ? OLD_PEER : denial.variantsError
+      if (why !== undefined) await context.warn(uncovered(why))
       await warnOfOldMembers(context)
     }
   },
@@ -55,9 +93,9 @@ export const commands: readonly CommandEntry[] = [
     describe: 'Allow denied content again',
     operands,
     run: async (args, { client, signal, print }) => {
-      const removed = await client.denials.remove(contentOf(args), { signal })
-      await print(denialCodec, removed, ({ cid, erased }) =>
-        erased ? `${cid} | allowed again. It was erased, and has to be added again` : `${cid} | allowed again`
+      const removed = await client.denials.remove(contentOf(args.operands[0]), { signal })
+      await print(denialCodec, removed, ({ cid, erased, variants }) =>
+        lineOf(cid, `allowed again${erased ? '. It was erased, and has to be added again' : ''}`, sameContent(variants))
       )
     }
   }

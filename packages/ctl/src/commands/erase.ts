@@ -1,22 +1,38 @@
 /** `erase`: removes content from the disks of all peers. Not a command of `ipfs-cluster-ctl`. */
 
-import { type ErasureReport, erasureReportCodec, type PinClaims } from '@quorate/client'
+import { ApiError, type ErasureReport, erasureReportCodec, type PinClaims, type Variants } from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
-import { contentOf } from './deny.ts'
+import { contentOf, hashTimeoutOf, hashTimeoutOption, OLD_PEER, uncovered } from './deny.ts'
 import { showSearch } from './pin-contains.ts'
 
 const counted = (count: number, one: string): string => `${count} ${one}${count === 1 ? '' : 's'}`
 
+async function findVariants({ client, io, signal }: Context, cid: string, hashTimeoutMs?: number): Promise<Variants> {
+  using status = new StatusLine(io)
+  status.show(() => 'reading the content to compute its other CIDs')
+  try {
+    return await client.denials.variants(cid, { signal, hashTimeoutMs })
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return { cids: [], error: OLD_PEER }
+    throw error
+  }
+}
+
 /** @throws {CtlError} unless the user agrees */
-async function confirm(context: Context, cid: string, isConfirmed: boolean): Promise<void> {
+async function confirm(context: Context, cids: readonly string[], isConfirmed: boolean): Promise<void> {
   const { io, json } = context
   // The list would be a second document in the output.
   const shown = json ? { ...io, writeOut: io.writeErr } : io
-  const { count, protectedCount } = await showSearch({ ...context, io: shown }, cid)
+  if (cids.length > 1) await shown.writeOut(`The same content has these CIDs: ${cids.join(', ')}\n`)
+  const roots = new Map<string, PinClaims>()
+  for (const cid of cids)
+    for (const root of (await showSearch({ ...context, io: shown }, cid)).found) roots.set(root.cid, root)
+  const count = roots.size
+  const protectedCount = [...roots.values()].filter(({ claims }) => claims.some(({ pin }) => pin.protected)).length
   if (protectedCount > 0)
     throw new CtlError(
       `nothing was erased, because of ${counted(protectedCount, 'protected pin')}. Remove the protection first: quorate-ctl pin unprotect CID`,
@@ -25,15 +41,20 @@ async function confirm(context: Context, cid: string, isConfirmed: boolean): Pro
   if (isConfirmed) return
   if (io.ask === undefined) throw new CtlError('nothing was erased. Without a terminal, add --yes to erase it')
   const pins = count === 0 ? '' : `, and remove ${counted(count, 'pin')} with all claims`
-  const answer = await io.ask(`Erase ${cid}${pins}? This cannot be undone [y/N] `)
+  const answer = await io.ask(`Erase ${cids.join(' and ')}${pins}? This cannot be undone [y/N] `)
   if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was erased')
 }
 
-function layoutReport(cid: string, { removed, erasedAt, outstanding }: ErasureReport, nameOf: (id: string) => string) {
+function layoutReport(
+  cid: string,
+  { removed, erasedAt, outstanding, variants }: ErasureReport,
+  nameOf: (id: string) => string
+) {
   const names = [...new Set(removed.flatMap((root) => root.names))].sort()
   const follows = removed.flatMap(({ claims }) => claims.flatMap(({ holder, id }) => (holder === 'follow' ? id : [])))
   const peers = erasedAt.length + outstanding.length
   return [
+    ...(variants?.length ? [`The same content is also denied as ${variants.join(' and ')}`] : []),
     `${cid} is denied. Removed pins: ${removed.filter(({ claims }) => claims.length > 0).length}`,
     ...(names.length > 0 ? [`These names point to nothing until they are published again: ${names.join(', ')}`] : []),
     ...(follows.length > 0 ? [`These follows have lost their content: ${[...new Set(follows)].join(', ')}`] : []),
@@ -46,32 +67,41 @@ function layoutReport(cid: string, { removed, erasedAt, outstanding }: ErasureRe
 }
 
 export const erase: Command = {
-  operands: { usage: '<CID|path>', min: 1, max: 1 },
+  operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   options: {
     reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
     'allow-unsearched': {
       type: 'boolean',
       describe: 'Erase even if a protected pin could not be searched, because its holders are down'
     },
+    'hash-timeout': hashTimeoutOption('10m'),
     yes: { type: 'boolean', describe: 'Do not ask' }
   },
   run: async (args, context) => {
     const { client, signal } = context
-    const content = contentOf(args)
+    const content = contentOf(args.operands[0])
     const path = content.startsWith('/') ? content : undefined
     const cid = path === undefined ? content : await client.denials.resolve(path, { signal })
     const names = new Map(await Array.fromAsync(client.members({ signal }), ({ id, name }) => [id, name] as const))
-    await confirm(context, cid, args.flag('yes'))
+    const { cids: variants, error } = await findVariants(context, cid, hashTimeoutOf(args))
+    if (error !== undefined) await context.warn(uncovered(error))
+    await confirm(context, [cid, ...variants], args.flag('yes'))
     const removed: PinClaims[] = []
     let last: ErasureReport | undefined
     {
       using status = new StatusLine(context.io)
       status.show(() => `erased on ${counted(last?.erasedAt.length ?? 0, 'peer')} so far`)
-      const options = { reason: args.text('reason'), path, allowUnsearched: args.flag('allow-unsearched'), signal }
+      const options = {
+        reason: args.text('reason'),
+        path,
+        variants,
+        allowUnsearched: args.flag('allow-unsearched'),
+        signal
+      }
       for await (last of client.denials.erase(cid, options)) removed.push(...last.removed)
     }
     if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
-    await context.print(erasureReportCodec, { ...last, removed }, (report) =>
+    await context.print(erasureReportCodec, { ...last, removed, ...(error && { variantsError: error }) }, (report) =>
       layoutReport(cid, report, (id) => names.get(id) || id)
     )
   }

@@ -8,9 +8,7 @@ import { printable } from '../layout.ts'
 import { layoutClaims } from './pin-why.ts'
 
 export interface SearchOutcome {
-  /** The number of roots that were found, and of the protected ones among them. */
-  readonly count: number
-  readonly protectedCount: number
+  readonly found: readonly PinClaims[]
   readonly unasked: SearchReport['unasked']
 }
 
@@ -35,6 +33,5 @@ export async function showSearch({ client, io, json, signal, warn }: Context, ci
   }
   for (const { peer, peername, why } of unasked)
     await warn(printable(`the copies on ${peername || peer} were not all searched: ${why}`))
-  const protectedCount = found.filter(({ claims }) => claims.some(({ pin }) => pin.protected === true)).length
-  return { count: found.length, protectedCount, unasked }
+  return { found, unasked }
 }

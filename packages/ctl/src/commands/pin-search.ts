@@ -1,12 +1,13 @@
 /** `pin search`: lists the pins with a name, metadata or status, or those that contain a block. Not a command of `ipfs-cluster-ctl`. */
 
-import { type PinSearch, parseCid, pinCodec } from '@quorate/client'
+import { type PinSearch, pinCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPin } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
+import { cidOf } from './deny.ts'
 import { showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
 
@@ -14,7 +15,7 @@ async function searchContaining(args: Arguments, context: Context): Promise<void
   const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
   const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
   if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
-  const { unasked } = await showSearch(context, args.parsed('contains', parseCid))
+  const { unasked } = await showSearch(context, await cidOf(context, args.text('contains')))
   if (unasked.length > 0) throw new QuietExit(exitCodes.failed)
 }
 
@@ -24,7 +25,10 @@ export const pinSearch: Command = {
     metadata: { type: 'string', describe: 'The pin has key=value. Can be repeated' },
     status: { type: 'string', default: '', describe: 'A copy has one of these statuses, as in `status --filter`' },
     limit: { type: 'string', default: '0', describe: 'Stop after so many pins. 0: list all' },
-    contains: { type: 'string', describe: 'The pins and removed pins with the block of this CID. For admins' }
+    contains: {
+      type: 'string',
+      describe: 'The pins and removed pins with the block of this CID, path or URL. For admins'
+    }
   },
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
   run: async (args, context) => {

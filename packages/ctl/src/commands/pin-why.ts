@@ -1,9 +1,9 @@
 /** `pin why`: shows who needs a CID. Not a command of `ipfs-cluster-ctl`. */
 
-import { formatTime, type PinClaim, type PinClaims, parseCid, pinClaimsCodec } from '@quorate/client'
-import { parseOption } from '../arguments.ts'
+import { formatTime, type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { printable } from '../layout.ts'
+import { cidOf } from './deny.ts'
 
 export function describeHolder({ holder, id }: PinClaim): string {
   const texts = new Map([
@@ -50,9 +50,9 @@ export function layoutClaims({ cid, claims, names }: PinClaims): string {
 }
 
 export const pinWhy: Command = {
-  operands: { usage: '<CID>', min: 1, max: 1 },
+  operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   run: async (args, context) => {
-    const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
+    const cid = await cidOf(context, args.operands[0])
     await context.print(pinClaimsCodec, await context.client.claims(cid, { signal: context.signal }), layoutClaims)
   }
 }

@@ -5,6 +5,7 @@
  */
 
 export * from '../deny/deny-list.ts'
+export * from '../deny/empty-blocks.ts'
 export * from '../deny/parse-denylist.ts'
 export * from '../deny/read-guard.ts'
 export { extendsTable, type RuleTable, releaseTables } from '../deny/rule-table.ts'

@@ -90,6 +90,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   )
   const repositories = new Repositories({ status, holders })
   const backup = backupOperations({ ...components, refuseFollower, onRefused }, init.id)
+  const readBlocks: ReadBlocks = (cids, signal) => backup.blocks(cids, signal, false)
   const nameContents = new NameContents({
     ...components,
     pins: listedPins(pins),
@@ -139,8 +140,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       search: components.search,
       async *erase(request, call) {
         refuseFollower()
-        const readBlocks: ReadBlocks = (cids, signal) => backup.blocks(cids, signal, false)
-        yield* erase({ ...components, id: init.id, readBlocks }, request, call)
+        yield* erase({ ...components, id: init.id, readBlocks, variantsOf: peer.denials.variants }, request, call)
       }
     },
     sizes: new SizeOperations({ members, pins: listedPins(pins), connector, rpc }, init.id),
@@ -162,7 +162,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     }),
     backup,
     ...guardOwners(components, refuseFollower),
-    denials: denialOperations({ denials: components.denials, connector, refuseFollower }),
+    denials: denialOperations({ denials: components.denials, connector, readBlocks, refuseFollower }),
     ofOwner: (owner) =>
       ownerView(
         {

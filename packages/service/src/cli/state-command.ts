@@ -6,7 +6,7 @@
 import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Pin } from '@quorate/client/api'
+import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
 import type { ServiceConfig } from '../config/schema.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
@@ -63,7 +63,7 @@ async function exportRunning(
     )
   const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
   const series = await ifKnown(Array.fromAsync(client.backup.series()))
-  noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine).length, io)
+  noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine), io)
   // The list of pins lacks those that were replaced, although they may be the only complete versions.
   const replaced = await ifKnown(Array.fromAsync(client.replacements()))
   if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
@@ -94,7 +94,8 @@ function noteNames(count: number, io: CommandIo): void {
     )
 }
 
-function noteDenials(count: number, io: CommandIo): void {
+function noteDenials(denials: readonly Pick<Denial, 'cid' | 'path'>[], io: CommandIo): void {
+  const count = groupDenials(denials).length
   if (count > 0)
     io.err(
       `Warning: the file will not have the list of denied content (${count}), so another cluster would serve that content. Save the list with: quorate-ctl backup create\n`
@@ -132,7 +133,7 @@ async function exportStopped(
     )
   }
   noteNames(stored.nameCount, io)
-  noteDenials(stored.pinset.denials.all.size, io)
+  noteDenials([...stored.pinset.denials.all.values()], io)
   checkOwners(stored.ownerCount, withoutOwners, io)
   const { decodePin } = await import('../state/pin-codec.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {

@@ -1,7 +1,7 @@
 /** Content that is denied or erased (decision 0069). A denial is about one block, whatever the version and codec of its CID. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, Denial, ErasureReport, SearchReport } from '@quorate/client/api'
+import type { CidString, Denial, ErasureReport, SearchReport, Variants } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { DenyList } from '@quorate/ipfs/dag'
 
@@ -30,7 +30,17 @@ export interface Denials {
   remove(cid: CidString, call?: AbortOptions): Promise<Denial>
 }
 
+export interface HashOptions extends AbortOptions {
+  /** How long the content may be read to compute its variants. */
+  readonly hashTimeoutMs?: number | undefined
+}
+
+/** `add` and `remove` cover the variants of a CID too. */
 export interface DenialsApi extends Denials {
+  /** @param call - `confirm` is called before the variants are denied. It throws if the caller has lost its right */
+  add(request: DenialRequest, call?: HashOptions & Pick<EraseOptions, 'confirm'>): Promise<Denial>
+  /** Those that can be computed now, and those that the list has. */
+  variants(cid: CidString, call?: HashOptions): Promise<Variants>
   /** The CID at the end of a path, also if a block on the way is denied. For a removal, the latest denial that was made with this path. */
   find(path: string, purpose: 'add' | 'remove', call?: AbortOptions): Promise<CidString>
 }
@@ -106,7 +116,9 @@ export interface ErasureLog {
   listed(cid: CidString, call: AbortOptions): AsyncIterable<ErasedBlocks>
 }
 
-export interface EraseOptions extends AbortOptions {
+export interface EraseOptions extends HashOptions {
+  /** Are erased too, in place of the computed ones. */
+  readonly variants?: readonly CidString[] | undefined
   /** Is called after the search, before anything changes. It throws if the caller has lost its right. */
   readonly confirm?: () => Promise<void>
   /** Erase even if no copy of a protected pin could be searched. @default false */
@@ -117,7 +129,7 @@ export interface TakedownApi {
   /** Asks every member which of its pins and removed pins contain a block. */
   search(cid: CidString, call?: AbortOptions): AsyncIterable<SearchReport>
   /**
-   * Denies the block, removes the claims on all that contains it, and waits for the peers that are up. It can be repeated.
+   * Denies the block and its variants, removes the claims on all that contains one, and waits for the peers that are up. It can be repeated.
    *
    * @throws {ApiError} `pin-protected`, before anything has changed
    */

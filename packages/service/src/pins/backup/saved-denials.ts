@@ -1,7 +1,14 @@
 /** The list of denied content in a backup, on a server. `saved-denials.ts` of the client package has the format. Called by `local-state.ts`. */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
-import { BadRequestError, checkDenial, type Denial, denialsOfLine, linesOfDenials } from '@quorate/client/api'
+import {
+  BadRequestError,
+  checkDenial,
+  type Denial,
+  denialsOfLine,
+  linesOfDenials,
+  variantOf
+} from '@quorate/client/api'
 import { commitDenial, type DenialLog } from '../../consensus/denial-log.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { hashOfCid, newDenial, shownDenial } from '../../state/stored-denial.ts'
@@ -13,9 +20,11 @@ export interface SavedDenialsComponents extends DenialLog {
   readonly state: Pick<PinsetState, 'denials'>
 }
 
-/** Without what only admins may see, because the role `read` gets these lines. */
+/** Without what only admins may see, because the role `read` gets these lines. The path of a variant is only another denied CID. */
 export function saveDenials({ state }: SavedDenialsComponents): string[] {
-  const all = state.denials.all.values().map((stored) => ({ ...shownDenial(stored), path: '', reason: '', by: '' }))
+  const all = state.denials.all
+    .values()
+    .map((stored) => ({ ...shownDenial(stored), path: variantOf(stored) ? stored.path : '', reason: '', by: '' }))
   return linesOfDenials(all).map((line) => JSON.stringify(line))
 }
 

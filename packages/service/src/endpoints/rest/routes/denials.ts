@@ -3,17 +3,23 @@
 import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
 import { confirmAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
+import { withSignsOfLife } from '../../../takedown/steps.ts'
 import type { RouteServer } from '../route-server.ts'
 
 export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials' | 'takedown'>): void {
   server.pages(routes.denials, ({ signal }) => peer.denials.list({ signal }))
-  server.object(routes.denialAdd, async ({ body: { cid: given, path = '', reason }, by, sender, signal }) => {
-    if ((given === undefined) === (path === '')) throw new BadRequestError('the body must have either "cid" or "path"')
-    checkDenial({ cid: given ?? '', path, reason })
-    const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
-    await confirmAdmitted(sender, signal)
-    return await peer.denials.add({ cid, path, reason, by }, { signal })
-  })
+  server.object(
+    routes.denialAdd,
+    async ({ body: { cid: given, path = '', reason, hashTimeoutMs }, by, sender, signal }) => {
+      if ((given === undefined) === (path === ''))
+        throw new BadRequestError('the body must have either "cid" or "path"')
+      checkDenial({ cid: given ?? '', path, reason })
+      const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
+      const confirm = () => confirmAdmitted(sender, signal)
+      await confirm()
+      return await peer.denials.add({ cid, path, reason, by }, { signal, hashTimeoutMs, confirm })
+    }
+  )
   server.object(routes.denialRemove, ({ params, signal }) => peer.denials.remove(params.cid, { signal }))
   server.object(routes.denialRemovePath, async ({ query, sender, signal }) => {
     if (query.path === '') throw new BadRequestError('the parameter path is missing')
@@ -25,12 +31,16 @@ export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denia
     if (query.path === '') throw new BadRequestError('the parameter path is missing')
     return { cid: await peer.denials.find(query.path, 'add', { signal }) }
   })
+  server.pages(routes.denialVariants, async function* ({ params, query, signal }) {
+    const call = (signal: AbortSignal) => peer.denials.variants(params.cid, { ...query, signal })
+    yield [yield* withSignsOfLife(call, [{ cids: [], working: true }], signal)]
+  })
   server.pages(routes.erase, async function* ({ body, by, sender, signal }) {
-    const { cid: given, path = '', reason = '', allowUnsearched } = body
+    const { cid: given, path = '', reason = '', ...options } = body
     if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
     const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
     const confirm = () => confirmAdmitted(sender, signal)
-    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { signal, confirm, allowUnsearched }))
+    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { ...options, signal, confirm }))
       yield [report]
   })
 }

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { parseContentAddress } from '../../src/api/content-url.ts'
+
+const V0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
+const V1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
+const KEY = 'k51qzi5uqu5dhmzyv3zac033i7rl9hkgczxyl81lwoukda2htteop7d3x0y1mf'
+
+it('finds the content path of an address', () => {
+  const cases = {
+    [`${V0}/a.b%20?#`]: `/ipfs/${V0}/a.b%20?#`,
+    [`/ipfs/${V0}/a.b%20?# `]: `/ipfs/${V0}/a.b%20?# `,
+    [`https://ipfs.io/ipfs/${V0}/a%20b+%C3%A4%2Fc/?filename=x/y#z`]: `/ipfs/${V0}/a b+ä/c`,
+    [` <HTTP://u:p@127.0.0.1:8080/ipfs/${V0}/100%/%2525>\n`]: `/ipfs/${V0}/100%/%25`,
+    [`http://[::1]:8080/ipfs/${V0}?x`]: `/ipfs/${V0}`,
+    [`localhost:8080/ipfs/${V0}/a/../b`]: `/ipfs/${V0}/b`,
+    [`https://gateway.ipfs.io/ipns/${KEY}/a`]: `/ipns/${KEY}/a`,
+    'https://dweb.link/ipns/a.example/b': '/ipns/a.example/b',
+    [`https://${V1.toUpperCase()}.IPFS.dweb.link/ipfs/${V0}`]: `/ipfs/${V1}/ipfs/${V0}`,
+    [`${V1}.ipfs.localhost:8080#a`]: `/ipfs/${V1}`,
+    [`https://${KEY}.ipns.dweb.link/a`]: `/ipns/${KEY}/a`,
+    'https://en-my--site-example.ipns.dweb.link/a': '/ipns/en.my-site.example/a',
+    'http://my-site.example.ipns.localhost/a': '/ipns/my-site.example/a',
+    'https://Docs.IPFS.tech./ipfs/logo.png': '/ipns/docs.ipfs.tech/ipfs/logo.png',
+    'https://blog.ipns.example/ipns/about': '/ipns/blog.ipns.example/ipns/about',
+    'bücher.example/a': '/ipns/xn--bcher-kva.example/a',
+    [`ipfs://${V0}/a%20b?x`]: `/ipfs/${V0}/a b`,
+    [`ipfs://ipfs/${V0}`]: `/ipfs/${V0}`,
+    'ipns://my-site.example/a': '/ipns/my-site.example/a',
+    [`ipns://${KEY}`]: `/ipns/${KEY}`
+  }
+  for (const [address, path] of Object.entries(cases)) assert.equal(parseContentAddress(address), path, address)
+})
+
+it('refuses an address that names no content, and does not take a mistyped CID for a site', () => {
+  const cases = {
+    'http://192.0.2.1/a': /neither a CID nor a domain/,
+    'http://localhost/a': /neither a CID nor a domain/,
+    'ftp://a.example/a': /must begin with "https/,
+    'https://a.example/%E4': /not UTF-8/,
+    [`https://ipfs.io/ipfs/${V0.slice(0, -1)}`]: /incomplete or mistyped/,
+    [`https://${V1.slice(0, -9)}.ipfs.dweb.link/`]: /incomplete or mistyped/,
+    'ipfs://nothing': /invalid CID/
+  }
+  for (const [address, message] of Object.entries(cases))
+    assert.throws(() => parseContentAddress(address), message, address)
+})

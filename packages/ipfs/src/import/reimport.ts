@@ -1,0 +1,74 @@
+/** Computes the CIDs that a stored file or folder would get if it were uploaded with other options. It reads each block once, and stores nothing. */
+
+import { PassThrough, Readable } from 'node:stream'
+import { threadTurns } from '@quorate/base'
+import type { CID } from 'multiformats/cid'
+import { packCid } from '../dag/cids.ts'
+import { contentOf, isSymlink, type OpenFile } from '../dag/file-content.ts'
+import type { BlockSource } from '../dag/unixfs-node.ts'
+import { type NamedNode, utf8Of } from './dag-pb.ts'
+import { type DagNode, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
+
+/** As in an upload. */
+const MAX_LEVELS = 256
+/** Of the folders on one path. An entry takes about 250 bytes of memory for each set of options. */
+const MAX_OPEN_ENTRIES = 200_000
+
+const discard = async (): Promise<void> => undefined
+
+/**
+ * Modes and times are left out, as they are in an upload without the options for them.
+ *
+ * @returns one CID for each set of options. Undefined if the root is neither a file nor a folder
+ * @throws {Error} if a block cannot be read, or the content is not what an upload can have
+ */
+export async function reimport(
+  root: CID,
+  options: readonly UnixfsOptions[],
+  blocks: BlockSource,
+  signal: AbortSignal
+): Promise<CID[] | undefined> {
+  const { exporter } = await import('../dag/unixfs-exporter.ts')
+  const writers = options.map((one) => new UnixfsWriter(one))
+  let openCount = 0
+
+  async function encode(cid: CID, level: number): Promise<DagNode[] | undefined> {
+    await threadTurns.next()
+    signal.throwIfAborted()
+    if (level > MAX_LEVELS) throw new Error(`its folders are more than ${MAX_LEVELS} levels deep`)
+    const entry = await exporter(cid, blocks, { signal })
+    if (entry.type === 'object') return undefined
+    if (entry.type !== 'directory') return await encodeFile(entry, writers, signal)
+    const children: { readonly key: string; readonly nodes: readonly NamedNode[] }[] = []
+    for await (const { name, cid } of entry.entries({ signal })) {
+      if (++openCount > MAX_OPEN_ENTRIES) throw new Error(`it has a folder with more than ${MAX_OPEN_ENTRIES} entries`)
+      const nodes = await encode(cid, level + 1)
+      if (nodes === undefined) throw new Error(`its entry ${cid} is neither a file nor a folder`)
+      const named = nodes.map(({ cid, dagBytes }) => ({ name, packedCid: packCid(cid), dagBytes }))
+      children.push({ key: utf8Of(name), nodes: named })
+    }
+    openCount -= children.length
+    children.sort((a, b) => (a.key < b.key ? -1 : 1))
+    return await Array.fromAsync(writers, (writer, at) => {
+      const links = children.map(({ nodes }) => nodes[at]!)
+      return writer.flatDirectory(links)?.node ?? writer.shardedDirectory(links, discard, signal)
+    })
+  }
+
+  return (await encode(root, 0))?.map(({ cid }) => cid)
+}
+
+async function encodeFile(file: OpenFile, writers: readonly UnixfsWriter[], signal: AbortSignal): Promise<DagNode[]> {
+  if (isSymlink(file)) return writers.map((writer) => writer.symlink(Buffer.from(file.unixfs.data ?? [])).node)
+  // The slowest writer sets the pace, so the file is never in memory as a whole.
+  const source = Readable.from(contentOf(file, { signal }), { objectMode: false })
+  const copies = writers.map(() => source.pipe(new PassThrough()))
+  source.once('error', (error) => {
+    for (const copy of copies) copy.destroy(error)
+  })
+  try {
+    return await Promise.all(writers.map((writer, at) => writer.file(copies[at]!, discard, () => undefined)))
+  } finally {
+    for (const stream of [source, ...copies]) stream.destroy()
+  }
+}
