@@ -2,6 +2,7 @@
  * Formats results as text, in the layouts of `ipfs-cluster-ctl`, because scripts parse them. The texts have no newline at the end.
  */
 
+import { escapeBidi } from '@quorate/base/escape-bidi'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type AddedOutput,
@@ -27,7 +28,10 @@ function sorted(items: Iterable<string>): string[] {
 
 /** Escapes control characters, because a peer's answer could otherwise control the terminal. */
 export function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, (character) => `\\x${(character.codePointAt(0) ?? 0).toString(16).padStart(2, '0')}`)
+  return escapeBidi(text).replace(
+    /\p{Cc}/gu,
+    (character) => `\\x${(character.codePointAt(0) ?? 0).toString(16).padStart(2, '0')}`
+  )
 }
 
 export function layoutPeer(peer: PeerInfo): string {

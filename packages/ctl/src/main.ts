@@ -4,6 +4,7 @@
  * Global options have short forms only before the command, because commands use some of the same letters.
  */
 
+import { escapeBidi } from '@quorate/base/escape-bidi'
 import { Arguments } from './arguments.ts'
 import { type Command, type FoundCommand, findCommand, visibleCommands } from './command-table.ts'
 import { createContext } from './context.ts'
@@ -15,13 +16,26 @@ import { reportFailure } from './report-failure.ts'
  * @param words - without the names of the interpreter and the program
  * @returns see {@link exitCodes}; never rejects
  */
-export async function main(words: readonly string[], io: Io): Promise<ExitCode> {
+export async function main(words: readonly string[], plain: Io): Promise<ExitCode> {
+  const io = escaping(plain)
   const format = { json: false }
   try {
     return await run(words, io, format)
   } catch (error) {
     return await reportFailure(error, io, format.json)
   }
+}
+
+/** Layouts escape the texts that they know to be foreign. This covers all others, such as JSON and error messages. */
+function escaping(io: Io): Io {
+  const { ask } = io
+  const own: Partial<Io> = {
+    writeOut: (text) => io.writeOut(escapeBidi(text)),
+    writeErr: (text) => io.writeErr(escapeBidi(text)),
+    ask: ask && ((question) => ask(escapeBidi(question)))
+  }
+  // A copy would not follow the size of the terminal.
+  return Object.setPrototypeOf(own, io)
 }
 
 async function run(words: readonly string[], io: Io, format: { json: boolean }): Promise<ExitCode> {

@@ -6,6 +6,7 @@
  * The exit code is 0 for success and 1 for failure. The daemon has its own exit codes.
  */
 
+import { escapeBidi } from '@quorate/base/escape-bidi'
 import yargs, { type Argv } from 'yargs'
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import { configFolder } from '../data-folder/paths.ts'
@@ -29,9 +30,14 @@ export type RunDaemon = (options: RunDaemonOptions) => Promise<number>
  */
 export async function main(
   args: readonly string[],
-  io: CommandIo,
+  plain: CommandIo,
   loadDaemon: () => Promise<RunDaemon>
 ): Promise<number> {
+  const io: CommandIo = {
+    ...plain,
+    out: (text) => plain.out(escapeBidi(text)),
+    err: (text) => plain.err(escapeBidi(text))
+  }
   let exitCode = 0
   const exit = (code: number): void => {
     exitCode = code

@@ -6,6 +6,7 @@
  */
 
 import type { Logger } from '@quorate/base'
+import { escapeBidi } from '@quorate/base/escape-bidi'
 import { type LogQuery, logLevels } from '@quorate/client/api'
 import { type DestinationStream, pino } from 'pino'
 import { type LogLevels, parseLogLevels } from './levels.ts'
@@ -45,7 +46,7 @@ export function createLogging(init: LoggingInit = {}): Logging {
   const write = init.write ?? writeToStderr()
   const destination: DestinationStream = {
     write: (record) => {
-      write(init.format === 'json' ? record : formatLine(record))
+      write(escapeBidi(init.format === 'json' ? record : formatLine(record)))
       init.onRecord?.(record)
     }
   }

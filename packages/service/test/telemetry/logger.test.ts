@@ -25,6 +25,14 @@ describe('a line of the log', () => {
     assert.match(lines[0] ?? '', /\tERROR\thttp\tfailed err="TypeError: no such thing" error="Error: the cause"\n$/)
   })
 
+  it('has no character that changes the direction of text', () => {
+    for (const format of ['text', 'json'] as const) {
+      const lines: string[] = []
+      logTo(lines, { format }).logger('pins').info({ name: 'a\u202eb' }, 'c\u2066d')
+      assert.match(lines.join(), /^(?=.*a\\u202eb)(?=.*c\\u2066d)/)
+    }
+  })
+
   it('cannot be forged by values from other machines', () => {
     const lines: string[] = []
     const logger = logTo(lines).logger('rpc')
