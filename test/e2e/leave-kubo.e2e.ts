@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
@@ -46,13 +46,27 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     config.Addresses.Gateway = `/ip4/127.0.0.1/tcp/${ports.gateway}`
     // Without bootstrap nodes, it has a DHT of its own.
     config.Routing.Type = 'dht'
+    config.Gateway.NoDNSLink = true
+    // In Kubo the first file decides, so the user's list overrides the exception in that of the repository.
+    const lists = {
+      'user/ipfs/denylists/a.deny': '/ipns/user.test\n',
+      'denylists/more/b.deny': '/ipns/repo.test\n!/ipns/user.test\n'
+    }
+    for (const [path, rules] of Object.entries(lists)) {
+      await mkdir(dirname(join(kubo.folder, path)), { recursive: true })
+      await writeFile(join(kubo.folder, path), rules)
+    }
     await writeFile(join(kubo.folder, 'config'), JSON.stringify(config))
     await writeFile(
       join(kubo.folder, 'swarm.key'),
       `/key/swarm/psk/1.0.0/\n/base16/\n${randomBytes(32).toString('hex')}`
     )
     await kubo.start()
-    env = { CLUSTER_IPFSHTTP_NODEMULTIADDRESS: kubo.api, IPFS_PATH: join(kubo.folder, 'elsewhere') }
+    env = {
+      CLUSTER_IPFSHTTP_NODEMULTIADDRESS: kubo.api,
+      IPFS_PATH: join(kubo.folder, 'elsewhere'),
+      XDG_CONFIG_HOME: join(kubo.folder, 'user')
+    }
     for (const key of Object.keys(cids) as (keyof typeof cids)[]) {
       await writeFile(join(kubo.folder, key), key === 'video' ? video : `content of ${key}`)
       cids[key] = await kubo.ipfs('add', '-Q', '--raw-leaves', `--pin=${key === 'own'}`, join(kubo.folder, key))
@@ -100,6 +114,9 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       plan.stdout,
       new RegExp(`"my site" -> /ipfs/${cids.video}.*1 pins that.*${cids.own}.*mutable files`, 's')
     )
+    assert.match(plan.stdout, /Denies: .*b\.deny, copied to .*\n.*a\.deny, which the peer reads there/)
+    assert.match(plan.stdout, /NOT taken over:.*Gateway\.NoDNSLink = true/s)
+    assert.match((await leave([], { CLUSTER_DENYLISTFILES: 'own.deny' })).stderr, /would hide the denylists of Kubo/)
     await assert.rejects(stat(join(peer.folder, 'ipfs')))
     const small = await leave(['--yes'], { CLUSTER_EMBEDDED_STORAGEMAX: '1MB' })
     assert.match(small.stderr, /too little room/)
@@ -174,6 +191,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     const get = async (path: string) =>
       Buffer.from(await (await fetch(`http://127.0.0.1:${ports.gateway}${path}`)).arrayBuffer())
     assert.ok((await get(`/ipns/${name}`)).equals(video))
+    // Both files went with the folder of Kubo.
+    for (const domain of ['user.test', 'repo.test']) assert.match(String(await get(`/ipns/${domain}`)), /is denied/)
 
     const collected = (await peer.ctl('ipfs', 'gc', '--local')).stdout
     assert.match(collected, new RegExp(cids.dropped))

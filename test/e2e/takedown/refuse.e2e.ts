@@ -286,6 +286,22 @@ describe('denied content', () => {
       assert.match((await send(proxy, { command, args: [text] })).error!, /denied/)
   })
 
+  // A reader can make a backup only until the next test creates an owner.
+  it('is in the backup of an admin, and missing for a reader', async () => {
+    const { client, api } = peers.holder.daemon
+    const { token } = await client.tokenCreate({ role: 'read' })
+    const given = async ({ backup }: typeof client): Promise<number> => {
+      const frames = await Array.fromAsync(backup.blocks([text, site].map((cid) => parseCid(cid).bytes)))
+      return frames.flat().filter(({ bytes }) => bytes !== undefined).length
+    }
+    const { daemon } = peers.holder
+    const partial = await daemon.ctl('--token', token, 'backup', 'create', `${daemon.folder}/saved`)
+    assert.match(partial.stdout + partial.stderr, /it is denied and the backup lacks the role admin/)
+    assert.notEqual(partial.code, 0)
+    assert.equal((await daemon.ctl('backup', 'create', `${daemon.folder}/saved`)).code, 0)
+    assert.deepEqual([await given(client), await given(createClient({ baseUrl: api, token }))], [2, 1])
+  })
+
   it('cannot be uploaded again, and the error names the file but not the reason', async () => {
     const { client, api, apiPort } = peers.holder.daemon
     await client.ownerCreate('tenant')
@@ -314,21 +330,6 @@ describe('denied content', () => {
     await owner.pin(site)
     await until('the pin has failed', async () => DENIED.test(JSON.stringify(await owner.status(site))))
     assert.match((await send(peers.holder.proxy, { command: 'block/put', ...upload(DOCUMENT), token })).error!, DENIED)
-  })
-
-  it('is in the backup of an admin, and missing for a reader', async () => {
-    const { client, api } = peers.holder.daemon
-    const { token } = await client.tokenCreate({ role: 'read' })
-    const given = async ({ backup }: typeof client): Promise<number> => {
-      const frames = await Array.fromAsync(backup.blocks([text, site].map((cid) => parseCid(cid).bytes)))
-      return frames.flat().filter(({ bytes }) => bytes !== undefined).length
-    }
-    const { daemon } = peers.holder
-    const partial = await daemon.ctl('--token', token, 'backup', 'create', `${daemon.folder}/saved`)
-    assert.match(partial.stdout + partial.stderr, /it is denied and the backup lacks the role admin/)
-    assert.notEqual(partial.code, 0)
-    assert.equal((await daemon.ctl('backup', 'create', `${daemon.folder}/saved`)).code, 0)
-    assert.deepEqual([await given(client), await given(createClient({ baseUrl: api, token }))], [2, 1])
   })
 
   it('is copied by members and survives collections, so that removing the denial undoes everything', async () => {

@@ -52,6 +52,7 @@ const samples: Readonly<Record<string, string>> = {
   'max-keys': '0',
   keep: '3',
   'rollBack to': '2',
+  'hash-timeout': '1h',
   path: '/ipns/example.org',
   status: 'pinned',
   to: '12D3KooWADahPq7bjc7pecLCkUty32uce3eGfqejLqf3FLJXpUjM',

@@ -19,6 +19,7 @@ import { writeMarker } from '../data-folder/markers.ts'
 import { folderLayout, homeFolder } from '../data-folder/paths.ts'
 import { refuseNewerStores } from '../migrations/stored-versions.ts'
 import { copyContent } from '../move-in/leave-kubo/copy-content.ts'
+import { takeDenylists } from '../move-in/leave-kubo/kubo-denylists.ts'
 import { saveKuboNames } from '../move-in/leave-kubo/kubo-names.ts'
 import { portOf } from '../move-in/leave-kubo/new-config.ts'
 import { describePlan, makePlan, type Plan, type PlanInit } from '../move-in/leave-kubo/plan.ts'
@@ -130,8 +131,9 @@ async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, i
 }
 
 /** One write switches the peer: `service.json` if that names Kubo, and the note if a variable has chosen it. That write is the last one that matters. */
-async function switchOver({ text, back, document, node }: Plan, { config }: PlanInit): Promise<void> {
+async function switchOver({ text, back, document, node, denylists, next }: Plan, { config }: PlanInit): Promise<void> {
   const { folder } = config
+  await takeDenylists(denylists, next, createLogging({ levels: 'warn', format: 'text' }).logger('service'))
   const noteLeft = () => replaceFile(leavingKuboFile(folder), LEFT_KUBO, PRIVATE)
   // An interrupted run may have written both files.
   const isSaved = editJson(text, document, '  ') === text && (await exists(oldConfigIn(folder)))

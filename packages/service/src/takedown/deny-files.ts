@@ -64,9 +64,9 @@ export class DenyFiles implements AsyncDisposable {
     return this.#tasks.stop()
   }
 
-  /** How many files cannot be used as they are, so that earlier rules apply in their place, or none. */
-  unusableCount(): number {
-    return this.#files.filter(({ isUnusable }) => isUnusable).length
+  /** The files that cannot be used as they are, so that earlier rules apply in their place, or none. */
+  unusable(): string[] {
+    return this.#files.filter(({ isUnusable }) => isUnusable).map(({ path }) => path)
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

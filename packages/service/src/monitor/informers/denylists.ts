@@ -7,12 +7,12 @@ export const DENYLISTS_METRIC = 'unusable_denylists'
 
 interface Files {
   statuses(): readonly unknown[]
-  unusableCount(): number
+  unusable(): readonly string[]
 }
 
 /** A peer without such files sends no metric. */
 export const createDenylistsInformer = (files: Files, ttlMs: number): Informer => ({
   name: DENYLISTS_METRIC,
   ttlMs,
-  measure: async () => (files.statuses().length === 0 ? [] : [measured(DENYLISTS_METRIC, files.unusableCount())])
+  measure: async () => (files.statuses().length === 0 ? [] : [measured(DENYLISTS_METRIC, files.unusable().length)])
 })

@@ -26,16 +26,21 @@ const list = z
   .union([z.string(), z.array(z.string())])
   .nullish()
   .transform((value) => [value ?? []].flat())
-const section = <Shape extends z.ZodRawShape>(shape: Shape) => z.preprocess((value) => value ?? {}, z.object(shape))
+const section = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.preprocess((value) => value ?? {}, z.looseObject(shape))
 
-export const kuboConfig = z.object({
+/** It keeps the other settings too, for `other-settings.ts`. */
+export const kuboConfig = z.looseObject({
   Identity: section({ PeerID: z.string().nullish(), PrivKey: z.string().nullish() }),
   Addresses: section({ Swarm: list, Announce: list, AppendAnnounce: list, Gateway: list }),
   Bootstrap: list,
   Routing: section({ Type: z.string().nullish() }),
   Provide: section({ Enabled: z.boolean().nullish() }),
+  Bitswap: section({ ServerEnabled: z.boolean().nullish(), Libp2pEnabled: z.boolean().nullish() }),
   Gateway: section({
-    PublicGateways: z.record(z.string(), z.object({ UseSubdomains: z.boolean().nullish() }).nullable()).nullish()
+    PublicGateways: z
+      .record(z.string(), z.looseObject({ UseSubdomains: z.boolean().nullish(), Paths: list }).nullable())
+      .nullish()
   })
 })
 
@@ -45,6 +50,8 @@ export interface KuboNode {
   readonly config: KuboConfig
   /** Why its content is not on the public network. Undefined if it is. */
   readonly privateBecause: string | undefined
+  /** The folder of its repository. Undefined if it cannot be read. */
+  readonly folder: string | undefined
   readonly hasSwarmKey: boolean
   readonly names: readonly KuboName[]
   /** An upper limit of what its pins need. */
@@ -76,6 +83,7 @@ export async function readKuboNode(kubo: KuboReader, init: KuboNodeInit): Promis
   return {
     config,
     privateBecause,
+    folder: repo?.folder,
     hasSwarmKey,
     names: repo === undefined || init.skipNames ? [] : await readNames(kubo, repo, init),
     repoBytes: Number(RepoSize),
@@ -84,7 +92,9 @@ export async function readKuboNode(kubo: KuboReader, init: KuboNodeInit): Promis
 }
 
 /** In doubt the answer is "private", because content that was announced cannot be taken back. */
-export function privateByConfig({ Routing: { Type }, Bootstrap }: KuboConfig): string | undefined {
+export function privateByConfig({ Routing: { Type }, Bootstrap, Bitswap }: KuboConfig): string | undefined {
+  if (Bitswap.ServerEnabled === false || Bitswap.Libp2pEnabled === false)
+    return "Kubo's Bitswap gives content to no other node"
   if (Type === 'none' || Type === 'custom') return `Kubo's Routing.Type is ${Type}`
   const isPublic = Bootstrap.some((address) => address === 'auto' || /[./]bootstrap\.libp2p\.io\//.test(address))
   return isPublic ? undefined : "Kubo's Bootstrap has no node of the public network"

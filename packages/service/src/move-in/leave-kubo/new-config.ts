@@ -24,9 +24,20 @@ export interface NewConfigInit {
   readonly ownIps: readonly string[]
   /** The folders for the content. Empty: as configured. */
   readonly disks: readonly string[]
+  /** The denylist files that the peer takes over. */
+  readonly denylists?: readonly string[]
 }
 
-export function withEmbeddedNode({ document, config, env, defaults, kubo, ownIps, disks }: NewConfigInit): JsonObject {
+export function withEmbeddedNode({
+  document,
+  config,
+  env,
+  defaults,
+  kubo,
+  ownIps,
+  disks,
+  denylists = []
+}: NewConfigInit): JsonObject {
   const next = structuredClone(document)
   const { Addresses, Provide, Gateway } = kubo.config
   const here = (addresses: readonly string[]): string[] =>
@@ -34,6 +45,13 @@ export function withEmbeddedNode({ document, config, env, defaults, kubo, ownIps
       const ip = TCP.exec(address)?.[1] ?? ''
       return ['0.0.0.0', '::', '::1', ...ownIps].includes(ip) || ip.startsWith('127.')
     })
+
+  if (denylists.length > 0) {
+    // The peer's own files come last, so their rules keep their effect.
+    const cluster = objectAt(next, ['cluster'])
+    const added = denylists.filter((path) => !config.cluster.denylistFiles.includes(path))
+    next.cluster = { ...cluster, denylist_files: [...added, ...((cluster?.denylist_files ?? []) as string[])] }
+  }
 
   const connectors = objectAt(next, ['ipfs_connector'])!
   const limits = Object.entries(objectAt(next, sections.ipfshttp.path) ?? {}).filter(

@@ -23,8 +23,10 @@ import { folderLayout } from '../../data-folder/paths.ts'
 import { shown } from '../../names/own/labels.ts'
 import { concerns } from '../../tracker/decide.ts'
 import { type HeldContent, readHeldContent } from './held-content.ts'
+import { findDenylists, type KuboDenylists } from './kubo-denylists.ts'
 import { type KuboNode, type KuboNodeInit, readKuboNode } from './kubo-node.ts'
 import { withEmbeddedNode, withKubo } from './new-config.ts'
+import { otherSettings } from './other-settings.ts'
 
 const LISTED_OWN_PINS = 20
 /** The embedded node leaves this much of a disk free. */
@@ -42,6 +44,7 @@ export interface PlanInit extends KuboNodeInit {
 
 export interface Plan extends HeldContent {
   readonly node: KuboNode
+  readonly denylists: KuboDenylists
   /** The present `service.json` as text, the one for going back, and the new one. */
   readonly text: string
   readonly back: JsonObject
@@ -79,12 +82,27 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const env = { ...init.env, [KUBO_VARIABLE]: undefined }
   const defaults = objectAt(await newDocument(folder, env, { kind: 'embedded' }), sections.embedded.path)!
   const ownIps = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address))
-  const document = withEmbeddedNode({ ...present, env, defaults, kubo: node, ownIps, disks: init.disks })
+  const denylists = await findDenylists(node.folder, folder, env)
+  const paths = denylists.files.map(({ path }) => path)
+  const document = withEmbeddedNode({
+    ...present,
+    env,
+    defaults,
+    kubo: node,
+    ownIps,
+    disks: init.disks,
+    denylists: paths
+  })
   const next = readDocument(document, folder, env, layout.config)
   const section = next.ipfsConnector as EmbeddedSection
   if (node.privateBecause !== undefined && section.network === 'public')
     throw new Error(
       `CLUSTER_EMBEDDED_NETWORK=public would publish private content: ${node.privateBecause}. Remove the variable`
+    )
+  const dropped = paths.filter((path) => !next.cluster.denylistFiles.includes(path))
+  if (dropped.length > 0)
+    throw new Error(
+      `CLUSTER_DENYLISTFILES would hide the denylists of Kubo. Remove the variable, or put this at its start: ${dropped.join(',')}`
     )
 
   for (const disk of section.disks) {
@@ -96,7 +114,7 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const allocated = role === 'server' && !init.isRunning ? allocatedPins(init) : []
   const content = await readHeldContent(kubo, { ...init, allocated })
   const roomBytes = await roomIn(folder, section)
-  return { ...content, node, text, back: withKubo(present), document, next, section, roomBytes }
+  return { ...content, node, denylists, text, back: withKubo(present), document, next, section, roomBytes }
 }
 
 async function* allocatedPins({ config: { folder, consensus }, env }: PlanInit): AsyncGenerator<PinRoot> {
@@ -118,7 +136,7 @@ async function roomIn(folder: string, { disks, storageMaxBytes }: EmbeddedSectio
   return rooms.reduce((sum, bytes) => sum + bytes, 0)
 }
 
-export function describePlan({ held, own, node, next, section, roomBytes }: Plan, init: PlanInit): string {
+export function describePlan({ held, own, node, denylists, next, section, roomBytes }: Plan, init: PlanInit): string {
   const pins = [...held.values()]
   const inTrash = pins.filter(({ isInTrash }) => isInTrash).length
   const direct = pins.filter(({ mode }) => mode === 'direct').length
@@ -142,8 +160,15 @@ export function describePlan({ held, own, node, next, section, roomBytes }: Plan
         ]),
     ...(init.skipNames ? ['its keys and names, because of --skip-names'] : [])
   ]
+  const denied = denylists.files.map(({ source, path }) =>
+    source === path
+      ? `${source}, which the peer reads there`
+      : `${source}, copied to ${path}. Update the copy from now on`
+  )
+  const settings = otherSettings(node.config, next)
   const proxy = next.api.ipfsproxy?.listenMultiaddress[0]
   const notes = [
+    `denylists were looked for in ${denylists.folders.join(', ')}${node.folder === undefined ? ", but NOT in Kubo's repository, which cannot be read" : ''}. If Kubo runs as another user or in a container, add its other lists to cluster.denylist_files`,
     ...(node.hasSwarmKey
       ? [
           'the embedded node cannot connect to a Kubo that has a swarm.key. Content does not move between the two kinds until all peers have switched'
@@ -164,6 +189,10 @@ export function describePlan({ held, own, node, next, section, roomBytes }: Plan
     `  Listens: ${section.listenMultiaddress.join(', ')}`,
     `  Gateway: ${next.api.gateway?.httpListenMultiaddress.join(', ') || 'none'}`,
     `  Names:   ${names.join('\n           ') || 'none'}`,
+    `  Denies:  ${denied.join('\n           ') || 'no denylist of Kubo was found'}`,
+    ...(settings.length === 0
+      ? []
+      : ['', 'These settings of Kubo are NOT taken over:', ...settings.map((line) => `  ${line}`)]),
     ...(left.length === 0 ? [] : ['', 'Only Kubo keeps:', ...left.map((line) => `  ${line}`)]),
     '',
     ...notes.map((note) => `Note: ${note}`),

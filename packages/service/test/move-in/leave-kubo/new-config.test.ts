@@ -5,6 +5,7 @@ import { readDocument } from '../../../src/config/load.ts'
 import { objectAt, sections } from '../../../src/config/schema.ts'
 import { kuboConfig, privateByConfig } from '../../../src/move-in/leave-kubo/kubo-node.ts'
 import { withEmbeddedNode } from '../../../src/move-in/leave-kubo/new-config.ts'
+import { otherSettings } from '../../../src/move-in/leave-kubo/other-settings.ts'
 
 describe('the configuration of a peer that leaves Kubo', () => {
   it('is public only if Kubo joins the public network', () => {
@@ -15,6 +16,58 @@ describe('the configuration of a peer that leaves Kubo', () => {
     assert.ok(!isPublic('none', 'auto'))
     assert.ok(!isPublic('dht', '/ip4/10.0.0.1/tcp/4001/p2p/Qm'))
     assert.ok(!isPublic('auto'))
+    assert.match(
+      privateByConfig(kuboConfig.parse({ Bootstrap: ['auto'], Bitswap: { ServerEnabled: false } }))!,
+      /Bitswap/
+    )
+  })
+
+  it('names each changed setting that it does not take over, and no secret', () => {
+    const next = readDocument(defaultDocument({ kind: 'embedded' }), '/peer', {}, 'new')
+    const kubo = kuboConfig.parse({
+      Identity: { PrivKey: 'secret' },
+      Addresses: {
+        Swarm: ['/ip4/0.0.0.0/tcp/4001', '/ip4/0.0.0.0/tcp/4002/ws'],
+        NoAnnounce: ['/ip4/10.0.0.0/ipcidr/8']
+      },
+      Bootstrap: ['auto'],
+      API: { HTTPHeaders: {}, Authorizations: { ann: { AuthSecret: 'secret' } } },
+      AutoTLS: { RegistrationToken: 'secret' },
+      DNS: { Resolvers: { '.': 'auto', 'eth.': 'https://a:secret@dns.example' } },
+      Swarm: { AddrFilters: null, DisableNatPortMap: false, Transports: { Network: { TCP: false } } },
+      Gateway: {
+        NoFetch: false,
+        NoDNSLink: true,
+        DeserializedResponses: false,
+        PublicGateways: {
+          'all.example': {
+            Paths: ['/ipfs', '/ipns'],
+            UseSubdomains: true,
+            NoDNSLink: false,
+            DeserializedResponses: null
+          },
+          'none.example': { Paths: [], DeserializedResponses: false },
+          'off.example': null
+        }
+      },
+      Future: { OnlyFor: ['/a'] }
+    })
+    const lines = otherSettings(kubo, next)
+    assert.doesNotMatch(lines.join(), /secret/)
+    assert.deepEqual(lines.map((line) => line.split(': ')[0]).sort(), [
+      'API.Authorizations',
+      'Addresses.NoAnnounce = ["/ip4/10.0.0.0/ipcidr/8"]',
+      'Addresses.Swarm = ["/ip4/0.0.0.0/tcp/4002/ws"]',
+      'AutoTLS.RegistrationToken',
+      'DNS.Resolvers.eth.',
+      'Future.OnlyFor = ["/a"]',
+      'Gateway.DeserializedResponses = false',
+      'Gateway.NoDNSLink = true',
+      'Gateway.PublicGateways.none.example.DeserializedResponses = false',
+      'Gateway.PublicGateways.none.example.Paths = []',
+      'Gateway.PublicGateways.off.example = null',
+      'Swarm.Transports.Network.TCP = false'
+    ])
   })
 
   it('replaces the section ipfshttp, and keeps its limits and the addresses of Kubo', () => {
