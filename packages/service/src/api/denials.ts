@@ -1,11 +1,12 @@
 /** The operations of the API on the list of denied content. */
 
+import { errorCode } from '@quorate/base'
 import { ApiError, variantOf } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { codeOf } from '../http/error-response.ts'
 import type { Denials, DenialsApi } from '../ports.ts'
 import type { ReadBlocks } from '../takedown/block-list.ts'
 import { denyGroup, groupOf, othersOf } from '../takedown/denial-group.ts'
+import { withSignsOfLife } from '../takedown/steps.ts'
 import { computeVariants } from '../takedown/variants.ts'
 import { resolvePath } from './resolve-path.ts'
 
@@ -44,6 +45,10 @@ export function denialOperations({
       const group = cids.length === 0 ? listed : await groupOf(denials, [cid, ...cids], { signal })
       return { cids: othersOf(cid, [...cids, ...group.map((entry) => entry.cid)]), ...(error && { error }) }
     },
+    async *reportVariants(cid, call) {
+      const compute = (signal: AbortSignal) => api.variants(cid, { ...call, signal })
+      yield yield* withSignsOfLife(compute, { cids: [], working: true }, call.signal)
+    },
     async add(request, { hashTimeoutMs = DENY_HASH_TIMEOUT_MS, confirm, ...call } = {}) {
       refuseFollower()
       // The CID itself is refused at once, because reading the content may take long.
@@ -57,7 +62,7 @@ export function denialOperations({
         return await denyGroup(denials, request, cids, call)
       } catch (cause) {
         // The list is full.
-        if (codeOf(cause) !== 'bad-request') throw cause
+        if (errorCode(cause) !== 'bad-request') throw cause
         return { ...denial, variantsError: (cause as Error).message }
       }
     },

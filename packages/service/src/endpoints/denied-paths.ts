@@ -2,8 +2,10 @@
 
 import { orUndefined } from '@quorate/base'
 import { ApiError, parseContentPath } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyList, NamedPath } from '@quorate/ipfs/dag'
 import { codeOf } from '../http/error-response.ts'
+import { forwardTo } from '../ports/forward-to.ts'
 import type { CurrentDenyList, Names, ResolveOptions } from '../ports.ts'
 
 export interface DeniedPathsComponents {
@@ -21,6 +23,12 @@ export function refusePath(list: DenyList | undefined, start: NamedPath, below: 
   const shown = JSON.stringify(['', path.namespace, path.root, ...path.segments].join('/').slice(0, 300))
   throw new ApiError('content-denied', `the path ${shown} is denied by the operators of this cluster`)
 }
+
+/** A connector that also gives the denied root of a path that a rule allows. */
+export const readingAlong = <T extends Pick<IpfsConnector, 'getBlock'>>(connector: T, along: NamedPath): T =>
+  forwardTo<Pick<IpfsConnector, 'getBlock'>>(() => connector, {
+    getBlock: (cid, options) => connector.getBlock(cid, { ...options, along })
+  }) as T
 
 /** Refuses a name without looking it up. @throws {ApiError} `content-denied` */
 export const refuseName = (list: DenyList | undefined, name: string): void =>

@@ -41,6 +41,8 @@ export interface DenialsApi extends Denials {
   add(request: DenialRequest, call?: HashOptions & Pick<EraseOptions, 'confirm'>): Promise<Denial>
   /** Those that can be computed now, and those that the list has. */
   variants(cid: CidString, call?: HashOptions): Promise<Variants>
+  /** The same as the last line. While that takes long, lines with `working` come first. */
+  reportVariants(cid: CidString, call: HashOptions & { readonly signal: AbortSignal }): AsyncIterable<Variants>
   /** The CID at the end of a path, also if a block on the way is denied. For a removal, the latest denial that was made with this path. */
   find(path: string, purpose: 'add' | 'remove', call?: AbortOptions): Promise<CidString>
 }

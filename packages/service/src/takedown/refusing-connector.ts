@@ -8,7 +8,6 @@ import {
   type DenyListSource,
   inlineBytes,
   isDenied,
-  type NamedPath,
   parseCid,
   resolvePath,
   sourceAlong
@@ -29,12 +28,6 @@ export function refuseDenied(source: DenyListSource | undefined, cid: CidString)
   const refusal = refusalOf(source, cid)
   if (refusal !== undefined) throw refusal
 }
-
-/** A connector that also gives the denied root of a path that a rule allows. */
-export const readingAlong = <T extends Pick<IpfsConnector, 'getBlock'>>(connector: T, along: NamedPath): T =>
-  forwardTo<Pick<IpfsConnector, 'getBlock'>>(() => connector, {
-    getBlock: (cid, options) => connector.getBlock(cid, { ...options, along })
-  }) as T
 
 /** It neither gives nor takes a denied block, and resolves no path through one. A path may end at one, so that its pin can be found and removed. */
 export function refusingConnector(connector: IpfsConnector, source: DenyListSource): IpfsConnector {

@@ -3,7 +3,6 @@
 import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
 import { confirmAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
-import { withSignsOfLife } from '../../../takedown/steps.ts'
 import type { RouteServer } from '../route-server.ts'
 
 export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials' | 'takedown'>): void {
@@ -32,8 +31,7 @@ export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denia
     return { cid: await peer.denials.find(query.path, 'add', { signal }) }
   })
   server.pages(routes.denialVariants, async function* ({ params, query, signal }) {
-    const call = (signal: AbortSignal) => peer.denials.variants(params.cid, { ...query, signal })
-    yield [yield* withSignsOfLife(call, [{ cids: [], working: true }], signal)]
+    for await (const line of peer.denials.reportVariants(params.cid, { ...query, signal })) yield [line]
   })
   server.pages(routes.erase, async function* ({ body, by, sender, signal }) {
     const { cid: given, path = '', reason = '', ...options } = body
