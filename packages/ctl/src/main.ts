@@ -34,8 +34,8 @@ function escaping(io: Io): Io {
     writeErr: (text) => io.writeErr(escapeBidi(text)),
     ask: ask && ((question) => ask(escapeBidi(question)))
   }
-  // A copy would not follow the size of the terminal.
-  return Object.setPrototypeOf(own, io)
+  // The size of the terminal is a getter, which must stay one.
+  return Object.assign(Object.defineProperties({}, Object.getOwnPropertyDescriptors(io)) as Io, own)
 }
 
 async function run(words: readonly string[], io: Io, format: { json: boolean }): Promise<ExitCode> {
