@@ -58,7 +58,10 @@ export async function isObtainable(world: World, entry: Entry, extent: number): 
   const blocks = entry.blocks(extent)
   if (!cluster.isWhole || cluster.peers.some((peer) => world.isHarmed(peer, blocks))) return false
   const owed = new Set(world.entries.flatMap((other) => other.blocks(other.owed)).map(({ key }) => key))
-  if (world.isCollecting && !blocks.every(({ key }) => owed.has(key))) return false
+  const swept = new Set(
+    world.entries.flatMap((other) => (other.mayBeSwept ? other.item.blocks : [])).map(({ key }) => key)
+  )
+  if (blocks.some(({ key }) => !owed.has(key) && (world.isCollecting || swept.has(key)))) return false
   const copiesOf = await readCopies(world, blocks)
   return blocks.every((block) => copiesOf(block).length > 0)
 }

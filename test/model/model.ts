@@ -44,6 +44,8 @@ export class Entry {
   readonly claims = new Map<Holder, Claim>()
   /** By owner. */
   readonly holdings = new Map<string, Holding>()
+  /** Whether an owner has ever sent or asked for it. Its blocks may then go at any moment while nobody needs them. */
+  mayBeSwept = false
   /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, inherited)`. */
   owed = NOTHING
   /** The extent that `keep_removed` keeps. */
@@ -151,6 +153,7 @@ export class Entry {
   }
 
   holding(owner: string): Holding {
+    this.mayBeSwept = true
     if (!this.holdings.has(owner)) this.holdings.set(owner, new Holding(this.#keepsRemoved))
     return this.holdings.get(owner)!
   }

@@ -38,7 +38,7 @@ export async function checkOwners(world: World): Promise<void> {
   const names = shown.map(({ name }) => name)
   demand(String(names) === String([...owners.keys()].sort()), 'owners', `the cluster has the owners ${names}`)
   const nameOf = (cid: string): string => entries.find(({ item }) => item.cid === cid)?.item.name ?? cid
-  for (const { name: owner, pins, bytes, quotaBytes, maxPins, maxCopies } of shown) {
+  for (const { name: owner, pins, bytes, quotaBytes, maxPins, maxCopies, leftoverBytes = 0 } of shown) {
     const client = cluster.client(undefined, owner)
     const held = entries.flatMap((entry) =>
       entry.holdings.has(owner) ? { entry, of: entry.holdings.get(owner)! } : []
@@ -61,6 +61,9 @@ export async function checkOwners(world: World): Promise<void> {
     }
     const message = `${owner} has ${JSON.stringify(found)}, and not ${JSON.stringify(expected)}`
     demand(isDeepStrictEqual(found, expected), 'owner-differs', message)
+    // The leftover of a pin that is pending again counts one byte.
+    const room = quotaBytes === 0 || !cluster.isWhole ? Infinity : Math.max(1, quotaBytes - bytes)
+    demand(leftoverBytes <= room, 'surplus', `the peers keep ${leftoverBytes} bytes that ${owner} has removed`)
   }
 }
 

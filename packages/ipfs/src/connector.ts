@@ -132,6 +132,15 @@ export interface RepoGcOptions extends AbortOptions {
 }
 
 /** What has become of a block that was to be removed. A `kept` block is needed by a pin, or is being uploaded or read. */
+/** Content that should be deleted soon, without a collection of all garbage. */
+export interface Discard {
+  readonly roots: readonly PinRoot[]
+  /** Further blocks, by their multihashes. */
+  readonly blocks: readonly Uint8Array[]
+  /** Their blocks stay, although they are not pinned. */
+  readonly spared: readonly PinRoot[]
+}
+
 export interface BlockRemoval {
   readonly state: 'removed' | 'absent' | 'kept'
   /** A pin that needs the block. */
@@ -311,6 +320,13 @@ export interface EmbeddedFeatures {
    * @throws {IpfsRequestError} whenever `repoGc` would refuse
    */
   removeBlocks?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly BlockRemoval[]>
+  /**
+   * Deletes those blocks of some content that a collection would delete, and frees their space. It reads all pins, and has no time limit of its own.
+   *
+   * @returns the positions of the roots that stay only because an upload or a running pin has them
+   * @throws {IpfsRequestError} whenever `repoGc` would refuse
+   */
+  discard?(content: Discard, options?: AbortOptions): Promise<readonly number[]>
   /**
    * Deletes those of the blocks that a collection would delete, and rewrites each pack with remains of a listed block. When it resolves, that is durable.
    * It reads all pins, and has no time limit of its own.

@@ -380,6 +380,17 @@ describe('with Kubo as the connector', { skip: withoutKubo }, () => {
     assert.equal(await peersKubo!.ipfs('cat', `${cid}/a`), 'far')
   })
 
+  it('names the owner of removed content that Kubo still has', async () => {
+    const { daemon } = sites.kubo
+    const owner = await newOwner(sites.kubo)
+    const cid = await addFolder(owner, randomBytes(100))
+    await owner.rpc('pin/rm', [cid])
+    await Array.fromAsync(createClient({ baseUrl: daemon.api, token: owner.token }).purgePins({ all: true }))
+    await until('the leader has asked Kubo', async () => !(await daemon.client.owner(owner.name)).leftoverBytes)
+    const { stdout } = await daemon.ctl('pin', 'search', '--contains', cid)
+    assert.match(stdout, new RegExp(`that the owner ${owner.name} has removed`))
+  })
+
   it('has forwarded nothing for the tokens with limits', async () => {
     assert.deepEqual(forwarded, [])
     await send(sites.kubo.ports.proxy, { command: 'swarm/peers' })

@@ -50,7 +50,11 @@ const owner = {
   /** The CIDs that count for `maxPins`. */
   pins: s.integer,
   /** The measured sizes of those CIDs, each once. */
-  bytes: s.integer
+  bytes: s.integer,
+  /** What its names, metadata and origins count for their limit. Missing if 0. */
+  recordBytes: s.optional(s.integer),
+  /** The size of the content that it has removed, and that peers have not deleted yet. Missing if 0. */
+  leftoverBytes: s.optional(s.integer)
 }
 export interface Owner extends s.Shape<typeof owner> {}
 export const ownerCodec: Codec<Owner> = s.object('owner', owner)

@@ -34,12 +34,15 @@ function readLimits(args: Arguments): OwnerChanges {
   }
 }
 
-function layoutOwner({ name, pins, maxPins, bytes, quotaBytes, maxCopies }: Owner): string {
+function layoutOwner(owner: Owner): string {
+  const { name, pins, maxPins, bytes, quotaBytes, maxCopies, recordBytes, leftoverBytes } = owner
   return [
     name,
     `pins: ${pins}${maxPins === 0 ? '' : ` of ${maxPins}`}`,
     `size: ${formatBytes(bytes)}${quotaBytes === 0 ? '' : ` of ${formatBytes(quotaBytes)}`}`,
-    `copies: ${maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`}`
+    `copies: ${maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`}`,
+    ...(recordBytes ? [`names and metadata: ${formatBytes(recordBytes)}`] : []),
+    ...(leftoverBytes ? [`removed, not deleted yet: ${formatBytes(leftoverBytes)}`] : [])
   ].join(' | ')
 }
 

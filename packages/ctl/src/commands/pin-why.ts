@@ -19,6 +19,7 @@ export function describeHolder({ holder, id }: PinClaim): string {
     ['owner-series', `a version or a follow of the owner ${id}`],
     ['owner-upload', `an upload without a pin of the owner ${id}`],
     ['owner-request', `a pending or failed pin of the owner ${id}`],
+    ['owner-leftover', `content that the owner ${id} has removed, and that a peer may still have`],
     ['owner-trash', `the trash of the owner ${id}`],
     ['trash', `the trash, after the removal by ${id}`]
   ])

@@ -17,6 +17,7 @@ import type {
   AnnounceStatus,
   BlockCopies,
   BlockRemoval,
+  Discard,
   DiskInit,
   DiskStatus,
   IpfsBlock,
@@ -517,6 +518,10 @@ export class EmbeddedNode {
 
   removeBlocks(cids: readonly CidString[], signal: AbortSignal): Promise<BlockRemoval[]> {
     return this.#garbage.remove(cids.map(parseCid), signal).finally(() => this.#collector.noteGarbage())
+  }
+
+  discard(content: Discard, signal: AbortSignal): Promise<number[]> {
+    return this.#garbage.discard(content, signal)
   }
 
   wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {

@@ -3,6 +3,7 @@
  * caller has pinned the root.
  */
 
+import { threadTurns } from '@quorate/base'
 import type { BlockCopies, IpfsBlock, IpfsConnector } from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
@@ -11,6 +12,8 @@ import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
 
 /** Each is a pin of its own, and is kept in memory until the upload is complete. */
 const MAX_TOP_ENTRIES = 100_000
+/** A few bytes of an upload may make a block, so this many blocks are one piece of work for `threadTurns`. */
+const BLOCKS_PER_TURN = 64
 
 export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>
@@ -52,6 +55,7 @@ export async function* addFiles({
   putting.catch((error) => queue.fail(error))
   const top = new Set<CidString>()
   let finished = false
+  let blocks = 0
   const importing = importFiles(entries, options, { denyList, ...(signal && { signal }) })
   try {
     for (;;) {
@@ -64,6 +68,7 @@ export async function* addFiles({
         return { root: step.value, others: [...top], release }
       }
       if ('block' in step.value) {
+        if (++blocks % BLOCKS_PER_TURN === 0) await threadTurns.next()
         if (onBlock !== undefined) await onBlock(step.value.block)
         await queue.push(step.value.block)
       } else {

@@ -5,6 +5,8 @@ import type { IpfsBlock } from '../connector.ts'
 
 /** Limit of blocks that wait for the IPFS node. Reading the upload pauses when it is reached. */
 const QUEUE_BYTES = 512 * 1024
+/** The memory of a block besides its bytes. */
+const BLOCK_BYTES = 512
 
 export class BlockQueue implements AsyncIterable<IpfsBlock> {
   readonly #blocks: IpfsBlock[] = []
@@ -18,7 +20,7 @@ export class BlockQueue implements AsyncIterable<IpfsBlock> {
     while (this.#bytes >= QUEUE_BYTES && this.#failure === undefined) await this.#wakeup.wait()
     if (this.#failure !== undefined) throw this.#failure.error
     this.#blocks.push(block)
-    this.#bytes += block.bytes.byteLength
+    this.#bytes += BLOCK_BYTES + block.bytes.byteLength
     this.#wakeup.wake()
   }
 
@@ -36,7 +38,7 @@ export class BlockQueue implements AsyncIterable<IpfsBlock> {
     for (;;) {
       const block = this.#blocks.shift()
       if (block !== undefined) {
-        this.#bytes -= block.bytes.byteLength
+        this.#bytes -= BLOCK_BYTES + block.bytes.byteLength
         this.#wakeup.wake()
         yield block
       } else if (this.#ended) return

@@ -99,11 +99,12 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     survey: (call) => status.survey(call)
   })
   const forOwners = {
-    rooms: new Rooms(components.owners),
+    rooms: new Rooms(components.owners, { canDiscard: connector.embedded !== undefined }),
     pins,
     members,
     askCopies: chosenCopies(components, init.id),
-    batchSlots: new Semaphore(MAX_BATCHES)
+    // A batch may read much more than it has brought (`local-claims.ts`).
+    batchSlots: new Semaphore(MAX_BATCHES / 4)
   }
   const peer: ClusterPeer = {
     id: init.id,

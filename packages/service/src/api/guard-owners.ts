@@ -1,6 +1,37 @@
-/** Owners and their claims as the endpoints get them: a peer that must not change the cluster only reads them. */
+/** Owners and their claims as the endpoints get them: a peer that must not change the cluster only reads them, and long lists wait for memory. */
 
-import type { ClusterPeer } from '../ports.ts'
+import type { Pin } from '@quorate/client/api'
+import { giveWay, isReservedBeside, reserveMemory } from '../http/request-budget.ts'
+import type { ClusterPeer, PageOptions } from '../ports.ts'
+import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
+import { approximateBytes } from '../state/recent-list.ts'
+
+const SHORT_LIST_BYTES = 128 * 1024
+
+/** While a list waits, its source is closed. Otherwise it would keep its pages, and on a client one of the calls that a server accepts. */
+async function* budgeted<T extends { readonly pin: Pin }>(
+  open: (call: PageOptions) => AsyncIterable<readonly T[]>,
+  call: PageOptions = {}
+): AsyncGenerator<readonly T[]> {
+  // This list is probably long too, and a hundred first pages would be much garbage.
+  if (isReservedBeside('list', call.signal)) await reserveMemory('list', call.signal)
+  let [bytes, rest] = [0, call]
+  for (;;) {
+    let waiting: Promise<void> | undefined
+    for await (const page of open(rest)) {
+      if (bytes <= SHORT_LIST_BYTES) bytes += approximateBytes(page)
+      waiting = bytes > SHORT_LIST_BYTES ? reserveMemory('list', call.signal) : undefined
+      waiting?.catch(() => undefined)
+      if (waiting !== undefined) break
+      yield page
+      await giveWay(call.signal)
+      if (bytes <= SHORT_LIST_BYTES && page.length > 0)
+        rest = { ...call, after: idOfCid(cidToBytes(page.at(-1)!.pin.cid)) }
+    }
+    if (waiting === undefined) return
+    await waiting
+  }
+}
 
 type OwnerParts = Pick<ClusterPeer, 'owners' | 'ownerClaims'>
 
@@ -19,12 +50,18 @@ export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseF
       get: (...call) => owners.get(...call),
       create: (...call) => guarded(() => owners.create(...call)),
       set: (...call) => guarded(() => owners.set(...call)),
-      remove: (...call) => guarded(() => owners.remove(...call))
+      remove: (...call) => guarded(() => owners.remove(...call)),
+      discard: (...call) => guarded(() => owners.discard(...call))
     },
     ownerClaims: {
       get: (...call) => claims.get(...call),
-      pages: (...call) => claims.pages(...call),
-      trashed: (...call) => claims.trashed(...call),
+      pages: (owner, call) => budgeted((rest) => claims.pages(owner, { ...call, ...rest }), call),
+      async *trashed(owner, selection, call) {
+        const open = (rest: PageOptions = {}) => claims.trashed(owner, selection, rest)
+        // Named entries are not sorted, so their list cannot be continued.
+        if (selection.cids.length > 1) await reserveMemory('list', call?.signal)
+        yield* selection.cids.length > 0 ? open(call) : budgeted(open, call)
+      },
       changes: (...call) => claims.changes(...call),
       claim: (...call) => guarded(() => claims.claim(...call)),
       release: (...call) => guarded(() => claims.release(...call)),

@@ -71,6 +71,7 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
     await owners.remove(owner, { ...writeOf(signal, stamp), purgeTrash })
     return withIndex({})
   })
+  rpc.handle(methods.discard, ({ blocks }, { signal }) => owners.discard(blocks, { signal }))
 
   handle(methods.pin, async ({ owner, cid }, { signal }) => {
     const found = await claims.get(owner, cid, { signal })

@@ -4,6 +4,7 @@ import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type TrashSelection } from '@quorate/client/api'
 import { OWNERS_ARE_OFF } from '../consensus/feature-levels.ts'
 import { keepsContent, keptContentError } from '../consensus/owner-errors.ts'
+import { DISCARD_MS } from '../owners/discard.ts'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '../ports.ts'
 import { type RpcRequest, type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
@@ -19,6 +20,7 @@ const TERMS: Terms = { ifOff: OWNERS_ARE_OFF }
 /** A server may read a long list, or wait for the peers, before it has something to say. */
 const SLOW: Terms = { ...TERMS, timeoutMs: 120_000 }
 const PAGE_ROWS = 256
+const PAGE_BYTES = 64 * 1024
 /** Each reader of changes holds one of the 256 calls that a server accepts from a client. */
 const MAX_READERS = { ofOwner: 16, inAll: 128 } as const
 
@@ -70,7 +72,9 @@ export function remoteOwners(parts: RemoteOwnersComponents): OwnersApi {
         }
       }
       await write(parts, 'remove an owner', methods.remove, { owner, purgeTrash }, call)
-    }
+    },
+    discard: (blocks, call = {}) =>
+      link.call('discard blocks', methods.discard, { blocks: [...blocks] }, call, { ...TERMS, timeoutMs: DISCARD_MS })
   }
 }
 
@@ -95,12 +99,15 @@ export function remoteOwnerClaims(parts: RemoteOwnersComponents): OwnerClaims {
     /** If the server fails, the next one continues after the last pin. */
     async *pages(owner, { after: last, consistency, ...call } = {}) {
       let page: OwnedPin[] = []
+      let bytes = 0
       const request = () => ({ owner, last, consistency, after: seen.index })
       for await (const row of link.stream('list the pins', methods.pins, request, call, SLOW)) {
         last = readPinKey(row.pin)
-        if (page.push(decodeOwned(row)) < PAGE_ROWS) continue
+        bytes += row.pin.length + row.error.length
+        if (page.push(decodeOwned(row)) < PAGE_ROWS && bytes < PAGE_BYTES) continue
         yield page
         page = []
+        bytes = 0
       }
       if (page.length > 0) yield page
     },

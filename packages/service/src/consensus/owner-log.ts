@@ -1,6 +1,6 @@
 /** Commits the commands of owners (`state/owner-ops.ts`), and turns their results into the errors of the API. A pin is removed with `logUnpin`. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pause } from '@quorate/base'
 import {
   ApiError,
   ConsensusUnavailableError,
@@ -14,12 +14,15 @@ import type { Measurement, RemovalOptions, TrashEntry } from '../ports.ts'
 import { ownerHolder, successorOf } from '../state/claims.ts'
 import type { Operation, OpResult } from '../state/ops.ts'
 import { type OwnedContent, ownClaim } from '../state/owned-content.ts'
-import { MAX_ERROR_LENGTH, type NewClaim } from '../state/owner-ops.ts'
+import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../state/owner-ops.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { ownerIn } from '../state/stored-name.ts'
 import { errorOfOwner, keepsContent, keptContentError } from './owner-errors.ts'
 import { purgeEntries } from './purge.ts'
 import type { RaftConsensus, WriteOptions } from './raft-consensus.ts'
+
+/** The leftovers of one command. */
+const SWEPT_AT_ONCE = 1024
 
 export interface OwnerLogComponents {
   readonly consensus: Pick<
@@ -27,6 +30,8 @@ export interface OwnerLogComponents {
     'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
   >
   readonly state: Pick<PinsetState, 'owners' | 'names'>
+  /** How long the removal of an owner waits for the members to delete its content. @default 0 */
+  readonly sweepMs?: number
 }
 
 /** Each method resolves once this peer can read the change. All throw the `ApiError` `not-ready` below feature level 9, and `owner-not-found`. */
@@ -40,6 +45,8 @@ export class OwnerLog {
   /** @throws {ApiError} `owner-exists` */
   async create(owner: string, limits: OwnerLimits, createdMs: number, call: WriteOptions = {}): Promise<void> {
     await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
+    // If this fails, the leader does it a moment later.
+    if (this.canSweep()) await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
   }
 
   async set(owner: string, limits: OwnerChanges, call: WriteOptions = {}): Promise<void> {
@@ -98,7 +105,30 @@ export class OwnerLog {
         for (const claim of claims.filter(successorOf))
           await consensus.logUnpins([cid], { ...own, holder: claim.holder })
     }
+    if (isIdle()) await this.#forgetLeftovers(owner, own)
     await this.#commit({ kind: 'owner-remove', owner }, call)
+  }
+
+  async #forgetLeftovers(owner: string, call: AbortOptions): Promise<void> {
+    const { state, sweepMs = 0 } = this.#parts
+    const endMs = performance.now() + sweepMs
+    while (state.owners.all.get(owner)?.abandoned && performance.now() < endMs && (await pause(50, call.signal)));
+    if (!state.owners.all.get(owner)?.leftovers) return
+    for await (const page of state.owners.contentPages(owner, call)) {
+      const swept = page.flatMap(({ cid, left }) => (left ? { cid, index: left.index, remains: false } : []))
+      if (swept.length > 0) await this.sweep(owner, swept, call)
+    }
+  }
+
+  /** Whether all servers know leftovers. They came with the same feature level as superseded claims. */
+  canSweep(): boolean {
+    return this.#parts.consensus.hasSuperseded()
+  }
+
+  /** Records what has become of leftovers. Without any, it only begins to count those of the owner. */
+  async sweep(owner: string, swept: readonly SweptLeftover[], call: AbortOptions = {}): Promise<void> {
+    for (let at = 0; at === 0 || at < swept.length; at += SWEPT_AT_ONCE)
+      await this.#commit({ kind: 'owner-sweep', owner, swept: swept.slice(at, at + SWEPT_AT_ONCE) }, call)
   }
 
   /**

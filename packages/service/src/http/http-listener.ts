@@ -43,9 +43,9 @@ import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
 import { clientOf, ignoredHost, rememberClient, TrustedProxies } from './forwarded.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
-import { OwnerRequests } from './owner-requests.ts'
 import { keepPrivate } from './private-answer.ts'
 import { RateLimit } from './rate-limit.ts'
+import { requestBudget } from './request-budget.ts'
 import { hostRefusal, originRefusal, type WebAccessPolicy } from './web-access.ts'
 
 /** How long running requests may continue when the listener stops. */
@@ -101,7 +101,6 @@ export class HttpListener implements Startable {
   readonly #maxConnections: number
   readonly #proxies: TrustedProxies
   readonly #rateLimit: RateLimit
-  readonly #ownerRequests = new OwnerRequests(MAX_CONNECTIONS / 16)
   /** The IP addresses of clients over libp2p. Their peer IDs cost nothing, so these cannot be limited. */
   readonly #ipOf = new WeakMap<Duplex, string>()
   readonly #stopping = new AbortController()
@@ -397,7 +396,8 @@ export class HttpListener implements Startable {
         if (role === 'admin') this.#auditLog?.watch(reply, sender)
         const acting = actingAs(sender, raw)
         checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
-        this.#ownerRequests.begin(sender.owner, reply.raw)
+        if (sender.owner !== undefined || method === 'POST')
+          requestBudget.begin(sender.owner && `the owner ${sender.owner}`, reply.raw)
         rememberSender(raw, acting)
       }
       reply.headers(corsHeaders(this.#config, cors))

@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { abortWithToken } from './authenticate.ts'
+import { linkShare } from './request-budget.ts'
 
 /**
  * What must have started before a request can be answered.
@@ -54,7 +55,9 @@ export function requestSignal(reply: FastifyReply, stopping: AbortSignal, { star
   const gone = new AbortController()
   reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
   abortWithToken(reply.raw.req, reply.raw, gone)
-  return AbortSignal.any([gone.signal, stopping, ...(start === undefined ? [] : [start.interrupted()])])
+  const signal = AbortSignal.any([gone.signal, stopping, ...(start === undefined ? [] : [start.interrupted()])])
+  linkShare(reply.raw.req, signal)
+  return signal
 }
 
 /** For an answer that is read from the pinset. */

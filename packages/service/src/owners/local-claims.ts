@@ -1,7 +1,15 @@
 /** The claims of owners on a server: prepares each request, chooses the peers, and commits it. Clients ask through `answer-owners.ts`. */
 
-import { type AbortOptions, errorMessage, Wakeup } from '@quorate/base'
-import type { CidString, PeerIdString, Pin, PinOptions, TrashOutcome, TrashSelection } from '@quorate/client/api'
+import { type AbortOptions, errorMessage, Semaphore, Wakeup } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type TrashOutcome,
+  type TrashSelection
+} from '@quorate/client/api'
 import type { RaftConsensus, WriteOptions } from '../consensus/raft-consensus.ts'
 import { isExpired } from '../pins/requests/local-pins.ts'
 import { weakening } from '../pins/requests/pin-request.ts'
@@ -21,19 +29,32 @@ import type {
 } from '../ports.ts'
 import { ownerHolder } from '../state/claims.ts'
 import { splitBatch } from '../state/ops.ts'
-import { listedPin, type OwnedContent, type OwnedTrashEntry, ownClaim } from '../state/owned-content.ts'
+import {
+  listedPin,
+  noContent,
+  type OwnedContent,
+  type OwnedTrashEntry,
+  ownClaim,
+  usageOf
+} from '../state/owned-content.ts'
 import type { NewClaim } from '../state/owner-ops.ts'
 import { visibleEntry } from '../state/owners-state.ts'
 import { encodePin } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { approximateBytes } from '../state/recent-list.ts'
+import { excessOf, NO_USAGE, withUsage } from '../state/stored-owner.ts'
 import type { LocalOwnersComponents } from './local-owners.ts'
 import type { Asker, OwnerRequests } from './owner-request.ts'
 
 /** A reader of changes that is further behind gets `restored`. */
 const MAX_UNREAD_BYTES = 256 * 1024
+/** A request of a few bytes may name a pin with 64 KiB of metadata. So named pins are read in groups, and one call may read only this much. */
+const READ_AT_ONCE = 16
+const MAX_READ_BYTES = 2 * 1024 * 1024
+/** Calls that handle more text than this run one at a time. */
+const HEAVY_BYTES = 256 * 1024
 
-export interface LocalOwnerClaimsComponents extends LocalOwnersComponents {
+export interface LocalOwnerClaimsComponents extends Omit<LocalOwnersComponents, 'sweeper'> {
   readonly state: Pick<PinsetState, 'owners' | 'get'>
   readonly consensus: Pick<RaftConsensus, 'logUnpin' | 'readBarrier'>
   readonly owners: Pick<OwnersApi, 'get'>
@@ -43,8 +64,23 @@ export interface LocalOwnerClaimsComponents extends LocalOwnersComponents {
 
 const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
 
+const textBytes = ({ name, metadata, origins }: PinOptions): number => approximateBytes([name, metadata, origins])
+
+const textBytesIn = (content: OwnedContent | undefined): number =>
+  [...(content?.claims ?? []), content?.request, content?.removed].reduce(
+    (sum, part) => sum + (part ? textBytes(part.pin) : 0),
+    0
+  )
+
+const tooMuchToRead = (cid: CidString): Error =>
+  new ApiError(
+    'too-large',
+    `cannot pin ${cid}: the pins before it in this request have too much metadata. Send fewer at a time`
+  )
+
 export class LocalOwnerClaims implements OwnerClaims {
   readonly #parts: LocalOwnerClaimsComponents
+  readonly #heavy = new Semaphore(1)
 
   constructor(components: LocalOwnerClaimsComponents) {
     this.#parts = components
@@ -67,29 +103,41 @@ export class LocalOwnerClaims implements OwnerClaims {
     requests: readonly OwnerRequest[],
     { warn, ...call }: WriteOptions & WarnOptions = {}
   ): Promise<readonly (OwnedPin | Error)[]> {
-    const { state, consensus, owners } = this.#parts
+    const { consensus, owners } = this.#parts
     // A pin that another peer has acknowledged must be seen here, or it would be replaced.
     if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
     const owner = await owners.get(name, call)
-    const read = async (cid: CidString) =>
-      [cid, await Promise.all([state.owners.content(name, cid), this.#holdersOf(cid)])] as const
-    const cids = new Set(requests.flatMap(({ cid, options }) => [cid, options.pinUpdate ?? cid]))
-    const found = new Map(await Promise.all([...cids].map(read)))
+    using turn = new DisposableStack()
+    let isHeavy = false
+    const weigh = async (bytes: number): Promise<void> => {
+      if (isHeavy || bytes <= HEAVY_BYTES) return
+      isHeavy = true
+      turn.defer(await this.#heavy.acquire())
+    }
+    const { found, count } = await this.#readFor(name, requests, weigh)
     /** For a later request of the same CID. */
     const asked = new Map<CidString, Pin>()
-    const prepared = requests.map((request): NewClaim | Error | undefined => {
+    let copiedBytes = 0
+    const prepared = requests.map((request, at): NewClaim | Error | undefined => {
       const { cid, options } = request
+      if (at >= count || copiedBytes > MAX_READ_BYTES) return tooMuchToRead(cid)
       const [content, holders] = found.get(cid)!
       const source = options.pinUpdate === undefined ? undefined : found.get(options.pinUpdate)![0]
       try {
         const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid) })
+        const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
+        if (excess !== undefined) return excess
         if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)
+        // Each result has its own copy of the texts that the request has not brought.
+        copiedBytes += Math.max(0, (claim ? textBytes(claim.pin) : textBytesIn(content)) - textBytes(options))
         return claim
       } catch (error) {
         return asError(error)
       }
     })
     const claims = prepared.filter((claim): claim is NewClaim => claim !== undefined && !(claim instanceof Error))
+    await weigh(copiedBytes)
+    call.signal?.throwIfAborted()
     const refusals = (await this.#commit(name, claims, call)).values()
     const outcomes = prepared.map((claim) =>
       claim === undefined || claim instanceof Error ? claim : (refusals.next().value ?? claim)
@@ -101,6 +149,34 @@ export class LocalOwnerClaims implements OwnerClaims {
       if (warning !== undefined) warn?.(warning, claim.pin.cid)
     }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
+  }
+
+  /** The log decides about the limits, but it would store a large pin even if it refuses it. */
+  #recordExcess(name: string, { pin, bytes = 0, replaces }: NewClaim): Error | undefined {
+    const owner = this.#parts.state.owners.all.get(name)
+    if (owner === undefined || replaces !== undefined) return undefined
+    const usage = usageOf({ ...noContent(name, pin.cid), bytes, request: { pin, error: '' } })
+    const excess = excessOf(owner, withUsage(owner, NO_USAGE, { ...NO_USAGE, recordBytes: usage.recordBytes }), 0)
+    return excess === undefined ? undefined : new ApiError('over-quota', excess)
+  }
+
+  /** What the owner has of the CIDs that the requests name, and their holders. @returns `count`: for how many of the requests that was read */
+  async #readFor(owner: string, requests: readonly OwnerRequest[], weigh: (bytes: number) => Promise<void>) {
+    const found = new Map<CidString, readonly [OwnedContent | undefined, readonly PeerIdString[]]>()
+    let [count, bytes] = [0, 0]
+    while (count < requests.length && bytes <= MAX_READ_BYTES) {
+      const some = requests.slice(count, count + READ_AT_ONCE)
+      const cids = new Set(some.flatMap(({ cid, options }) => [cid, options.pinUpdate ?? cid]))
+      const reads = [...cids.difference(found)].map(async (cid) => {
+        const known = await Promise.all([this.#parts.state.owners.content(owner, cid), this.#holdersOf(cid)])
+        bytes += textBytesIn(known[0])
+        found.set(cid, known)
+      })
+      await Promise.all(reads)
+      count += some.length
+      await weigh(bytes)
+    }
+    return { found, count }
   }
 
   /** @returns undefined if the pin stays as it is */
@@ -187,9 +263,13 @@ export class LocalOwnerClaims implements OwnerClaims {
   ): AsyncGenerator<readonly OwnedTrashEntry[]> {
     const { state, pins } = this.#parts
     await pins.refresh(consistency, call)
-    const named = await Promise.all([...new Set(selection.cids)].map((cid) => state.owners.content(owner, cid)))
-    const pages =
-      named.length > 0 ? [named.flatMap((one) => visibleEntry(one) ?? [])] : state.owners.trashPages(owner, call)
+    async function* named(cids: CidString[]): AsyncGenerator<readonly OwnedTrashEntry[]> {
+      while (cids.length > 0) {
+        const found = await Promise.all(cids.splice(0, READ_AT_ONCE).map((cid) => state.owners.content(owner, cid)))
+        yield found.flatMap((one) => visibleEntry(one) ?? [])
+      }
+    }
+    const pages = selection.cids.length > 0 ? named([...new Set(selection.cids)]) : state.owners.trashPages(owner, call)
     for await (const page of pages) yield page.filter((entry) => isSelected(entry, selection))
   }
 

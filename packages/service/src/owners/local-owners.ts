@@ -14,10 +14,13 @@ export interface LocalOwnersComponents {
   readonly state: Pick<PinsetState, 'owners'>
   readonly log: OwnerLog
   readonly pins: Pick<Pins, 'refresh'>
+  readonly sweeper: Pick<OwnersApi, 'discard'>
 }
 
-function shown({ name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes }: StoredOwner): Owner {
-  return { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes }
+function shown(owner: StoredOwner): Owner {
+  const { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, recordBytes, leftoverBytes } = owner
+  const more = { ...(recordBytes > 0 && { recordBytes }), ...(leftoverBytes > 0 && { leftoverBytes }) }
+  return { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, ...more }
 }
 
 export class LocalOwners implements OwnersApi {
@@ -59,5 +62,9 @@ export class LocalOwners implements OwnersApi {
 
   remove(name: string, call?: OwnerRemovalOptions): Promise<void> {
     return this.#parts.log.remove(name, call)
+  }
+
+  discard(blocks: readonly Uint8Array[], call?: AbortOptions): Promise<boolean> {
+    return this.#parts.sweeper.discard(blocks, call)
   }
 }

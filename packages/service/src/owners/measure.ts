@@ -32,7 +32,7 @@ const MAX_STEPS = 10_000_000
 /** Each walk has its share. A block has at most 2 MiB. */
 const MAX_READS = 128
 /** Above this estimate for all walks, the largest one is stopped. */
-const MAX_MEMORY_BYTES = 512 * 1024 * 1024
+const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 const SET_ENTRY_BYTES = 32
 /** Decoded links take this many times the bytes of their block, up to the limits of `walkDag`. */
 const LINK_MEMORY_FACTOR = 25

@@ -68,6 +68,8 @@ export interface OwnedContent {
     claim: (bytes: number, sharedBytes: number) => Promise<T>,
     call?: MeasureCall
   ): Promise<Disposable & { readonly value: T }>
+  /** Like `IpfsConnector.resolve`, but counts the folders that this peer has to fetch. */
+  resolve(path: string, call?: AbortOptions): Promise<CidString>
   /** Waits a while for the copies of the owner's pin. Resolves if a holder has one, or if there is no such pin. */
   awaitCopy(cid: CidString, call?: AbortOptions): Promise<void>
 }

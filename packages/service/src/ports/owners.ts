@@ -25,6 +25,13 @@ export interface OwnersApi {
   set(name: string, changes: OwnerChanges, call?: AbortOptions): Promise<Owner>
   /** Fails while the owner has content or names. Also ends its tokens. */
   remove(name: string, call?: OwnerRemovalOptions): Promise<void>
+  /**
+   * Lets all members delete blocks that an owner has sent and not claimed, unless a pin or a trash needs them.
+   *
+   * @param blocks - their multihashes, at most `MAX_DISCARDED_BLOCKS`
+   * @returns false if no member could delete
+   */
+  discard(blocks: readonly Uint8Array[], call?: AbortOptions): Promise<boolean>
 }
 
 export interface OwnerRemovalOptions extends AbortOptions {

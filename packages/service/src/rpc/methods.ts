@@ -30,10 +30,13 @@ import {
   listedPinInfo,
   MAX_CHECKED_PEERS,
   MAX_CIDS,
+  MAX_DISCARDED_BLOCKS,
+  MAX_DISCARDED_ROOTS,
   MAX_DUPLICATES,
   MAX_PIN_SIZES,
   MAX_PROPOSED_OPS,
   MAX_ROOTS,
+  MAX_SPARED_ROOTS,
   MAX_STALLED_PINS,
   member,
   metric,
@@ -294,6 +297,17 @@ export const rpcMethods = {
     ),
     /** Whether the called peer has all blocks of each root. */
     checkContent: unary('Ipfs.checkContent', 'member', { roots }, { states: z.array(contentState).max(MAX_ROOTS) }),
+    /** Deletes what owners have left behind (`owners/discard.ts`). `remaining`: the positions of the roots that the peer still has. */
+    discard: unary(
+      'Ipfs.discard',
+      'server',
+      {
+        roots: z.array(roots.element).max(MAX_DISCARDED_ROOTS),
+        blocks: z.array(encoded).max(MAX_DISCARDED_BLOCKS),
+        spared: z.array(roots.element).max(MAX_SPARED_ROOTS)
+      },
+      { remaining: z.array(count).max(MAX_DISCARDED_ROOTS), canDelete: z.boolean() }
+    ),
     /** The measured sizes of pins that the called peer holds; null for unknown ones (`api/sizes.ts`). */
     sizes: unary(
       'Ipfs.sizes',

@@ -8,6 +8,7 @@ import {
   contentState,
   count,
   encoded,
+  MAX_DISCARDED_BLOCKS,
   MAX_PINS_AT_ONCE,
   pinOptions,
   pinRecord,
@@ -20,7 +21,14 @@ const owner = z.string().max(64)
 /** As in `client-methods.ts`. */
 const after = count
 const limits = z.object({ quotaBytes: count, maxPins: count, maxCopies: count })
-const described = limits.extend({ name: owner, createdMs: z.number(), pins: count, bytes: count })
+const described = limits.extend({
+  name: owner,
+  createdMs: z.number(),
+  pins: count,
+  bytes: count,
+  recordBytes: count.exactOptional(),
+  leftoverBytes: count.exactOptional()
+})
 const written = z.object({ owner: described, index: count })
 const ownedPin = z.object({
   pin: pinRecord,
@@ -47,6 +55,7 @@ export const ownerMethods = {
     { owner, purgeTrash: z.boolean().optional(), stamp, after },
     { index: count }
   ),
+  discard: unary('Owners.discard', 'member', { blocks: z.array(encoded).max(MAX_DISCARDED_BLOCKS) }, z.boolean()),
   pin: unary('Owners.pin', 'member', { owner, cid, after }, { found: ownedPin.optional() }),
   pins: stream(
     'Owners.pins',

@@ -371,6 +371,10 @@ export type ProposeOutcome = z.infer<typeof proposeOutcome>
 export const MAX_CIDS = 1024
 /** In one call about the content of removed pins. */
 export const MAX_ROOTS = 512
+/** With the longest CIDs, one request to discard content has almost the 4 MiB that a message may have. */
+export const MAX_DISCARDED_BLOCKS = 12_000
+export const MAX_DISCARDED_ROOTS = 2048
+export const MAX_SPARED_ROOTS = 6000
 
 export const pinMode = z.enum(['recursive', 'direct'])
 export const roots = z.array(z.object({ cid, mode: pinMode })).max(MAX_ROOTS)

@@ -246,7 +246,8 @@ export const KIND = {
   'erase-list': 47,
   erase: 48,
   replace: 49,
-  withSharedScope: 50
+  withSharedScope: 50,
+  'owner-sweep': 51
 } as const
 
 /**
@@ -334,6 +335,7 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'owner-remove':
     case 'owner-claim':
     case 'owner-settle':
+    case 'owner-sweep':
       return writeOwnerOperation(writer.u8(KIND[operation.kind]), operation)
     case 'deny-add':
     case 'deny-remove':

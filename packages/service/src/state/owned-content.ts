@@ -5,7 +5,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import type { CidString, Pin } from '@quorate/client/api'
+import type { CidString, Pin, PinMode } from '@quorate/client/api'
 import type { Claim, Holder, OwnedPin, TrashEntry } from '../ports.ts'
 import { merge, ownerHolder, ownerOf, successorOf } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from './pin-codec.ts'
@@ -26,6 +26,15 @@ export interface OwnedRequest {
 /** `bytes`: the measured size, for a restore. */
 export type OwnedTrashEntry = TrashEntry & { readonly bytes: number }
 
+/** Content that the owner has stopped claiming, and that members may still have. It is forgotten when they have deleted it (decision 0074). */
+export interface Leftover {
+  readonly mode: PinMode
+  /** 0 if a member could not delete it. It then only says who brought the content. */
+  readonly bytes: number
+  /** The log index at which the claim ended. */
+  readonly index: number
+}
+
 export interface OwnedContent {
   readonly owner: string
   readonly cid: CidString
@@ -35,6 +44,7 @@ export interface OwnedContent {
   readonly bytes: number
   readonly request?: OwnedRequest | undefined
   readonly removed?: OwnedTrashEntry | undefined
+  readonly left?: Leftover | undefined
   /** The CID that has replaced this one, and the size of the blocks that both have. Those count only once, for as long as the owner keeps both CIDs. */
   readonly newer?: { readonly cid: CidString; readonly sharedBytes: number } | undefined
   /** The CIDs whose `newer` may name this one. They count in full again when this one has no claims left. */
@@ -42,8 +52,14 @@ export interface OwnedContent {
 }
 
 const RECORD_VERSION = 1
-/** The same, with `newer` and `older` at the beginning. It needs feature level 10, and is written only if one of them is set. */
+/** The same, with `newer`, `older` and `left` at the beginning. It needs feature level 10, and is written only if one of them is set. */
 const LINKED_VERSION = 2
+/** What a server stores for each pin of a record besides its texts, and what a list of them needs for each metadata entry or origin. */
+const PIN_BYTES = 100
+const ENTRY_BYTES = 8
+/** A record may be this many times as large as its content without counting, up to `FREE_RECORD_BYTES`. */
+const FREE_RECORD_FACTOR = 16
+const FREE_RECORD_BYTES = 2048
 
 export const ownedKey = (owner: string, cid: CidString): string => `${OWNED_PREFIX}${owner}/${idOfCid(cidToBytes(cid))}`
 export const pendingKey = (owner: string, cid: CidString): string =>
@@ -76,8 +92,38 @@ export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): Owne
   return { pin: { ...pin, allocations }, state: 'pinned', bytes, error: '' }
 }
 
+/** Whether the members should delete the leftover at once, because nothing can bring it back. */
+export const isAbandoned = (content: OwnedContent): boolean =>
+  (content.left?.bytes ?? 0) > 0 && content.removed === undefined && !isPending(content)
+
+/** All servers must compute the same, so a change of this formula needs a feature level. */
+function recordBytesOf({ cid, claims, request, removed, left, bytes }: OwnedContent): number {
+  let sum = (left === undefined ? 0 : PIN_BYTES) + Buffer.byteLength(request?.error ?? '')
+  for (const part of [...claims, request, removed]) {
+    if (part === undefined) continue
+    const { name, metadata, origins } = part.pin
+    sum += PIN_BYTES + Buffer.byteLength(name)
+    for (const text of [...Object.entries(metadata).flat(), ...origins]) sum += ENTRY_BYTES + Buffer.byteLength(text)
+  }
+  return sum === 0 ? 0 : Math.max(0, sum + cid.length - Math.min(FREE_RECORD_BYTES, FREE_RECORD_FACTOR * bytes))
+}
+
+/** The leftover after a change. The leader may have fetched a part of a pin that was pending, so that leaves one too. */
+export function leftoverAfter(before: OwnedContent, after: OwnedContent, index: number): Leftover | undefined {
+  const covers = ({ claims }: OwnedContent, mode: PinMode): boolean =>
+    claims.some(({ pin }) => pin.mode === 'recursive' || mode === 'direct')
+  let { left } = after
+  const add = (mode: PinMode, bytes: number): void => {
+    if (bytes === 0 || covers(after, mode)) return
+    left = { mode: left?.mode === 'recursive' ? left.mode : mode, bytes: Math.max(bytes, left?.bytes ?? 0), index }
+  }
+  add(covers(before, 'recursive') ? 'recursive' : 'direct', before.bytes)
+  if (isPending(before) && !isPending(after)) add(before.request!.pin.mode, 1)
+  return left === undefined || covers(after, left.mode) ? undefined : left
+}
+
 export function usageOf(content: OwnedContent): Usage {
-  const { owner, claims, request, removed, newer } = content
+  const { owner, claims, request, removed, newer, left } = content
   const bytes = content.bytes - Math.min(content.bytes, newer?.sharedBytes ?? 0)
   const isLeaving = claims.every(successorOf)
   return {
@@ -88,7 +134,11 @@ export function usageOf(content: OwnedContent): Usage {
     pending: Number(isPending(content)),
     failed: Number(request !== undefined && !isPending(content)),
     unpinned: Number(ownClaim(content, ownerHolder(owner, 'upload')) !== undefined),
-    trashed: Number(removed !== undefined)
+    trashed: Number(removed !== undefined),
+    recordBytes: recordBytesOf(content),
+    leftovers: Number(left !== undefined),
+    leftoverBytes: left?.bytes ?? 0,
+    abandoned: Number(isAbandoned(content))
   }
 }
 
@@ -121,15 +171,21 @@ export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedCon
 
 /** @returns undefined if there is nothing to store */
 export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
-  const { owner, cid, claims, bytes, request, removed, newer, older = [] } = content
-  if (claims.length === 0 && request === undefined && removed === undefined) return undefined
+  const { owner, cid, claims, bytes, request, removed, newer, older = [], left } = content
+  if (claims.length === 0 && request === undefined && removed === undefined && left === undefined) return undefined
   const writer = new ByteWriter()
-  if (newer === undefined && older.length === 0) writer.u8(RECORD_VERSION)
+  if (newer === undefined && older.length === 0 && left === undefined) writer.u8(RECORD_VERSION)
   else {
     writeCid(writer.u8(LINKED_VERSION), newer?.cid)
       .varint(newer?.sharedBytes ?? 0)
       .varint(older.length)
     for (const one of older) writeCid(writer, one)
+    if (left === undefined) writer.u8(0)
+    else
+      writer
+        .u8(left.mode === 'direct' ? 1 : 2)
+        .varint(left.bytes)
+        .varint(left.index)
   }
   writer.string(owner).bytes(cidToBytes(cid))
   writer.varint(bytes).varint(claims.length)
@@ -161,10 +217,12 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
   return { owner, cid, claims, bytes, request, removed, ...links }
 }
 
-function readLinks(reader: ByteReader): Pick<OwnedContent, 'newer' | 'older'> {
+function readLinks(reader: ByteReader): Pick<OwnedContent, 'newer' | 'older' | 'left'> {
   const [cid, sharedBytes] = [readCid(reader), reader.varint()]
   const older = Array.from({ length: reader.count(1) }, () => cidFromBytes(reader.bytes()))
-  return { older, newer: cid === undefined ? undefined : { cid, sharedBytes } }
+  const mode = ([undefined, 'direct', 'recursive'] as const)[reader.u8()]
+  const left = mode && { left: { mode, bytes: reader.varint(), index: reader.varint() } }
+  return { older, newer: cid === undefined ? undefined : { cid, sharedBytes }, ...left }
 }
 
 export const writeCid = (writer: ByteWriter, cid: CidString | undefined): ByteWriter =>

@@ -3,7 +3,7 @@
 import { type ByteReader, type ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, OwnerChanges, OwnerLimits, Pin } from '@quorate/client/api'
 import { readCid, writeCid } from './owned-content.ts'
-import { decodePin, encodePin } from './pin-codec.ts'
+import { cidFromBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readOwnerName } from './stored-owner.ts'
 
 export interface NewClaim {
@@ -30,7 +30,17 @@ export type OwnerOperation = { readonly owner: string } & (
   | { readonly kind: 'owner-claim'; readonly claims: readonly NewClaim[]; readonly isUnlimited: boolean }
   /** Makes a pending pin pinned, or failed if there are no bytes. Its allocations may differ from those of the pending one. */
   | { readonly kind: 'owner-settle'; readonly claim: NewClaim; readonly error: string }
+  /** Forgets leftovers, and begins to count the owner's records and leftovers. Only for groups of feature level 10. */
+  | { readonly kind: 'owner-sweep'; readonly swept: readonly SweptLeftover[] }
 )
+
+export interface SweptLeftover {
+  readonly cid: CidString
+  /** That of the leftover. A later one of the same CID stays. */
+  readonly index: number
+  /** A member still has the content, so the leftover stays without its bytes. */
+  readonly remains: boolean
+}
 
 export type OwnerErrorCode =
   | 'OWNER_NOT_FOUND'
@@ -67,6 +77,10 @@ export function writeOwnerOperation(writer: ByteWriter, operation: OwnerOperatio
   if (operation.kind === 'owner-create') writer.varint(operation.createdMs)
   if (operation.kind === 'owner-claim') writer.u8(Number(operation.isUnlimited)).varint(operation.claims.length)
   if (operation.kind === 'owner-settle') writer.string(operation.error)
+  if (operation.kind === 'owner-sweep') {
+    writer.varint(operation.swept.length)
+    for (const { cid, index, remains } of operation.swept) writeCid(writer, cid).varint(index).u8(Number(remains))
+  }
   for (const { pin, bytes, isUnpinned, replaces, sharedBytes } of claimsIn(operation)) {
     const flags = isUnpinned === true ? UNPINNED : sharedBytes === undefined ? 0 : WITH_SHARED_BYTES
     writeCid(writeOptional(writer.bytes(encodePin(pin)), bytes).u8(flags), replaces)
@@ -95,6 +109,10 @@ export function readOwnerOperation(kind: OwnerOperation['kind'], reader: ByteRea
       const error = reader.string()
       if (error.length > MAX_ERROR_LENGTH) throw new MalformedError(`an error has ${error.length} characters`)
       return { kind, owner, error, claim: readClaim(reader) }
+    }
+    case 'owner-sweep': {
+      const read = () => ({ cid: cidFromBytes(reader.bytes()), index: reader.varint(), remains: reader.u8() === 1 })
+      return { kind, owner, swept: Array.from({ length: reader.count(3) }, read) }
     }
   }
 }

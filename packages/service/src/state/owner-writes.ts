@@ -18,6 +18,7 @@ import {
   isListed,
   isPending,
   keeping,
+  leftoverAfter,
   listedPin,
   noContent,
   type OwnedContent,
@@ -40,6 +41,7 @@ import {
   MAX_RECORDS_OF_A_KIND,
   mustAwaitReplacements,
   NO_USAGE,
+  recordLimitOf,
   type StoredOwner,
   withUsage
 } from './stored-owner.ts'
@@ -125,7 +127,7 @@ export class OwnerWrites {
       if (this.#count >= MAX_OWNERS)
         return this.#failed(step, 'TOO_MANY_OWNERS', `there are already ${MAX_OWNERS} owners. Remove some first`)
       this.#count++
-      return this.#put(step, name, { name, ...command.limits, createdMs: command.createdMs, ...NO_USAGE })
+      return this.#put(step, name, { name, ...command.limits, createdMs: command.createdMs, isCounted: 0, ...NO_USAGE })
     }
     if (owner === undefined) return this.#failed(step, 'OWNER_NOT_FOUND', missing(name).message)
     switch (command.kind) {
@@ -147,12 +149,19 @@ export class OwnerWrites {
       }
       case 'owner-settle':
         return this.#settle(step, name, command.claim, command.error)
+      case 'owner-sweep':
+        for (const { cid, index, remains } of command.swept) {
+          const { left } = this.#read(name, cid)
+          if (left?.index === index)
+            this.#change(step, name, cid, { left: remains ? { ...left, bytes: 0 } : undefined })
+        }
+        return this.#put(step, name, { ...this.get(name)!, isCounted: 1 })
     }
   }
 
   #remove(step: Step, owner: StoredOwner): Performed {
     const { name, pins, unpinned } = owner
-    const trashed = Math.max(owner.trashed, owner.superseded)
+    const trashed = Math.max(owner.trashed, owner.superseded, owner.leftovers)
     const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
     const left =
       pins + names > 0 ? `pins (${pins}) or names (${names})` : `uploads or removed pins (${unpinned + trashed})`
@@ -335,7 +344,7 @@ export class OwnerWrites {
   /** Ends all that the owner has of a CID, also in its trash. */
   erase(step: Step, name: string, cid: CidString): void {
     if (this.#batch.get(ownedKey(name, cid)) !== undefined)
-      this.#plan(step, this.#read(name, cid), noContent(name, cid)).write()
+      this.#plan(step, this.#read(name, cid), noContent(name, cid), true).write()
   }
 
   has(name: string, holder: Holder, cid: CidString): boolean {
@@ -359,8 +368,12 @@ export class OwnerWrites {
     if (removal === undefined || listed === undefined || keepsAllOf(listedPin(after), listed)) return after
     const kept = ownClaim(before, ownerHolder(owner, 'trash'))
     // An entry that keeps content is always made. `excessOf` limits those, by refusing new pins.
-    if (removal.keptUntilMs === undefined && earlier === undefined && this.get(owner)!.trashed >= MAX_RECORDS_OF_A_KIND)
-      return after
+    const usage = this.get(owner)!
+    const isFull =
+      (earlier === undefined && usage.trashed >= MAX_RECORDS_OF_A_KIND) ||
+      // The other half is for pins, so that removing some always makes room for others.
+      (kept === undefined && usage.recordBytes > recordLimitOf(usage) / 2)
+    if (removal.keptUntilMs === undefined && isFull) return after
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
     // In this order, because content that has no claim for a moment loses its links to other versions.
     return ending(keeping(before, { ...removal, pin, bytes }), hasEnded)
@@ -370,9 +383,11 @@ export class OwnerWrites {
   #plan(
     { index }: Step,
     before: OwnedContent,
-    after: OwnedContent
+    wanted: OwnedContent,
+    leavesNothing = !this.get(before.owner)!.isCounted
   ): Planned & { readonly isTooLarge: boolean; readonly shared: Pin | undefined } {
     const { owner, cid } = before
+    const after = leavesNothing ? wanted : { ...wanted, left: leftoverAfter(before, wanted, index) }
     const added = after.claims.filter((claim) => !before.claims.includes(claim))
     const ended = before.claims.map(({ holder }) => holder).filter((holder) => !ownClaim(after, holder))
     const shared = this.#share(index, cid, added, ended)

@@ -1,6 +1,6 @@
 /** Reads the owners and their claims, and publishes their changes. A part of `pinset-state.ts`, which applies the commands (`owner-writes.ts`). */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, PageOptions, PinsetChange } from '../ports.ts'
 import { scanPages } from './level-store.ts'
@@ -24,6 +24,12 @@ import { decodeOwner, type StoredOwner } from './stored-owner.ts'
 const REMEMBERED_CHANGES = 10_000
 const REMEMBERED_BYTES = 16 * 1024 * 1024
 
+/** A list of pending pins ends after about this many bytes. */
+const PENDING_BYTES = 256 * 1024
+
+/** Of all lists of owners. More would fill the threads that also write the log, and the peer would take its disk for slow. */
+const PAGES_AT_ONCE = 2
+
 type ChangeListener = (change: OwnedChange) => void
 type PendingListener = (owner: string, cid: CidString, expireAtMs?: number) => void
 
@@ -41,6 +47,7 @@ export class OwnersState {
   #loadedAt = 0
   readonly #droppedAt = new Map<string, number>()
   readonly #listeners = new Map<string, Set<ChangeListener>>()
+  readonly #reads = new Semaphore(PAGES_AT_ONCE)
   readonly #pendingListeners = new Set<PendingListener>()
 
   /** @param current - the database, which a restore replaces */
@@ -106,15 +113,25 @@ export class OwnersState {
       for (const [key] of page) keys.push(OWNED_PREFIX + key.slice(PENDING_PREFIX.length))
       if (keys.length >= limit) break
     }
-    const found = (await this.#getMany(keys.slice(0, limit))).flatMap((record) => (record ? decodeOwned(record) : []))
+    keys.splice(limit)
+    const found: OwnedContent[] = []
+    for (let [bytes, count] = [0, 8]; keys.length > 0 && bytes < PENDING_BYTES; count = Math.min(2 * count, 64)) {
+      for (const record of await this.#getMany(keys.splice(0, count))) {
+        bytes += record?.length ?? 0
+        if (record !== undefined) found.push(decodeOwned(record))
+      }
+    }
     return found.filter(({ request }) => request?.error === '')
   }
 
   /** The records of all owners that have such a part. A page is of one owner, and is not empty. */
-  async *having(part: 'request' | 'removed', options: AbortOptions = {}): AsyncGenerator<readonly OwnedContent[]> {
+  async *having(
+    part: 'request' | 'removed' | 'left',
+    options: AbortOptions = {}
+  ): AsyncGenerator<readonly OwnedContent[]> {
     for (const name of this.names()) {
-      const { pending = 0, failed = 0, trashed = 0 } = this.#owners.get(name) ?? {}
-      if ((part === 'request' ? pending + failed : trashed) === 0) continue
+      const { pending = 0, failed = 0, trashed = 0, leftovers = 0 } = this.#owners.get(name) ?? {}
+      if ({ request: pending + failed, removed: trashed, left: leftovers }[part] === 0) continue
       for await (const page of this.contentPages(name, options)) {
         const found = page.filter((content) => content[part] !== undefined)
         if (found.length > 0) yield found
@@ -214,10 +231,12 @@ export class OwnersState {
     const store = this.#current()
     const done = store.use()
     const prefix = `${kind}${owner}/`
+    const pages = scanPages(store.store, prefix, { ...(signal && { signal }), ...(after && { after: prefix + after }) })
+    const next = (): ReturnType<typeof pages.next> => this.#reads.run(() => threadTurns.next().then(() => pages.next()))
     try {
-      yield* scanPages(store.store, prefix, { ...(signal && { signal }), ...(after && { after: prefix + after }) })
+      for (let page = await next(); page.done !== true; page = await next()) yield page.value
     } finally {
-      done()
+      await pages.return(undefined).finally(done)
     }
   }
 }

@@ -174,6 +174,7 @@ export class PinBatch {
       case 'owner-remove':
       case 'owner-claim':
       case 'owner-settle':
+      case 'owner-sweep':
         return this.pins.owners.perform({ index, removal: operation.removal }, operation)
       case 'deny-add':
       case 'deny-remove':

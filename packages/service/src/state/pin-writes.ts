@@ -158,6 +158,7 @@ export class PinWrites {
   }
 
   #cidsIn(operation: DecodedOperation): readonly CidString[] {
+    if (operation.kind === 'owner-sweep') return operation.swept.map(({ cid }) => cid)
     if ('owner' in operation) return claimsIn(operation).flatMap(({ pin, replaces }) => [pin.cid, replaces ?? pin.cid])
     if (operation.kind === 'purge') return operation.entries.map(({ cidBytes }) => cidFromBytes(cidBytes))
     if (operation.kind === 'batch') return operation.changes.flatMap((change) => this.#cidsIn(change))

@@ -25,7 +25,7 @@ import { readHolder } from './stored-claims.ts'
 import { type DenialOperation, readDenialOperation } from './stored-denial.ts'
 import { decodeName, type NameOperation } from './stored-name.ts'
 
-const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle'] as const
+const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle', 'owner-sweep'] as const
 const ERASE_KINDS = ['erase-begin', 'erase-list', 'erase'] as const
 const DENIAL_KINDS = ['deny-add', 'deny-remove', 'deny-restore'] as const
 

@@ -13,10 +13,19 @@ export const MAX_OWNERS = 20_000
 export const MAX_RECORDS_OF_A_KIND = 100_000
 
 const FIRST_COUNTERS = ['pins', 'bytes', 'pending', 'failed', 'unpinned', 'trashed'] as const
-const COUNTERS = [...FIRST_COUNTERS, 'superseded', 'supersededBytes'] as const
+const COUNTERS = [
+  ...FIRST_COUNTERS,
+  'superseded',
+  'supersededBytes',
+  'recordBytes',
+  'leftovers',
+  'leftoverBytes',
+  'abandoned'
+] as const
 /**
- * All but `bytes` and `supersededBytes` are numbers of CIDs. `pending + failed <= pins`. Content that only a superseded claim keeps counts in
- * `supersededBytes` and not in `bytes`, because the quota judges the usage after a replacement.
+ * The counters that are not in bytes are numbers of CIDs. `pending + failed <= pins`. Content that only a superseded claim keeps counts in
+ * `supersededBytes` and not in `bytes`, because the quota judges the usage after a replacement. `recordBytes` counts names, metadata and origins. The
+ * last three count the content that no claim keeps any more (`Leftover`), and `abandoned` the part of it that the trash cannot bring back.
  */
 export type Usage = Readonly<Record<(typeof COUNTERS)[number], number>>
 export const NO_USAGE: Usage = {
@@ -27,22 +36,32 @@ export const NO_USAGE: Usage = {
   unpinned: 0,
   trashed: 0,
   superseded: 0,
-  supersededBytes: 0
+  supersededBytes: 0,
+  recordBytes: 0,
+  leftovers: 0,
+  leftoverBytes: 0,
+  abandoned: 0
 }
 
-export type StoredOwner = Owner & Usage
+/** `isCounted` is 1 after the owner's first `owner-sweep`, which needs feature level 10. Until then its records and leftovers are not counted. */
+export type StoredOwner = Owner & Usage & { readonly isCounted: number }
 
 const SETTINGS = ['quotaBytes', 'maxPins', 'maxCopies', 'createdMs'] as const
-/** The numbers in a record, by its version. Version 2 needs feature level 10, and is written only while the owner has superseded claims. */
-const NUMBERS: Readonly<Record<number, readonly (keyof Usage | (typeof SETTINGS)[number])[]>> = {
+/** The numbers in a record, by its version. Version 2 needs feature level 10, and is written only if version 1 cannot describe the owner. */
+const NUMBERS: Readonly<Record<number, readonly (keyof Usage | (typeof SETTINGS)[number] | 'isCounted')[]>> = {
   1: [...SETTINGS, ...FIRST_COUNTERS],
-  2: [...SETTINGS, ...COUNTERS]
+  2: [...SETTINGS, ...COUNTERS, 'isCounted']
 }
+
+/** The limit of `recordBytes`. It is separate from the quota, so that an owner whose content fills its quota can still name its pins. */
+export const recordLimitOf = ({ quotaBytes }: Owner): number => (quotaBytes === 0 ? Infinity : quotaBytes + 2_000_000)
 
 /** The owner after the usage of one CID has changed. */
 export function withUsage(owner: StoredOwner, before: Usage, after: Usage): StoredOwner {
   const changed = { ...owner }
   for (const counter of COUNTERS) changed[counter] += after[counter] - before[counter]
+  // Records from before the counting began were never added.
+  changed.recordBytes = owner.isCounted ? Math.max(0, changed.recordBytes) : 0
   return changed
 }
 
@@ -64,6 +83,8 @@ export function excessOf(
   const quotaBytes = before.quotaBytes || Number.MAX_SAFE_INTEGER
   if (after.bytes > Math.max(before.bytes, quotaBytes + spareBytes))
     return `${has} uses ${size(before.bytes)} of its quota of ${size(quotaBytes)}, and this content adds ${size(after.bytes - before.bytes)}`
+  if (after.recordBytes > Math.max(before.recordBytes, recordLimitOf(before)))
+    return `${has} has ${size(before.recordBytes)} of names, metadata and origins, its limit for these is ${size(recordLimitOf(before))}, and this pin adds ${size(after.recordBytes - before.recordBytes)}. Remove pins, or purge the trash`
   if (before.maxPins > 0 && after.pins > Math.max(before.pins, before.maxPins + sparePins))
     return `${has} has ${before.pins} pins, and its limit is ${before.maxPins}`
   const waiting = before.pending + before.failed
@@ -83,7 +104,7 @@ export const mustAwaitReplacements = (before: StoredOwner, after: StoredOwner): 
   (after.supersededBytes > (before.quotaBytes || Infinity) || after.superseded > MAX_RECORDS_OF_A_KIND)
 
 export function encodeOwner(owner: StoredOwner): Uint8Array {
-  const version = owner.superseded > 0 ? 2 : 1
+  const version = owner.superseded > 0 || owner.isCounted ? 2 : 1
   const writer = new ByteWriter(128).u8(version).string(owner.name)
   for (const field of NUMBERS[version]!) writer.varint(owner[field])
   return writer.finish()
@@ -95,7 +116,8 @@ export function decodeOwner(bytes: Uint8Array): StoredOwner {
   const version = reader.u8()
   const numbers = NUMBERS[version]
   if (numbers === undefined) throw new MalformedError(`the record of an owner has the unknown version ${version}`)
-  const owner = { name: readOwnerName(reader), quotaBytes: 0, maxPins: 0, maxCopies: 0, createdMs: 0, ...NO_USAGE }
+  const settings = { quotaBytes: 0, maxPins: 0, maxCopies: 0, createdMs: 0, isCounted: 0 }
+  const owner = { name: readOwnerName(reader), ...settings, ...NO_USAGE }
   for (const field of numbers) owner[field] = reader.varint()
   reader.end()
   return owner

@@ -1,12 +1,14 @@
 /** Says who needs the roots that a search has found. Unlike `pin why`, it also names what keeps no content. Used by `cluster-search.ts`. */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
-import type { CidString, Pin, PinClaim, PinClaims } from '@quorate/client/api'
+import { type CidString, defaultPinOptions, type Pin, type PinClaim, type PinClaims } from '@quorate/client/api'
 import { blockKey, parseCid } from '@quorate/ipfs/dag'
+import { preparePin } from '../pins/requests/pin-request.ts'
 import { type WhyComponents, whyKept } from '../pins/requests/why.ts'
 import { listShards, type ShardListComponents } from '../pins/shards/shard-list.ts'
 import type { TrashEntry } from '../ports.ts'
 import { withoutOwners } from '../state/claims.ts'
+import type { OwnedContent } from '../state/owned-content.ts'
 import { visibleEntry } from '../state/owners-state.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { isPart, keepsAllOf } from '../state/removed-pin.ts'
@@ -15,13 +17,15 @@ export interface FoundClaimsComponents extends WhyComponents, ShardListComponent
   readonly state: WhyComponents['state'] & Pick<PinsetState, 'trashPages' | 'owners'>
 }
 
+const EVERYWHERE = { replicationFactorMin: -1, replicationFactorMax: -1 }
+
 interface Unlisted {
   readonly pin: Pin
   readonly removedAtMs?: number
   readonly owner?: string
 }
 
-/** The entries of all trashes, and the pins of owners that are pending or have failed. */
+/** The entries of all trashes, the pins of owners that are pending or have failed, and what owners have left behind. */
 export async function* unlistedPins(
   state: FoundClaimsComponents['state'],
   call: AbortOptions
@@ -31,7 +35,12 @@ export async function* unlistedPins(
     for await (const page of state.owners.having(part, call))
       yield page.map((content) => ({ ...content[part]!, owner: content.owner }))
   }
+  for await (const page of state.owners.having('left', call))
+    yield page.map((content) => ({ pin: pinOfLeftover(content), owner: content.owner }))
 }
+
+const pinOfLeftover = ({ cid, left }: OwnedContent): Pin =>
+  preparePin(cid, { ...defaultPinOptions, mode: left!.mode }, undefined, EVERYWHERE, 0)
 
 export class FoundClaims {
   /** The roots that the peers have reported. */
@@ -78,6 +87,8 @@ export class FoundClaims {
       const removed = visibleEntry(content)
       if (removed !== undefined) add(claimOfEntry('owner-trash', owner, removed))
       if (content?.request !== undefined) add({ holder: 'owner-request', id: owner, pin: content.request.pin })
+      if (content?.left !== undefined && removed?.pin.mode !== content.left.mode)
+        add({ holder: 'owner-leftover', id: owner, pin: pinOfLeftover(content) })
     }
     const isInEachMode = this.#sharded.has(cid) || blockKey(parseCid(cid)) === this.#key
     return claims.some(({ pin }) => isInEachMode || pin.mode === 'recursive') ? [{ ...why, claims }] : []

@@ -89,7 +89,7 @@ export class LocalErasures implements ErasureLog {
       endings.push({ cid })
     }
     // No pin names the owners that have only these.
-    for (const part of roots.size === 0 ? [] : (['request', 'removed'] as const))
+    for (const part of roots.size === 0 ? [] : (['request', 'removed', 'left'] as const))
       for await (const page of state.owners.having(part, call))
         for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, holder: ownerHolder(owner) })
     for (const cid of new Set(endings.map((ending) => ending.cid)))

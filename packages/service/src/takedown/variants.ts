@@ -1,6 +1,6 @@
 /** Computes the *variants* of a CID: the CIDs that the same file or folder gets from each of the ways in which Quorate adds content (decision 0075). */
 
-import { Deadline, errorMessage, Lock, orUndefined } from '@quorate/base'
+import { Deadline, errorMessage, Lock, orUndefined, threadTurns } from '@quorate/base'
 import { addDefaultsOf, type CidString, defaultAddOptions, formatDuration, type Variants } from '@quorate/client/api'
 import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, parseCid, RAW, statOf } from '@quorate/ipfs/dag'
 import { reimport } from '@quorate/ipfs/import'
@@ -30,6 +30,8 @@ export async function computeVariants(
   // A peer allows few reads from the members at a time, and the gateway needs them too.
   const lock = new Lock()
   const read = async (cid: CID): Promise<Uint8Array> => {
+    // Blocks may arrive without any waiting, and then neither the deadline nor other work would get a turn.
+    await threadTurns.next()
     signal.throwIfAborted()
     const bytes = inlineBytes(cid) ?? (await lock.run(() => Array.fromAsync(readBlocks([cid], signal))))[0]?.bytes
     if (bytes === undefined) throw new Error(`no peer that is up has the block ${cid}`)

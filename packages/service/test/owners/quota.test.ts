@@ -51,9 +51,10 @@ describe('measureDag', () => {
 
 describe('Rooms', () => {
   const owner = { name: 'blog', quotaBytes: 10e9, bytes: 2e9 } as Owner
+  const owners = { get: async () => owner, discard: async () => true }
 
   it('shares what is left, and frees the share of an upload that fails', async () => {
-    const rooms = new Rooms({ get: async () => owner })
+    const rooms = new Rooms(owners, { canDiscard: false })
     using first = await rooms.open('blog', {})
     using second = await rooms.open('blog', {})
     await first.take(4e9)
@@ -65,7 +66,7 @@ describe('Rooms', () => {
 
   it('makes an owner wait after more than two quotas without a claim', async () => {
     let nowMs = 0
-    const rooms = new Rooms({ get: async () => owner }, () => nowMs)
+    const rooms = new Rooms(owners, { canDiscard: false, now: () => nowMs })
     const waste = async (): Promise<void> => {
       using room = await rooms.open('blog', {})
       await room.take(8e9)

@@ -266,7 +266,11 @@ describe('the table of methods', () => {
 
   it('keeps consensus and the work of the leader to the servers', () => {
     for (const { name, trust } of methodsByName.values()) {
-      assert.equal(trust === 'server', name.startsWith('Consensus.') || name === 'Names.announcements', name)
+      assert.equal(
+        trust === 'server',
+        name.startsWith('Consensus.') || ['Names.announcements', 'Ipfs.discard'].includes(name),
+        name
+      )
     }
   })
 })

@@ -148,6 +148,11 @@ const MAKERS: Readonly<Record<string, (chosen: Choices, contents: Contents) => O
     scope: { holder: ownerHolder(owner, 'trash') },
     entries: owned.flatMap(({ cid, removed }) => (removed ? { ...removed, cidBytes: cidToBytes(cid) } : []))
   }),
+  sweep: ({ owner, isRare }, { owned }) => ({
+    kind: 'owner-sweep',
+    owner,
+    swept: owned.flatMap(({ cid, left }) => (left ? { cid, index: left.index, remains: isRare } : []))
+  }),
   endUploads: ({ owner }) => ({
     kind: 'batch',
     pins: [],
@@ -241,6 +246,15 @@ export async function checkInvariants(state: PinsetState, { pins: all, owned, se
         failed: own.filter(({ request }) => request?.error).length,
         unpinned: own.filter(({ claims }) => claims.some(({ holder }) => holder.endsWith('/upload'))).length,
         trashed: own.filter(({ removed }) => removed).length
+      }
+    )
+    const { leftovers, leftoverBytes, abandoned } = state.owners.all.get(name)!
+    assert.deepEqual(
+      { leftovers, leftoverBytes, abandoned },
+      {
+        leftovers: own.filter(({ left }) => left).length,
+        leftoverBytes: own.reduce((sum, { left }) => sum + (left?.bytes ?? 0), 0),
+        abandoned: own.filter(({ left, removed, request }) => left?.bytes && !removed && request?.error !== '').length
       }
     )
     assert.deepEqual(await state.owners.pending(name, 10), waiting)

@@ -64,6 +64,10 @@ async function play(state: PinsetState, seed: number, count: number) {
     try {
       await checkInvariants(state, after)
       checkOthers(author, before, after)
+      for (const { owner, cid } of before.owned.filter(({ claims }) => claims.length > 0)) {
+        const now = after.owned.find((content) => content.owner === owner && content.cid === cid)
+        if (state.owners.all.get(owner)!.isCounted) assert.ok(now?.left ?? now?.claims.length, `nothing names ${cid}`)
+      }
       const { bytes = 0, pins = 0 } = state.owners.all.get(author ?? '') ?? {}
       // A replaced version may come to count in full, without a request for more.
       const hasReplaced = before.owned.some(({ owner, newer }) => owner === author && (newer || former?.superseded))

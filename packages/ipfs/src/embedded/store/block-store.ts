@@ -39,8 +39,7 @@ import { PackOrigin } from './pack-origin.ts'
 import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
-import { type SweptStore, sweep } from './sweep.ts'
-import type { WipeList } from './wipe-list.ts'
+import { type SweptBlocks, type SweptStore, sweep } from './sweep.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -302,9 +301,9 @@ export class BlockStore {
    * Deletes all blocks that the permit allows, yields their multihashes, then frees their space. Asks the permit and deletes
    * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
    *
-   * @param list - delete only these blocks, and leave no remains of them
+   * @param list - delete only these blocks. A `WipeList` also leaves no remains of them
    */
-  sweep(permit: DeletionPermit, signal: AbortSignal, list?: WipeList): AsyncGenerator<Uint8Array> {
+  sweep(permit: DeletionPermit, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
     const store: SweptStore = {
       permit,
       index: this.index,

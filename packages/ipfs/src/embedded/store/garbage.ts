@@ -14,17 +14,18 @@
 import { randomBytes } from 'node:crypto'
 import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { BlockRemoval, WipeResult } from '../../connector.ts'
-import { blockKey, multihashKey, rawCidOf } from '../../dag/cids.ts'
+import type { BlockRemoval, Discard, WipeResult } from '../../connector.ts'
+import { blockKey, multihashKey, parseCid, rawCidOf } from '../../dag/cids.ts'
 import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
+import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
 import type { DeletionGate, DeletionPermit, Survey } from './deletion-gate.ts'
-import { Marker, type PinStage } from './marker.ts'
+import { Marker, type MarkerComponents, type PinStage } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
 import { Scratch } from './scratch.ts'
-import { SpillingSet } from './spilling-set.ts'
+import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
 import { WipeList } from './wipe-list.ts'
 
@@ -58,6 +59,8 @@ export interface GarbageComponents {
 interface Deletion<T> {
   readonly collectsUnknown: boolean
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
+  /** They are marked as far as their blocks are here. */
+  readonly spared?: readonly StoredPin[]
   /** Called with the `blockKey` of each block that a pin needs. */
   readonly onMarked?: (key: string, pin: StoredPin, stage: PinStage) => unknown
 }
@@ -169,6 +172,43 @@ export class Garbage {
     }
   }
 
+  /** See `EmbeddedFeatures.discard`. */
+  async discard(content: Discard, signal: AbortSignal): Promise<number[]> {
+    const { blocks } = this.#components
+    const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
+    const stored = ({ cid, mode }: PinRoot): StoredPin => ({ cid: parseCid(cid), mode })
+    const done = await this.#one.acquire()
+    try {
+      signal.throwIfAborted()
+      await using scratch = new Scratch(folder, freeBytes)
+      const salt = randomBytes(8).toString('hex')
+      const listed = new SpillingSet(scratch, markBytes / 2)
+      let isAnyHere = false
+      const add = (key: string): void => {
+        isAnyHere ||= blocks.has(rawCidOf(Buffer.from(key, 'latin1')))
+        if (listed.add(fingerprintOf(salt, key)) === 'no-room')
+          throw new IpfsRequestError('the disk has no room for the list of the blocks to discard', 'no-space')
+      }
+      for (const multihash of content.blocks) add(multihashKey(multihash))
+      const roots = content.roots.map(stored)
+      const lister = this.#marker({ add, assertComplete: () => undefined }, scratch, salt, signal)
+      for (const root of roots) await lister.mark(root, 'running')
+      if (!isAnyHere) return []
+      const spared = new Set(content.spared.map(stored))
+      const unneeded = new Set(roots.map(({ cid }) => blockKey(cid)))
+      const deletion: Deletion<Uint8Array> = {
+        collectsUnknown: false,
+        spared: [...spared],
+        delete: (permit) => blocks.sweep(permit, signal, { has: (key) => listed.has(fingerprintOf(salt, key)) }),
+        onMarked: (key, pin, stage) => (stage !== 'running' || spared.has(pin)) && unneeded.delete(key)
+      }
+      for await (const _multihash of this.#passes(deletion, signal));
+      return roots.flatMap(({ cid }, at) => (unneeded.has(blockKey(cid)) && blocks.has(cid) ? at : []))
+    } finally {
+      done()
+    }
+  }
+
   /** See `EmbeddedFeatures.wipe`. @param keys - the `blockKey` of each block */
   async wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {
     const { blocks } = this.#components
@@ -211,31 +251,24 @@ export class Garbage {
   }
 
   async *#pass<T>(range: Range, salt: string, deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
-    const { blocks, restore, gate, isErased } = this.#components
+    const { gate } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
     this.#marks = marks
     try {
-      const visited = new SpillingSet(scratch, markBytes / 2)
-      const pending = new SpillingStack(scratch, markBytes / 8)
-      const mayNote = (): boolean => scratch.hasRoom(0)
       let marking: [StoredPin, PinStage]
       const add = (key: string): void => {
         marks.add(key)
         deletion.onMarked?.(key, ...marking)
       }
-      const marksOfPins = { add, assertComplete: () => marks.assertComplete() }
-      const marker = new Marker(
-        { blocks, marks: marksOfPins, visited, pending, restore, isErased, salt, mayNote },
-        signal
-      )
+      const marker = this.#marker({ add, assertComplete: () => marks.assertComplete() }, scratch, salt, signal)
       const survey: Survey = {
         mark(pin, stage) {
           marking = [pin, stage]
           return marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
         },
-        running: () => [...this.#pinning.values()],
+        running: () => [...(deletion.spared ?? []), ...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
         isHeld: (multihash) => this.#isHeld(multihash)
       }
@@ -243,6 +276,15 @@ export class Garbage {
     } finally {
       this.#marks = undefined
     }
+  }
+
+  #marker(marks: MarkerComponents['marks'], scratch: Scratch, salt: string, signal: AbortSignal): Marker {
+    const { blocks, restore, isErased } = this.#components
+    const { markBytes = MARK_BYTES } = this.#init
+    const visited = new SpillingSet(scratch, markBytes / 2)
+    const pending = new SpillingStack(scratch, markBytes / 8)
+    const mayNote = (): boolean => scratch.hasRoom(0)
+    return new Marker({ blocks, marks, visited, pending, restore, isErased, salt, mayNote }, signal)
   }
 
   #isHeld(multihash: Uint8Array): boolean {

@@ -9,7 +9,7 @@ import type { Pace } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, type Place } from './pack-format.ts'
 import type { PackTables } from './pack-tables.ts'
-import type { WipeList } from './wipe-list.ts'
+import { WipeList } from './wipe-list.ts'
 import { wipePacks } from './wipe-packs.ts'
 
 /** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
@@ -61,8 +61,10 @@ export interface SweptStore {
   adoptGrowth(pack: number): boolean
 }
 
+export type SweptBlocks = Pick<WipeList, 'has'>
+
 /** See `BlockStore.sweep`. */
-export async function* sweep(store: SweptStore, signal: AbortSignal, list?: WipeList): AsyncGenerator<Uint8Array> {
+export async function* sweep(store: SweptStore, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
   await store.commit()
   // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
   // locations in older packs.
@@ -87,6 +89,6 @@ export async function* sweep(store: SweptStore, signal: AbortSignal, list?: Wipe
     }
   }
   const sizeOf = (pack: number): number => neededBytes.get(pack)
-  if (list === undefined) await compactPacks(store, sizeOf, firstNew, signal)
-  else await wipePacks(store, list, sizeOf, firstNew, signal)
+  if (list instanceof WipeList) await wipePacks(store, list, sizeOf, firstNew, signal)
+  else await compactPacks(store, sizeOf, firstNew, signal)
 }

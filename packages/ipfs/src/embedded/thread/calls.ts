@@ -3,7 +3,15 @@
  * arguments, results and streams from them. Only the connector sends arguments, so they are not checked.
  */
 
-import type { BlockCopies, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
+import type {
+  BlockCopies,
+  Discard,
+  DiskInit,
+  IpfsBlock,
+  LargestQuery,
+  PinProgress,
+  SwarmRoles
+} from '../../connector.ts'
 import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
@@ -73,6 +81,7 @@ export const calls = {
   cat: ({ node, signal }, cid: CidString) => node.cat(cid, signal),
   repoGc: ({ node, signal }, collectsUnknown: boolean) => node.repoGc(signal, collectsUnknown),
   removeBlocks: ({ node, signal }, cids: readonly CidString[]) => node.removeBlocks(cids, signal),
+  discard: ({ node, signal }, content: Discard) => node.discard(content, signal),
   wipe: ({ node, upload, signal }: NodeCall<string>, isComplete: boolean) => node.wipe(upload, isComplete, signal),
   openSearch: async ({ node }, id: string, block: CidString) => node.searches.open(id, block),
   searchAmong: ({ node, signal }, id: string, roots: readonly PinRoot[]) => node.searches.among(id, roots, signal),

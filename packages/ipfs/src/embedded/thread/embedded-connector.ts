@@ -110,6 +110,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     cat: (cid, options) => thread.read('cat', [cid], options),
     repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
+    discard: (content, options) => thread.call('discard', [content], { signal: options?.signal }),
     wipe: (blocks, { isComplete, signal }) => thread.call('wipe', [isComplete], { signal, upload: keysOf(blocks) }),
     async openSearch(block) {
       const id = randomUUID()

@@ -18,6 +18,7 @@ import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { createRestApi } from '../../endpoints/rest/rest-api.ts'
 import type { AuditLog } from '../../http/audit-log.ts'
 import { readBudget } from '../../http/read-budget.ts'
+import { requestBudget } from '../../http/request-budget.ts'
 import { CurrentList } from '../../takedown/current-list.ts'
 import { DenyFiles } from '../../takedown/deny-files.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
@@ -57,6 +58,7 @@ export class Endpoints implements AsyncDisposable {
       )
     )
     readBudget.maxBytes = config.cluster.readMemoryBytes
+    requestBudget.maxBytes = config.cluster.requestMemoryBytes
     const file = folderLayout(config.folder).services
     this.registry = new ServiceRegistry({
       configured: config,

@@ -1,35 +1,43 @@
-/** Creates the parts of a server that keep owners and their claims, and the worker that fetches their pins. */
+/** Creates the parts of a server that keep owners and their claims, and the workers that fetch their pins and delete what they leave behind. */
 
 import type { BackgroundWorker } from '@quorate/base'
 import { OwnerLog } from '../../consensus/owner-log.ts'
 import { FetchWorker } from '../../owners/fetch-worker.ts'
 import { LocalOwnerClaims, type LocalOwnerClaimsComponents } from '../../owners/local-claims.ts'
 import { LocalOwners } from '../../owners/local-owners.ts'
+import { Sweeper, type SweeperComponents } from '../../owners/sweeper.ts'
 import type { ClusterPeer } from '../../ports.ts'
 import type { ReplicatedState } from './replicated-state.ts'
+
+/** The removal of an owner waits this long for the members to delete its content. */
+const SWEEP_MS = 10_000
 
 export interface OwnerParts {
   readonly owners: LocalOwners
   readonly ownerClaims: LocalOwnerClaims
-  /** Not started yet. */
+  /** Neither is started yet. */
+  readonly sweeper: BackgroundWorker
   fetchWorker(peer: ClusterPeer, pinTimeoutMs: number): BackgroundWorker
 }
 
 export function createOwners(
-  { stored: state, consensus, pins, raft }: ReplicatedState,
-  given: Pick<LocalOwnerClaimsComponents, 'requests' | 'content'>
+  { stored: state, consensus, pins, raft, members }: ReplicatedState,
+  given: Pick<LocalOwnerClaimsComponents, 'requests' | 'content'> & Pick<SweeperComponents, 'discardAt'>
 ): OwnerParts {
-  const shared = { state, pins, log: new OwnerLog({ consensus, state }) }
-  const owners = new LocalOwners(shared)
+  const shared = { state, pins, log: new OwnerLog({ consensus, state, sweepMs: SWEEP_MS }) }
+  const isLeader = (): boolean => raft.status().role === 'leader'
+  const sweeper = new Sweeper({ ...shared, members, isLeader, discardAt: given.discardAt })
+  const owners = new LocalOwners({ ...shared, sweeper })
   const ownerClaims = new LocalOwnerClaims({ ...shared, ...given, consensus, owners })
   return {
     owners,
     ownerClaims,
+    sweeper,
     fetchWorker: (peer, pinTimeoutMs) =>
       new FetchWorker(
         {
           pending: ownerClaims.pending(),
-          isLeader: () => raft.status().role === 'leader',
+          isLeader,
           contentOf: (owner) => peer.ofOwner(owner).content.owned!,
           async pendingPin(owner, cid) {
             const owned = await ownerClaims.get(owner, cid)

@@ -23,6 +23,7 @@ import { SERVICES_METRIC } from '../../monitor/informers/services.ts'
 import { createMetricStore, type MetricStore } from '../../monitor/metric-store.ts'
 import { type Migration, openMigration } from '../../move-in/ipfs-cluster/migration.ts'
 import type { Network } from '../../network/network.ts'
+import type { DiscardAt } from '../../owners/discard.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
 import { Repair } from '../../pins/placement/repair.ts'
 import type { AllocatePin } from '../../pins/requests/local-pins.ts'
@@ -102,13 +103,19 @@ export async function openServerParts(
   // The tracker releases purged content by itself when it starts.
   let tracker: LocalPinTracker | undefined
   const { trash, content } = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
-  const { owners, ownerClaims, fetchWorker } = createOwners(server, { content, requests: server.ownerRequests })
+  let discardAt: DiscardAt | undefined
+  const { owners, ownerClaims, sweeper, fetchWorker } = createOwners(server, {
+    content,
+    requests: server.ownerRequests,
+    discardAt: (...call) => discardAt!(...call)
+  })
   const series = createSeries(server, ipfs, node.endpoints.denyList, ownerClaims)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
     repair,
     server.expiry,
     server.oldEntries,
+    sweeper,
     server.republisher,
     mirrors,
     backups.worker,
@@ -146,6 +153,7 @@ export async function openServerParts(
     ...viewsOf(server, monitor),
     start(peer) {
       tracker = peer.tracker
+      discardAt = peer.discardAt
       alerts.start()
       parts.defer(() => alerts.stop())
       server.announce()

@@ -27,6 +27,7 @@ import { createTagsInformer } from '../../monitor/informers/tags.ts'
 import type { MetricStore } from '../../monitor/metric-store.ts'
 import { limitStoringMetric } from '../../monitor/storing-metrics.ts'
 import type { Network } from '../../network/network.ts'
+import { connectDiscards, type DiscardAt } from '../../owners/discard.ts'
 import { knowNames } from '../../peer-names.ts'
 import {
   type CopiesConfirmedComponents,
@@ -131,6 +132,7 @@ export interface Peer {
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
   readonly pinnedAt: AllCopyCalls['pinnedAt']
+  readonly discardAt: DiscardAt
   /** Starts and lists background work. */
   readonly workers: Workers
   /** Measures a metric again, and sends it to the servers at once. */
@@ -163,6 +165,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
     events,
     tracker,
     pinnedAt: calls.pinnedAt,
+    discardAt: connectDiscards({ id, rpc: node.network.rpc, connector, pins, tracker, lookUp: sources.trash.lookUp }),
     workers,
     refreshMetric: (informer) => exchange.refresh(informer),
     async start() {

@@ -15,8 +15,11 @@ import {
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
 import { clusterClock } from '../../cluster-clock.ts'
+import { holdMemory, reserveMemory } from '../../http/request-budget.ts'
+import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../../owners/arrived-blocks.ts'
 import { MAX_BLOCKS, measureDag } from '../../owners/measure.ts'
 import { refuseCopies } from '../../owners/owner-request.ts'
+import { resolveCounting } from '../../owners/resolve-counting.ts'
 import { NoRoomError, type Room, type Rooms } from '../../owners/room.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { type Copies, worse } from '../../pins/upload/copies.ts'
@@ -27,7 +30,14 @@ const UNPINNED_MS = 3_600_000
 /** The roots of an upload are claimed in groups, each after the copies of the last. So other pins get between them in the queues of the holders. */
 const ROOTS_AT_ONCE = 32
 /** An upload remembers the lengths of this many blocks without links. Further ones are read again. */
-const MAX_KNOWN_LEAVES = 100_000
+const MAX_KNOWN_LEAVES = MAX_LISTED_BLOCKS
+/** The memory for a block while it is in those lists, and for each further one. */
+const BLOCK_MEMORY = { listed: 300, further: 32 } as const
+/** A link with a hash has at least this many bytes, so a DAG within the quota cannot have more blocks than such links fit into it. */
+const LINK_BYTES = 24
+/** Roots have no link. */
+const MAX_FREE_BLOCKS = 10_000
+const MANY_BLOCKS = 512
 
 export interface OwnerContentComponents {
   /** As the operators see it. */
@@ -72,6 +82,8 @@ export function ownerContent(
           stored.release()
         }
       },
+
+      resolve: (path, call = {}) => resolveCounting(parts, owner, path, call),
 
       async awaitCopy(cid, call = {}) {
         const had = await peer.ownerClaims.get(owner, cid, call)
@@ -127,6 +139,9 @@ interface MeasuredRoot {
   readonly bytes: number
 }
 
+/** After any other error, the claim may have been committed. */
+const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
+
 class MissingBlockError extends InvalidPinError {}
 
 class OwnerUpload implements UploadKeeper {
@@ -141,6 +156,10 @@ class OwnerUpload implements UploadKeeper {
   readonly #leaves = new Map<string, number>()
   /** Of all roots so far. */
   #measuredBytes = 0
+  #measuredBlocks = 0
+  readonly #arrived = new ArrivedBlocks()
+  /** False until a claim is sent, and again if the only one was refused. */
+  #mayBeClaimed = false
 
   constructor(parts: OwnerContentComponents, room: Room, isUnpinned: boolean, { pinRoot, signal, warn }: AddCall) {
     this.#parts = parts
@@ -149,6 +168,11 @@ class OwnerUpload implements UploadKeeper {
     this.#pinRoot = pinRoot
     this.#warn = warn
     this.#call = signal === undefined ? {} : { signal }
+    room.unclaimed = () => {
+      const listed = this.#arrived.unclaimed(this.#mayBeClaimed)
+      const count = this.#blocks.size - (this.#mayBeClaimed ? this.#measuredBlocks : 0)
+      return { ...listed, unlisted: Math.max(0, count - listed.blocks.length) }
+    }
   }
 
   get maxCopies(): number {
@@ -160,8 +184,16 @@ class OwnerUpload implements UploadKeeper {
     if (inlineBytes(cid) !== undefined || !this.#blocks.add(cid)) return
     if (this.#blocks.size > MAX_BLOCKS)
       throw new ApiError('too-large', `an upload of an owner may have ${MAX_BLOCKS} blocks. Send it in parts`)
+    const { owner } = this.#room
+    const linkBytes = LINK_BYTES * (this.#blocks.size - MAX_FREE_BLOCKS)
+    if (owner.quotaBytes > 0 && linkBytes > Math.max(owner.quotaBytes, owner.bytes))
+      throw new NoRoomError(owner, linkBytes, 0)
+    // Few bytes may make many blocks, and each of them takes time and memory on its way.
+    if (this.#blocks.size === MANY_BLOCKS) await reserveMemory('fastUpload', this.#call.signal)
+    await holdMemory(BLOCK_MEMORY[this.#blocks.size > MAX_LISTED_BLOCKS ? 'further' : 'listed'], this.#call.signal)
     if (this.#leaves.size < MAX_KNOWN_LEAVES && !mayHaveLinks(cid, bytes)) this.#leaves.set(packCid(cid), bytes.length)
     await this.#room.take(bytes.length, () => this.#isStored(text))
+    this.#arrived.add(cid, bytes.length)
   }
 
   async keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined> {
@@ -185,7 +217,7 @@ class OwnerUpload implements UploadKeeper {
       }
     }
     const { bytes } = await this.#measure({ cid, mode: 'direct' })
-    await this.#room.commit(bytes, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
+    await this.#commit(bytes, true, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
     if (!this.#isUnpinned) await this.#request([{ cid, options: defaultPinOptions }])
   }
 
@@ -202,7 +234,10 @@ class OwnerUpload implements UploadKeeper {
   async #measure(root: PinRoot): Promise<MeasuredRoot> {
     const bytes = await measureDag(root, {
       ...this.#call,
-      leafBytes: (cid) => this.#leaves.get(packCid(cid)),
+      leafBytes: (cid) => {
+        this.#arrived.reach(cid)
+        return this.#leaves.get(packCid(cid))
+      },
       getBlock: (cid, call) =>
         this.#parts.connector.getBlock(cid, { ...call, isLocal: true }).catch((cause: unknown) => {
           if (!(cause instanceof IpfsRequestError) || cause.code === 'denied') throw cause
@@ -212,6 +247,7 @@ class OwnerUpload implements UploadKeeper {
       count: (length) => {
         const { owner } = this.#room
         this.#measuredBytes += length
+        this.#measuredBlocks++
         if (owner.quotaBytes > 0 && this.#measuredBytes > Math.max(owner.quotaBytes, owner.bytes))
           throw new NoRoomError(owner, this.#measuredBytes, 0)
       }
@@ -222,7 +258,7 @@ class OwnerUpload implements UploadKeeper {
   async #claim(roots: readonly MeasuredRoot[], options: PinOptions): Promise<Shortfall | undefined> {
     const { userAllocations: placed } = options
     const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
-    const pins = await this.#room.commit(sum, async () => {
+    const pins = await this.#commit(sum, roots.length === 1, async () => {
       if (this.#isUnpinned) return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive'))))
       if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
       return await this.#request(
@@ -231,6 +267,16 @@ class OwnerUpload implements UploadKeeper {
     })
     const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), this.#call))
     return (await Promise.all(waits)).reduce(worse, undefined)
+  }
+
+  /** @param isSingle - whether a refusal means that no root of this commit has a claim */
+  async #commit<T>(bytes: number, isSingle: boolean, claim: () => Promise<T>): Promise<T> {
+    const before = this.#mayBeClaimed
+    this.#mayBeClaimed = true
+    return await this.#room.commit(bytes, claim).catch((error: unknown) => {
+      if (isSingle && error instanceof ApiError && REFUSALS.has(error.code)) this.#mayBeClaimed = before
+      throw error
+    })
   }
 
   #unpinned(root: MeasuredRoot, mode: PinOptions['mode']): OwnerRequest {

@@ -14,6 +14,8 @@ import {
   type SizedPin
 } from '@quorate/client/api'
 import { clusterClock } from '../../cluster-clock.ts'
+import { holdMemory, reserveMemory } from '../../http/request-budget.ts'
+import { resolveCounting } from '../../owners/resolve-counting.ts'
 import type {
   OwnedPin,
   OwnerRequest,
@@ -36,6 +38,8 @@ import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
 const SETTLE_MS = 2_000
 /** A search ends after this time, and the next one continues. */
 const SEARCH_MS = 100
+/** Of the pins that a request names, each of which may have 64 KiB of metadata. */
+const READ_AT_ONCE = 16
 
 const forOperators = (owner: string, what: string): ApiError =>
   new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner}`)
@@ -47,10 +51,10 @@ function refusalOf(owner: string, options: PinOptions): ApiError | undefined {
 }
 
 export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
-  const { peer, pins, members, connector, refuseFollower, batchSlots } = parts
+  const { peer, pins, members, refuseFollower, batchSlots } = parts
   const { ownerClaims } = peer
   return pinOperations({
-    connector,
+    connector: { resolve: (path, call = {}) => resolveCounting(parts, owner, path, call) },
     denyList: parts.denyList,
     refuseFollower,
     batchSlots,
@@ -159,30 +163,40 @@ async function claimsOf(
   return { cid, claims, names: pointing.map(({ label }) => label) }
 }
 
+const memories = new WeakMap<OwnedPin, number>()
+const memoryOf = (owned: OwnedPin): number =>
+  memories.get(owned) ?? memories.set(owned, approximateBytes(owned.pin)).get(owned)!
+
 /** The sizes that count for the quota. That of a pending or failed pin is unknown. */
 export function ownerSizes({ peer: { ownerClaims }, pins, members }: OwnerViewComponents, owner: string): SizesApi {
   const sized = (owned: OwnedPin): SizedPin => ({
     pin: shownPin(owned, members),
     bytes: owned.state === 'pinned' ? owned.bytes : undefined
   })
+  async function* named(cids: readonly CidString[], call: AbortOptions = {}): AsyncGenerator<readonly OwnedPin[]> {
+    for (let at = 0; at < cids.length; at += READ_AT_ONCE) {
+      if (cids.length > READ_AT_ONCE) await reserveMemory('list', call.signal)
+      const found = await Promise.all(cids.slice(at, at + READ_AT_ONCE).map((cid) => ownerClaims.get(owner, cid, call)))
+      yield found.filter((owned) => owned !== undefined)
+    }
+  }
   return {
     async *list({ cids, filter }, call) {
       await pins.refresh(cids.length > 0 ? 'default' : 'local', call)
-      const pages =
-        cids.length > 0
-          ? [await Promise.all(cids.map((cid) => ownerClaims.get(owner, cid, call)))]
-          : ownerClaims.pages(owner, call)
-      for await (const page of pages)
-        yield page.flatMap((owned) =>
-          owned === undefined || filter?.has(owned.pin.type) === false ? [] : sized(owned)
-        )
+      for await (const page of cids.length > 0 ? named(cids, call) : ownerClaims.pages(owner, call))
+        yield page.flatMap((owned) => (filter?.has(owned.pin.type) === false ? [] : sized(owned)))
     },
     async largest(limit, call) {
       await pins.refresh('default', call)
       let largest: OwnedPin[] = []
+      let heldBytes = 0
       for await (const page of threadTurns.pace(ownerClaims.pages(owner, call))) {
         const measured = [...largest, ...page.filter(({ state }) => state === 'pinned')]
         largest = measured.sort((a, b) => b.bytes - a.bytes || (a.pin.cid < b.pin.cid ? -1 : 1)).slice(0, limit)
+        // As objects, and as the text of the answer.
+        const bytes = 3 * largest.reduce((sum, owned) => sum + memoryOf(owned), 0)
+        await holdMemory(Math.max(0, bytes - heldBytes), call?.signal)
+        heldBytes = Math.max(heldBytes, bytes)
       }
       return { pins: largest.map(sized), reported: [], gaps: [] }
     }

@@ -199,6 +199,11 @@ export const clusterShape = {
     'The memory that all requests for content may use together, on the gateway, the REST API and the IPFS proxy. If it is in use, [the slowest readers are dropped](endpoints.md#limits).',
     { key: 'read_memory', omit: true }
   ),
+  requestMemoryBytes: size(
+    '256MiB',
+    'The memory that uploads and API answers may use together. One owner gets at most half of it. See [the limits of owners](owners.md#memory).',
+    { key: 'request_memory', omit: true }
+  ),
   enableRelayHop: boolean(true, 'Relays of circuits.', { inert: true }),
   connectionManager: group({
     highWater: integer(400, 'Maximum number of connections in the cluster network.', { min: 1 }),

@@ -21,6 +21,7 @@ import { closeInStages } from '../../http/connections.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
+import { linkShare } from '../../http/request-budget.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
 import type { AccessTokens, CurrentDenyList, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
@@ -227,6 +228,7 @@ function register(
     stopping.throwIfAborted()
     const allowance = readBudget.open(reply.raw)
     const signal = AbortSignal.any([requestSignal(reply, stopping, parts), allowance.controller.signal])
+    linkShare(reply.raw.req, signal)
     try {
       const { commands, forwarder, extracted, choose } = answering(senderOf(request.raw))
       const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))

@@ -34,7 +34,7 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
     const view = peerFor(peer, sender)
     return {
       ...parts,
-      connector,
+      connector: parts.hasKubo ? connector : forwardTo(() => connector, { resolve: view.content.owned!.resolve }),
       hasKubo: false,
       ownNames: parts.ownNames && view.names,
       peer: forwardTo<ClusterPeer>(() => view, {
@@ -69,7 +69,7 @@ function fromMembers({ connector, names, hasKubo }: Parts, near: NearBlocks, sto
     const along = { namespace: 'ipfs', root: start.root, segments: [...start.segments, ...segments] } as const
     return String(await resolvePath(whole, (cid) => getBlock(String(cid), { signal, along }), signal))
   }
-  // The embedded node may fetch the few blocks along a path, because it collects its garbage by itself.
+  // The embedded node may fetch the few blocks along a path. For an owner, they are counted.
   return forwardTo(() => connector, { getBlock, ...(hasKubo && { resolve }) })
 }
 

@@ -23,6 +23,7 @@ import { cleanLocation } from '../../http/clean-path.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { userToken } from '../../http/json-web-token.ts'
+import { reserveMemory } from '../../http/request-budget.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { AccessTokens, ClusterPeer } from '../../ports.ts'
@@ -173,6 +174,8 @@ class PinRoutes {
   async list({ request, signal, peer, isOwner }: Call): Promise<Answer> {
     const { searchParams } = new URL(request.raw.url ?? '/', 'http://localhost')
     const query = readListQuery(searchParams)
+    // Before it takes a place for which other owners wait.
+    await reserveMemory('list', signal)
     const slots = isOwner ? this.#ownerListSlots : this.#listSlots
     const { count, page } = await slots.run(() => listPins(peer, query, isOwner, signal))
     const addresses = page.length === 0 ? new Map() : await this.#ipfsAddresses(signal)

@@ -26,6 +26,7 @@ import {
 } from '../../http/authenticate.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import { readOnClusterTime } from '../../http/expire-in.ts'
+import { linkShare } from '../../http/request-budget.ts'
 import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
 
@@ -244,6 +245,7 @@ export class RouteServer {
     const gone = new AbortController()
     const response = reply.raw
     abortWithToken(request.raw, response, gone)
+    linkShare(request.raw, gone.signal)
     // Some handlers take no signal.
     gone.signal.throwIfAborted()
     const onClose = (): void => gone.abort(new DOMException('the client went away', 'AbortError'))

@@ -10,6 +10,7 @@ import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer }
 import { refusalOr } from '../../http/authenticate.ts'
 import { codeOf, failureTrailer } from '../../http/error-response.ts'
 import { mayBeForwarded } from '../../http/forwarded.ts'
+import { holdMemory } from '../../http/request-budget.ts'
 
 const CHUNK_BYTES = 32 * 1024
 
@@ -26,7 +27,7 @@ export const mustHoldBack = (request: IncomingMessage): boolean =>
   (Number(request.headers['content-length']) > 0 || 'transfer-encoding' in request.headers)
 
 /** Yields the lines when the last one is known, so that an error also gets its own status. @throws {ApiError} if they are too many */
-async function* heldBack(lines: AsyncIterable<string>): AsyncGenerator<string> {
+async function* heldBack(lines: AsyncIterable<string>, signal: AbortSignal): AsyncGenerator<string> {
   const held: string[] = []
   let characters = 0
   for await (const line of lines) {
@@ -36,6 +37,7 @@ async function* heldBack(lines: AsyncIterable<string>): AsyncGenerator<string> {
         'through a proxy, the answer to an upload may have 32 MiB. Send fewer files or pins at a time, or ask the peer directly'
       throw new ApiError('too-large', reason)
     }
+    await holdMemory(2 * line.length, signal)
     held.push(line)
   }
   yield* held
@@ -132,7 +134,15 @@ function reset({ socket }: ServerResponse): void {
 
 /** The lines of a list, one at a time. */
 export async function* linesOfItems<T>(codec: Codec<T>, items: AsyncIterable<T>): AsyncGenerator<string> {
-  for await (const item of items) yield encodeLine(codec, item)
+  let characters = 0
+  for await (const item of items) {
+    const line = encodeLine(codec, item)
+    yield line
+    characters += line.length
+    if (characters < 4 * CHUNK_BYTES) continue
+    characters = 0
+    await threadTurns.next()
+  }
 }
 
 /** The lines of a list whose items come in pages, as many at a time as are sent in one write. */
@@ -162,7 +172,7 @@ export async function answerLines(
   texts: AsyncIterable<string>,
   signal: AbortSignal
 ): Promise<{ readonly error: unknown } | undefined> {
-  const iterator = (mustHoldBack(response.req) ? heldBack(texts) : texts)[Symbol.asyncIterator]()
+  const iterator = (mustHoldBack(response.req) ? heldBack(texts, signal) : texts)[Symbol.asyncIterator]()
   try {
     let step = await iterator.next()
     response.writeHead(200, { ...headers, 'Content-Type': 'application/json', ...trailerHeader(response) })

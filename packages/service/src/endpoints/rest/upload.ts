@@ -12,6 +12,7 @@ import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry, FileStat } from '@quorate/ipfs'
 import { confirmAdmitted, senderOf } from '../../http/authenticate.ts'
+import { linkShare, type RequestShare } from '../../http/request-budget.ts'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
 
 /** Limit of the path of a part. */
@@ -19,6 +20,12 @@ const MAX_PATH_BYTES = 4096
 /** The request is paused while this many bytes, or this many chunks, wait for the parser. */
 const BUFFER_BYTES = 128 * 1024
 const BUFFER_CHUNKS = 256
+/** A smaller upload needs no memory besides that of any request. */
+const SMALL_BYTES = 256 * 1024
+/** An upload is fast if this much arrives within a second. */
+const FAST_BYTES = 2 * 1024 * 1024
+/** What the importer keeps of a file and of a directory until the upload ends, besides its name. */
+const ENTRY_BYTES = { file: 280, directory: 480 } as const
 /** Kubo reports this mode for every symbolic link. */
 const SYMLINK_MODE = 0o1_000_000_777
 const INTEGER = /^[+-]?\d{1,15}$/
@@ -78,8 +85,41 @@ function entryType(contentType: string): AddEntry['type'] {
  * incomplete
  */
 export function readUpload(request: IncomingMessage, signal: AbortSignal): AsyncGenerator<AddEntry> {
-  const upload = new Upload(request, createParser(request), signal)
-  return entriesOf(upload, () => confirmAdmitted(senderOf(request), signal))
+  const share = linkShare(request, signal)
+  const upload = new Upload(request, createParser(request), signal, pacerOf(share, signal))
+  let previous: readonly string[] = []
+  /** Counts the directories that the last path did not have, and the entry itself. */
+  const hold = ({ path, type }: AddEntry): Promise<unknown> | undefined => {
+    const names = path.split('/')
+    let bytes = 0
+    for (const [at, name] of names.entries()) {
+      const isLast = at === names.length - 1
+      if (bytes > 0 || isLast || name !== previous[at])
+        bytes += ENTRY_BYTES[isLast && type !== 'directory' ? 'file' : 'directory']
+    }
+    previous = names
+    // A name is a part of the path, which it keeps in memory.
+    return share?.hold(bytes + 2 * path.length, signal)
+  }
+  return entriesOf(upload, hold, () => confirmAdmitted(senderOf(request), signal))
+}
+
+/** Returns a function that gets the length of each piece of an upload, and waits for memory when the upload turns out to be large or fast. */
+export function pacerOf(
+  share: RequestShare | undefined,
+  signal: AbortSignal
+): (bytes: number) => Promise<unknown> | undefined {
+  let [bytes, secondBeganMs, bytesBefore] = [0, performance.now(), 0]
+  return (more) => {
+    bytes += more
+    if (share === undefined || bytes <= SMALL_BYTES) return undefined
+    if (performance.now() - secondBeganMs > 1000) [secondBeganMs, bytesBefore] = [performance.now(), bytes - more]
+    return (
+      share.reserve('upload', signal) ??
+      (bytes - bytesBefore > FAST_BYTES ? share.reserve('fastUpload', signal) : undefined) ??
+      share.giveWay(signal)
+    )
+  }
 }
 
 function createParser(request: IncomingMessage): MultipartParser {
@@ -95,13 +135,18 @@ function createParser(request: IncomingMessage): MultipartParser {
 }
 
 /** @param confirm - is awaited after the last entry, before the caller pins the upload */
-async function* entriesOf(upload: Upload, confirm: () => Promise<void>): AsyncGenerator<AddEntry> {
+async function* entriesOf(
+  upload: Upload,
+  hold: (entry: AddEntry) => Promise<unknown> | undefined,
+  confirm: () => Promise<void>
+): AsyncGenerator<AddEntry> {
   upload.open()
   try {
     while (!upload.isComplete) {
       const entry = upload.nextEntry()
+      const waiting = entry === undefined ? upload.read() : hold(entry)
+      if (waiting !== undefined) await waiting
       if (entry !== undefined) yield entry
-      else await upload.read()
     }
     await confirm()
   } finally {
@@ -114,6 +159,7 @@ class Upload {
   readonly #request: IncomingMessage
   readonly #parser: MultipartParser
   readonly #signal: AbortSignal
+  readonly #pace: ReturnType<typeof pacerOf>
   readonly #chunks: Buffer[] = []
   #chunkBytes = 0
   #hasEnded = false
@@ -123,8 +169,14 @@ class Upload {
   #failure: { readonly error: unknown } | undefined
   #waiting: PromiseWithResolvers<void> | undefined
 
-  constructor(request: IncomingMessage, parser: MultipartParser, signal: AbortSignal) {
+  constructor(
+    request: IncomingMessage,
+    parser: MultipartParser,
+    signal: AbortSignal,
+    pace: ReturnType<typeof pacerOf>
+  ) {
     this.#request = request
+    this.#pace = pace
     this.#parser = parser
     this.#signal = signal
   }
@@ -177,6 +229,8 @@ class Upload {
     if (chunk !== undefined) {
       this.#chunkBytes -= chunk.length
       this.#parser.push(chunk)
+      const waiting = this.#pace(chunk.length)
+      if (waiting !== undefined) await waiting
     } else if (!this.#parser.isComplete) this.#fail(new Error('Unexpected end of multipart data'))
     if (this.#failure !== undefined) throw this.#failure.error
   }

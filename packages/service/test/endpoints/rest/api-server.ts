@@ -128,7 +128,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       get: async () => owner,
       create: async () => owner,
       set: async () => owner,
-      remove: async () => undefined
+      remove: async () => undefined,
+      discard: async () => true
     } as ClusterPeer['owners'],
     denials: {
       async *list() {

@@ -19,6 +19,7 @@ import {
   routes
 } from '@quorate/client/api'
 import { peerFor, refusalOr } from '../../../http/authenticate.ts'
+import { holdMemory } from '../../../http/request-budget.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import { withRootWarning } from '../../pin-warning.ts'
 import { type Call, headersOf, type RouteServer } from '../route-server.ts'
@@ -29,6 +30,8 @@ import { isMultipart, readUpload } from '../upload.ts'
 const STATUS_DELAY_MS = 1_000
 /** Limit of the total length of names in an answer that is one array, because it is kept in memory. */
 const MAX_ARRAY_NAMES = 32 * 1024 * 1024
+/** The memory for an item of such an array, as an object and as text, besides its name. */
+const OUTPUT_BYTES = 600
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
   uploadRoute(server, routes.add, (entries, { query, sender, signal }) =>
@@ -56,7 +59,7 @@ export function uploadRoute<Params>(
     const outputs = add(readUpload(request.raw, signal), call)
     try {
       if (!query.streamChannels) {
-        const all = await collect(outputs)
+        const all = await collect(outputs, signal)
         response.writeHead(200, headersOf(reply))
         response.end(`${encodeJson(arrayCodec.encode(all))}\n`)
         return
@@ -99,12 +102,13 @@ async function answerEarly(
   lines.end(failed)
 }
 
-async function collect(outputs: AsyncIterable<AddedOutput>): Promise<readonly AddedOutput[]> {
+async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal): Promise<readonly AddedOutput[]> {
   const all: AddedOutput[] = []
   let names = 0
   for await (const output of outputs) {
     names += output.name.length
     if (names > MAX_ARRAY_NAMES) throw new BadRequestError('too many files for one array: use stream-channels=true')
+    await holdMemory(OUTPUT_BYTES + 4 * output.name.length, signal)
     all.push(output)
   }
   return all

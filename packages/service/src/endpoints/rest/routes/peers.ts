@@ -1,16 +1,24 @@
 /** This peer and the members of the cluster: `/id`, `/version`, `/health`, `/peers`, `/peers/raft`. */
 
-import { routes } from '@quorate/client/api'
+import { encodeLine, routes } from '@quorate/client/api'
 import type { HttpAgent } from '../../../datacenters/http-datacenters.ts'
 import type { ClusterPeer } from '../../../ports.ts'
-import type { RouteServer } from '../route-server.ts'
+import { headersOf, type RouteServer } from '../route-server.ts'
 
 export function peerRoutes(server: RouteServer, peer: ClusterPeer, agent: HttpAgent | undefined): void {
   server.object(routes.id, ({ signal }) => peer.peers.info({ signal }))
   server.object(routes.version, async () => ({ version: peer.version }))
   server.none(routes.health, async () => undefined)
-  // Loaded when it is asked for, because hardly any client does.
-  server.object(routes.openapi, async () => (await import('@quorate/client/openapi')).openApiDocument(peer.version))
+  // Made when it is first asked for, because hardly any client does. Anybody may ask, so all answers share its bytes.
+  let document: Promise<Buffer> | undefined
+  server.raw(routes.openapi, async (_call, _request, reply) => {
+    document ??= import('@quorate/client/openapi').then(({ openApiDocument }) =>
+      Buffer.from(encodeLine(routes.openapi.answer.codec, openApiDocument(peer.version)))
+    )
+    const body = await document
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json', 'Content-Length': body.length })
+    reply.raw.end(body)
+  })
   server.stream(routes.peers, ({ signal }) => peer.peers.list({ signal }))
   server.object(routes.peerAdd, ({ body, signal }) => peer.peers.add(body.peerId, { signal }))
   server.stream(routes.peerDrain, ({ params, signal }) => peer.peers.drain(params.peer, { signal }))

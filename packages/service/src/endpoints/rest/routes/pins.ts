@@ -2,6 +2,7 @@
 
 import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
 import { peerFor, type Sender } from '../../../http/authenticate.ts'
+import { reserveMemory } from '../../../http/request-budget.ts'
 import type { ClusterPeer, PinsApi } from '../../../ports.ts'
 import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
 import { withWarning } from '../../pin-warning.ts'
@@ -70,6 +71,7 @@ async function* statusOf(
   local: boolean,
   signal: AbortSignal
 ): AsyncIterable<readonly GlobalPinInfo[]> {
+  if (cids.length > CONCURRENT_CIDS) await reserveMemory('list', signal)
   for (let at = 0; at < cids.length; at += CONCURRENT_CIDS)
     yield await Promise.all(cids.slice(at, at + CONCURRENT_CIDS).map((cid) => pins.status(cid, { local }, { signal })))
 }

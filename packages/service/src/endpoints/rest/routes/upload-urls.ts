@@ -28,9 +28,10 @@ import {
   type Sender
 } from '../../../http/authenticate.ts'
 import { clientOf } from '../../../http/forwarded.ts'
+import { linkShare, requestBudget } from '../../../http/request-budget.ts'
 import type { AccessTokens, ClusterPeer, StoredToken, TokenRequest } from '../../../ports.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
-import { readUpload } from '../upload.ts'
+import { pacerOf, readUpload } from '../upload.ts'
 
 const DEFAULT_BYTES = 100_000_000
 const DEFAULT_MS = 600_000
@@ -39,6 +40,8 @@ const LONGEST_MS = 24 * 3_600_000
 const CLOCK_MARGIN_MS = 60_000
 /** Empty files and folders take space too. */
 const MAX_PARTS = 1000
+/** Names, folders and the links between blocks may take as much again as the files, and this much more. */
+const STRUCTURE_BYTES = 16_384
 
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
 const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
@@ -69,14 +72,16 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
       if (record?.upload === undefined)
         throw new UnauthorizedError('unauthorized: this upload URL is wrong, was used, or has ended')
       const sender = senderFor(record, tokens)
+      requestBudget.begin(record.owner === undefined ? 'upload URLs' : `the owner ${record.owner}`, reply.raw)
       rememberSender(raw, sender)
       abortWithToken(raw, reply.raw, ended)
       const parts = isForm(raw)
         ? readUpload(raw, signal)
-        : plainBody(raw, query.name, () => confirmAdmitted(sender, signal))
+        : plainBody(raw, query.name, signal, () => confirmAdmitted(sender, signal))
       const entries = within(record.upload.maxBytes, query.wrapWithDirectory, parts)
+      const onBlock = limitStored(record.upload.maxBytes)
       let root: AddedOutput | undefined
-      for await (const output of peerFor(peer, sender).content.add(entries, query, { signal })) root = output
+      for await (const output of peerFor(peer, sender).content.add(entries, query, { signal, onBlock })) root = output
       reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
       reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
     } catch (error) {
@@ -124,11 +129,33 @@ function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Se
 async function* plainBody(
   request: IncomingMessage,
   name: string,
+  signal: AbortSignal,
   confirm: () => Promise<void>
 ): AsyncGenerator<AddEntry> {
-  const content = { [Symbol.asyncIterator]: () => request.iterator({ destroyOnReturn: false }) }
+  const pace = pacerOf(linkShare(request, signal), signal)
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    for await (const piece of request.iterator({ destroyOnReturn: false })) {
+      await pace(piece.length)
+      yield piece
+    }
+  }
+  const content = { [Symbol.asyncIterator]: pieces }
   yield { path: name.replaceAll('/', '_').replace(/^\.{0,2}$/, 'file'), type: 'file', content }
   await confirm()
+}
+
+/** Returns a function that counts the blocks of an upload, and throws before too many bytes are stored. */
+function limitStored(maxBytes: number): (blockBytes: number) => void {
+  const most = 2 * maxBytes + STRUCTURE_BYTES
+  let bytes = 0
+  return (blockBytes) => {
+    bytes += blockBytes
+    if (bytes > most)
+      throw new ApiError(
+        'too-large',
+        `this upload URL takes ${maxBytes} bytes of files, and ${most} with their names and folders`
+      )
+  }
 }
 
 /** Passes on the files of an upload while they are within its limits. The text fields of a form count, but are not stored. */

@@ -1,0 +1,41 @@
+/** Resolves a path for an owner. The node keeps the folders that it fetches on the way, so they count as the owner's waste (`room.ts`). */
+
+import type { AbortOptions } from '@quorate/base'
+import { type CidString, parseContentPath } from '@quorate/client/api'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { resolvePath } from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+import type { Room, Rooms } from './room.ts'
+
+export async function resolveCounting(
+  { connector, rooms }: { readonly connector: IpfsConnector; readonly rooms: Rooms },
+  owner: string,
+  path: string,
+  { signal = new AbortController().signal }: AbortOptions
+): Promise<CidString> {
+  const { namespace, root, segments } = parseContentPath(path)
+  if (segments.length === 0 || connector.embedded === undefined) return await connector.resolve(path, { signal })
+  const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
+  const along = { namespace, root, segments }
+  using opened = new DisposableStack()
+  let room: Room | undefined
+  let isFetching = false
+  const read = async (cid: CID): Promise<Uint8Array> => {
+    try {
+      return await connector.getBlock(String(cid), { signal, along, isLocal: true })
+    } catch (error) {
+      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+    }
+    isFetching = true
+    room ??= opened.use(await rooms.open(owner, { signal }))
+    const bytes = await connector.getBlock(String(cid), { signal, along })
+    room.waste(bytes.length)
+    isFetching = false
+    return bytes
+  }
+  // The node has the last word on a path that is wrong or denied.
+  await resolvePath([first, ...segments].join('/'), read, signal).catch((error: unknown) => {
+    if (isFetching) throw error
+  })
+  return await connector.resolve(path, { signal })
+}
