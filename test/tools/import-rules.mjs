@@ -34,7 +34,7 @@ const folders = [
 ]
 /** Files beside the folders. The entries may import every folder. The shared files import none, and every folder may import them. */
 const entries = ['bin', 'index', 'deprecated']
-const shared = ['ports', 'ports/[a-z-]+', 'cluster-clock', 'errors', 'peer-names', 'version']
+const shared = ['ports', 'ports/[a-z-]+', 'cluster-clock', 'errors', 'peer-names', 'request-memory', 'version']
 
 const endpoints = ['endpoints', 'discovery/consul', 'discovery/dns']
 /** Further files that endpoints may import: interfaces, types, and helpers that reach the peer only through their arguments. */

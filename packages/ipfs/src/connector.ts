@@ -327,6 +327,8 @@ export interface EmbeddedFeatures {
    * @throws {IpfsRequestError} whenever `repoGc` would refuse
    */
   discard?(content: Discard, options?: AbortOptions): Promise<readonly number[]>
+  /** Makes `discard` leave content alone that was stored without a pin. This lasts until the process ends, for the newest 50,000 roots. */
+  spare?(root: PinRoot): void
   /**
    * Deletes those of the blocks that a collection would delete, and rewrites each pack with remains of a listed block. When it resolves, that is durable.
    * It reads all pins, and has no time limit of its own.

@@ -204,12 +204,13 @@ describe('an owner with a small quota', () => {
   it('cannot host blocks that get no claim, or delete what others have', async () => {
     const { token, owner } = await newOwner('sly', 2 * MB)
     const neighbour = (await newOwner('neighbour', MB)).owner
-    const [pinned, trashed, theirs, hourly, refused] = Array.from({ length: 5 }, () => randomBytes(100_000))
+    const [pinned, trashed, theirs, loose, hourly, refused] = Array.from({ length: 6 }, () => randomBytes(100_000))
     await add(admin, pinned!)
+    await add(admin, loose!, { noPin: true })
     await admin.unpin(await add(admin, trashed!))
     await neighbour.unpin(await add(neighbour, theirs!))
     await add(owner, hourly!, { noPin: true })
-    const kept = [pinned!, trashed!, theirs!, hourly!]
+    const kept = [pinned!, trashed!, theirs!, loose!, hourly!]
     const files = [...kept, refused!, randomBytes(3 * MB)].map((content, at) => [`top/${at}`, content] as const)
     const url = `${client.daemon.api}/add?stream-channels=false&cid-version=1`
     assert.match((await post(url, token, form(files))).text, /quota/)
@@ -217,7 +218,7 @@ describe('an owner with a small quota', () => {
     const [root, stowaway] = [randomBlock(), randomBlock(100_000)]
     await add(owner, archive([root.cid], [root, stowaway]), { format: 'car' })
     await untilGone([rawCid(refused!), stowaway.cid])
-    for (const content of kept.slice(0, 3)) await owner.unpin(await add(owner, content))
+    for (const content of kept.slice(0, -1)) await owner.unpin(await add(owner, content))
     await all(owner.purgePins({ cids: kept.map(rawCid) }))
     await until('the leftovers are deleted', async () => (await admin.owner('sly')).leftoverBytes === undefined)
     assert.deepEqual(await served([...kept.map(rawCid), root.cid]), [...kept.map(rawCid), root.cid])

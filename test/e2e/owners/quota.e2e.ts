@@ -311,11 +311,14 @@ describe('with content from Kubo', { skip: withoutKubo }, () => {
   it('limits the folders that a peer fetches along a path', async () => {
     const { owner } = await newOwner({ quotaBytes: MB }, server)
     let cid = await file(10)
-    for (let depth = 0; depth < 9; depth++) {
-      const node = { a: { '/': cid }, ballast: randomBytes(950_000).toString('hex') }
-      cid = await stored(JSON.stringify(node), 'dag', 'put', '--allow-big-block')
+    for (let depth = 0; depth < 18; depth++) {
+      const node = { a: { '/': cid }, ballast: randomBytes(475_000).toString('hex') }
+      cid = await stored(JSON.stringify(node), 'dag', 'put')
     }
-    await assert.rejects(owner.pin(`/ipfs/${cid}${'/a'.repeat(9)}`), { code: 'too-large', message: /along a path/ })
+    await assert.rejects(owner.pin(`/ipfs/${cid}${'/a'.repeat(18)}`, {}, { signal: AbortSignal.timeout(60_000) }), {
+      code: 'too-large',
+      message: /along a path/
+    })
   })
 
   it('measures a pin by CID, whatever its blocks say, and stops the fetch at the quota', async () => {

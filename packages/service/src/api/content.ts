@@ -149,7 +149,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       let shortfall: Shortfall | undefined
       try {
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper, warn }, call)
-        else await keeper?.keep(rootsOf(upload), options)
+        else if (keeper !== undefined) await keeper.keep(rootsOf(upload), options)
+        else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
       } finally {
         upload.release()
       }

@@ -1,8 +1,8 @@
 /** Owners and their claims as the endpoints get them: a peer that must not change the cluster only reads them, and long lists wait for memory. */
 
 import type { Pin } from '@quorate/client/api'
-import { giveWay, isReservedBeside, reserveMemory } from '../http/request-budget.ts'
 import type { ClusterPeer, PageOptions } from '../ports.ts'
+import { memoryBySignal, reserveMemory } from '../request-memory.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { approximateBytes } from '../state/recent-list.ts'
 
@@ -13,8 +13,9 @@ async function* budgeted<T extends { readonly pin: Pin }>(
   open: (call: PageOptions) => AsyncIterable<readonly T[]>,
   call: PageOptions = {}
 ): AsyncGenerator<readonly T[]> {
+  const memory = call.signal && memoryBySignal.get(call.signal)
   // This list is probably long too, and a hundred first pages would be much garbage.
-  if (isReservedBeside('list', call.signal)) await reserveMemory('list', call.signal)
+  if (memory?.isReservedBeside('list') === true) await reserveMemory('list', call.signal)
   let [bytes, rest] = [0, call]
   for (;;) {
     let waiting: Promise<void> | undefined
@@ -24,7 +25,7 @@ async function* budgeted<T extends { readonly pin: Pin }>(
       waiting?.catch(() => undefined)
       if (waiting !== undefined) break
       yield page
-      await giveWay(call.signal)
+      await memory?.giveWay(call.signal!)
       if (bytes <= SHORT_LIST_BYTES && page.length > 0)
         rest = { ...call, after: idOfCid(cidToBytes(page.at(-1)!.pin.cid)) }
     }

@@ -9,6 +9,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Backoff, pause } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError } from '@quorate/client/api'
+import { memoryBySignal, type RequestMemory, type Reservation } from '../request-memory.ts'
 import { limitGarbageInSteps } from './garbage-limit.ts'
 
 const MIB = 1024 * 1024
@@ -31,12 +32,8 @@ const PAUSE_MS = { pausing: 300, working: 30 } as const
 /** What a request holds is counted in steps of this size. */
 const STEP_BYTES = 64 * 1024
 
-/**
- * The memory for which a request of an owner waits. `upload` is for the block that an upload is filling, and `fastUpload` for those on their way to the
- * disks. `list` is for a long list, and is mostly its garbage.
- */
-const RESERVED_BYTES = { upload: MIB, fastUpload: 10 * MIB, list: 11 * MIB } as const
-export type Reservation = keyof typeof RESERVED_BYTES
+/** That of a list is mostly its garbage. */
+const RESERVED_BYTES: Readonly<Record<Reservation, number>> = { upload: MIB, fastUpload: 10 * MIB, list: 11 * MIB }
 
 interface Account {
   /** For messages. Empty for the operators. */
@@ -45,7 +42,7 @@ interface Account {
   bytes: number
 }
 
-const shares = new WeakMap<IncomingMessage | AbortSignal, RequestShare>()
+const shares = new WeakMap<IncomingMessage, RequestShare>()
 
 export class RequestBudget {
   maxBytes = 256 * MIB
@@ -159,7 +156,7 @@ const refusalOf = ({ name, bytes }: Account): ApiError =>
   )
 
 /** What one request holds in memory. */
-export class RequestShare {
+export class RequestShare implements RequestMemory {
   readonly #budget: RequestBudget
   readonly account: Account
   readonly response: ServerResponse
@@ -176,12 +173,6 @@ export class RequestShare {
     this.response = response
   }
 
-  /**
-   * Counts memory that stays in use until the request ends. A request of the operators waits for it. That of an owner cannot, because all that wait
-   * might need each other's memory.
-   *
-   * @throws {ApiError} `too-large` if the request would not fit even alone, otherwise `rate-limited`
-   */
   hold(more: number, signal: AbortSignal): Promise<unknown> | undefined {
     this.#uncounted += more
     if (this.#uncounted < STEP_BYTES) return undefined
@@ -198,7 +189,6 @@ export class RequestShare {
     return this.giveWay(signal)
   }
 
-  /** Call it before each piece of work. It returns a pause if the request is a large one of an owner, and the peer is overloaded. */
   giveWay(signal: AbortSignal): Promise<unknown> | undefined {
     if (this.#budget.lateMs < LATE_MS || this.bytes <= REQUEST_BYTES || this.account.name === '') return undefined
     const nowMs = performance.now()
@@ -206,11 +196,14 @@ export class RequestShare {
     return pause(PAUSE_MS.pausing, signal).then(() => (this.#worksUntilMs = performance.now() + PAUSE_MS.working))
   }
 
-  /** Waits for memory that a request needs once, before it goes on. The operators' requests are not delayed. */
   reserve(kind: Reservation, signal: AbortSignal): Promise<void> | undefined {
     return this.account.name === '' || this.reserved.has(kind)
       ? undefined
       : this.#wait(RESERVED_BYTES[kind], signal, kind)
+  }
+
+  isReservedBeside(kind: Reservation): boolean {
+    return this.account.shares.values().some(({ reserved }) => reserved.has(kind))
   }
 
   /** Returns undefined if the memory is free. */
@@ -237,22 +230,6 @@ export const requestBudget: RequestBudget = new RequestBudget()
 /** Lets the operations of a request find its share by their signal. @returns undefined if the request is not counted */
 export function linkShare(request: IncomingMessage, signal: AbortSignal): RequestShare | undefined {
   const share = shares.get(request)
-  if (share !== undefined) shares.set(signal, share)
+  if (share !== undefined) memoryBySignal.set(signal, share)
   return share
 }
-
-/** `RequestShare.reserve` for the request that has this signal, if there is one. */
-export const reserveMemory = (kind: Reservation, signal: AbortSignal | undefined): Promise<void> | undefined =>
-  signal && shares.get(signal)?.reserve(kind, signal)
-
-/** Whether another request of the same account has such a reservation. */
-export const isReservedBeside = (kind: Reservation, signal: AbortSignal | undefined): boolean =>
-  (signal && shares.get(signal))?.account.shares.values().some(({ reserved }) => reserved.has(kind)) === true
-
-/** `RequestShare.giveWay` for the request that has this signal, if there is one. */
-export const giveWay = (signal: AbortSignal | undefined): Promise<unknown> | undefined =>
-  signal && shares.get(signal)?.giveWay(signal)
-
-/** `RequestShare.hold` for the request that has this signal, if there is one. */
-export const holdMemory = (bytes: number, signal: AbortSignal | undefined): Promise<unknown> | undefined =>
-  signal && shares.get(signal)?.hold(bytes, signal)

@@ -6,10 +6,9 @@ import { type Discard, type IpfsConnector, IpfsRequestError, type PinRoot } from
 import type { KeptLookUp, Pins } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { DISCARD_MS } from '../rpc/schemas.ts'
 import type { LocalPinTracker } from '../tracker/tracker.ts'
 
-/** A node reads all its pins before it deletes anything. */
-export const DISCARD_MS = 3_600_000
 /** How often, and after which pause, a member tries again if its tracker, an upload or a running pin still has a root. */
 const ATTEMPTS = 4
 const RETRY_MS = 500

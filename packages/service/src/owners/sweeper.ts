@@ -3,24 +3,24 @@
  * The leader does this for the leftovers in the log. Every server does it for the blocks of refused uploads that it is given.
  */
 
-import { type AbortOptions, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Discard, PinRoot } from '@quorate/ipfs'
 import type { OwnerLog } from '../consensus/owner-log.ts'
 import type { Member, Members } from '../ports.ts'
-import { MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../rpc/schemas.ts'
+import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../rpc/schemas.ts'
 import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../state/owned-content.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import type { StoredOwner } from '../state/stored-owner.ts'
-import { DISCARD_MS, type DiscardAt, type Discarded } from './discard.ts'
+import type { DiscardAt, Discarded } from './discard.ts'
 
 /** The shortest pause between two rounds. It also lets the holders end the upload whose blocks are to be discarded. */
 const LOOK_MS = 500
 /** A round reads all pins on every member, so the pause after it is this many times as long as the round. */
 const PAUSE_FACTOR = 3
 const LONGEST_PAUSE_MS = 10_000
-/** How often the members are asked again about content that one of them could not delete. */
-const RECHECK_MS = 10 * 60_000
+/** The pause before the members are asked again about content that one of them could not delete. It doubles each time. */
+const RECHECK_MS = { first: 2000, longest: 10 * 60_000 } as const
 /** A member that only stores cannot delay a round for longer. */
 const STORING_MS = 30_000
 const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
@@ -56,6 +56,7 @@ export class Sweeper extends LoopWorker {
   readonly #queue: Queued[] = []
   /** By `performance.now()`. */
   #recheckAtMs = 0
+  #rechecks = 0
   /** The members that were alive at the last recheck. */
   #alive = ''
 
@@ -91,7 +92,13 @@ export class Sweeper extends LoopWorker {
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
     const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
     if (!isDue && this.#queue.length === 0) return
-    if (isRecheck) [this.#recheckAtMs, this.#alive] = [performance.now() + RECHECK_MS, alive.join()]
+    if (isRecheck) {
+      // A member that has just returned may not be ready yet.
+      this.#planRecheck(alive.join() === this.#alive ? this.#rechecks + 1 : 0)
+      this.#alive = alive.join()
+    }
+    // So that the large uploads of one owner do not delay the others.
+    this.#queue.sort((a, b) => a.blocks.length - b.blocks.length)
     const taken: Queued[] = []
     for (let room = MAX_DISCARDED_BLOCKS; room >= (this.#queue[0]?.blocks.length ?? Infinity); ) {
       room -= this.#queue[0]!.blocks.length
@@ -109,6 +116,7 @@ export class Sweeper extends LoopWorker {
       const remaining = new Set(answers.flatMap((answer) => answer.remaining))
       const swept = due.map((found, at) => ({ ...found, remains: remaining.has(at) }))
       const changed = swept.filter(({ remains, bytes }) => !remains || bytes > 0)
+      if (changed.some(({ remains }) => remains)) this.#planRecheck(0)
       for (const [owner, own] of Map.groupBy(changed, ({ owner }) => owner))
         if (state.owners.all.has(owner)) await log.sweep(owner, own, call)
       this.activity.advance(due.length - remaining.size)
@@ -116,6 +124,11 @@ export class Sweeper extends LoopWorker {
     } finally {
       for (const { resolve } of taken) resolve(canDelete)
     }
+  }
+
+  #planRecheck(count: number): void {
+    this.#rechecks = count
+    this.#recheckAtMs = performance.now() + backoffMs(RECHECK_MS.first, RECHECK_MS.longest, count)
   }
 
   /** A member that cannot delete must not block an owner. Its leftovers then stay in the log without their bytes. */

@@ -375,6 +375,8 @@ export const MAX_ROOTS = 512
 export const MAX_DISCARDED_BLOCKS = 12_000
 export const MAX_DISCARDED_ROOTS = 2048
 export const MAX_SPARED_ROOTS = 6000
+/** The time limit of such a request. A node reads all its pins before it deletes anything. */
+export const DISCARD_MS = 3_600_000
 
 export const pinMode = z.enum(['recursive', 'direct'])
 export const roots = z.array(z.object({ cid, mode: pinMode })).max(MAX_ROOTS)

@@ -2,12 +2,12 @@
 
 import { randomUUID } from 'node:crypto'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { BoundedMap, errorMessage } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
 import { multihashKey, packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
-import type { PinMode } from '../../types.ts'
+import type { PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { type Calls, directCalls } from './calls.ts'
 import type { ArgumentsOf } from './channel.ts'
@@ -41,6 +41,8 @@ const DEFAULT_LIMITS: EmbeddedLimits = {
 const WORKERS_TIMEOUT_MS = 5000
 
 /** How the worker answers `pinLsMany`. Other letters mean that there is no pin. */
+const MAX_SPARED = 50_000
+
 const modeLetters: { readonly [letter: string]: PinMode | undefined } = { r: 'recursive', d: 'direct' }
 
 /**
@@ -51,6 +53,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
   const limits = { ...DEFAULT_LIMITS, ...given }
   const thread = new NodeThread(init, logger, limits.ipfsRequestTimeoutMs)
   const direct = directMethods(thread)
+  const spared = new BoundedMap<string, PinRoot>(MAX_SPARED)
   const connector: IpfsConnector & EmbeddedFeatures = {
     ...direct,
     network: direct,
@@ -110,7 +113,11 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     cat: (cid, options) => thread.read('cat', [cid], options),
     repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
-    discard: (content, options) => thread.call('discard', [content], { signal: options?.signal }),
+    discard: (content, options) =>
+      thread.call('discard', [{ ...content, spared: [...content.spared, ...spared.values()] }], {
+        signal: options?.signal
+      }),
+    spare: (root) => void spared.set(`${root.mode} ${root.cid}`, root),
     wipe: (blocks, { isComplete, signal }) => thread.call('wipe', [isComplete], { signal, upload: keysOf(blocks) }),
     async openSearch(block) {
       const id = randomUUID()

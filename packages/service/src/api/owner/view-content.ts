@@ -15,7 +15,6 @@ import {
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
 import { clusterClock } from '../../cluster-clock.ts'
-import { holdMemory, reserveMemory } from '../../http/request-budget.ts'
 import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../../owners/arrived-blocks.ts'
 import { MAX_BLOCKS, measureDag } from '../../owners/measure.ts'
 import { refuseCopies } from '../../owners/owner-request.ts'
@@ -24,6 +23,7 @@ import { NoRoomError, type Room, type Rooms } from '../../owners/room.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { type Copies, worse } from '../../pins/upload/copies.ts'
 import type { AddCall, ClusterPeer, ContentApi, OwnedContent, OwnerRequest, UploadKeeper } from '../../ports.ts'
+import { holdMemory, reserveMemory } from '../../request-memory.ts'
 
 /** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
 const UNPINNED_MS = 3_600_000

@@ -14,7 +14,6 @@ import {
   type SizedPin
 } from '@quorate/client/api'
 import { clusterClock } from '../../cluster-clock.ts'
-import { holdMemory, reserveMemory } from '../../http/request-budget.ts'
 import { resolveCounting } from '../../owners/resolve-counting.ts'
 import type {
   OwnedPin,
@@ -26,6 +25,7 @@ import type {
   TrashEntry,
   WarnOptions
 } from '../../ports.ts'
+import { holdMemory, reserveMemory } from '../../request-memory.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
 import { approximateBytes } from '../../state/recent-list.ts'

@@ -72,6 +72,7 @@ export async function storeBlock(
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal })
   try {
     if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal })
+    else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
   } finally {
     stored.release()
   }

@@ -10,7 +10,7 @@ import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer }
 import { refusalOr } from '../../http/authenticate.ts'
 import { codeOf, failureTrailer } from '../../http/error-response.ts'
 import { mayBeForwarded } from '../../http/forwarded.ts'
-import { holdMemory } from '../../http/request-budget.ts'
+import { holdMemory } from '../../request-memory.ts'
 
 const CHUNK_BYTES = 32 * 1024
 

@@ -19,8 +19,8 @@ import {
   routes
 } from '@quorate/client/api'
 import { peerFor, refusalOr } from '../../../http/authenticate.ts'
-import { holdMemory } from '../../../http/request-budget.ts'
 import type { ClusterPeer } from '../../../ports.ts'
+import { holdMemory } from '../../../request-memory.ts'
 import { withRootWarning } from '../../pin-warning.ts'
 import { type Call, headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'

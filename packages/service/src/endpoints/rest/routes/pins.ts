@@ -2,8 +2,8 @@
 
 import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
 import { peerFor, type Sender } from '../../../http/authenticate.ts'
-import { reserveMemory } from '../../../http/request-budget.ts'
 import type { ClusterPeer, PinsApi } from '../../../ports.ts'
+import { reserveMemory } from '../../../request-memory.ts'
 import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
 import { withWarning } from '../../pin-warning.ts'
 import type { RouteServer } from '../route-server.ts'
