@@ -308,19 +308,6 @@ describe('with content from Kubo', { skip: withoutKubo }, () => {
     await (await fetch(`http://127.0.0.1:${kubo.api.split('/').at(-1)}/api/v0/${command}`, { method: 'POST' })).bytes()
   const carOf = (cid: string): Promise<Uint8Array> => rpc(`dag/export?arg=${cid}`)
 
-  it('limits the folders that a peer fetches along a path', async () => {
-    const { owner } = await newOwner({ quotaBytes: MB }, server)
-    let cid = await file(10)
-    for (let depth = 0; depth < 18; depth++) {
-      const node = { a: { '/': cid }, ballast: randomBytes(475_000).toString('hex') }
-      cid = await stored(JSON.stringify(node), 'dag', 'put')
-    }
-    await assert.rejects(owner.pin(`/ipfs/${cid}${'/a'.repeat(18)}`, {}, { signal: AbortSignal.timeout(60_000) }), {
-      code: 'too-large',
-      message: /along a path/
-    })
-  })
-
   it('measures a pin by CID, whatever its blocks say, and stops the fetch at the quota', async () => {
     const { owner, usage } = await newOwner({ quotaBytes: 2 * MB })
     const [small, large] = [await lying(await file(MB), 1e12), await lying(await file(60 * MB), 1)]

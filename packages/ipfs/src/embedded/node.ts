@@ -494,7 +494,7 @@ export class EmbeddedNode {
     this.#blocks.pace.noteUse()
     return cids.map((packed) => {
       const cid = unpackCid(packed)
-      this.#garbage.touch(cid)
+      this.#garbage.touchForRead(cid)
       return this.#blocks.locate(cid)
     })
   }
@@ -613,7 +613,7 @@ export class EmbeddedNode {
     if (inline !== undefined) return inline
     assertHashKnown(cid)
     this.#blocks.pace.noteUse()
-    this.#garbage.touch(cid)
+    this.#garbage.touchForRead(cid)
     // On a listed disk each read waits for another thread, and in the pool several can wait at once.
     const [found] =
       this.#blocks.packs.listed.length > 0

@@ -110,8 +110,7 @@ export class Sweeper extends LoopWorker {
       if (due.length + taken.length === 0) return
       this.activity.begin('removed pins deleted')
       const content = { roots: due.map(rootOf), blocks: taken.flatMap(({ blocks }) => blocks), spared }
-      const asked = members.list().filter(({ status }) => status !== 'left')
-      const answers = await Promise.all(asked.map((member) => this.#ask(member, content, call)))
+      const answers = await Promise.all(members.list().map((member) => this.#ask(member, content, call)))
       canDelete = answers.some((answer) => answer.canDelete)
       const remaining = new Set(answers.flatMap((answer) => answer.remaining))
       const swept = due.map((found, at) => ({ ...found, remains: remaining.has(at) }))

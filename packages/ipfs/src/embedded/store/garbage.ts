@@ -74,6 +74,7 @@ export class Garbage {
   readonly #one = new Semaphore(1)
   /** Of the current pass. Undefined if none runs. */
   #marks: Marks | undefined
+  #isDiscarding = false
 
   constructor(components: GarbageComponents, init: GarbageInit) {
     this.#init = init
@@ -115,6 +116,11 @@ export class Garbage {
    */
   touch(cid: CID): void {
     this.#marks?.add(blockKey(cid))
+  }
+
+  /** The same for a read. `discard` ignores it, because whoever keeps reading a block could otherwise keep it here. */
+  touchForRead(cid: CID): void {
+    if (!this.#isDiscarding) this.touch(cid)
   }
 
   /**
@@ -202,9 +208,11 @@ export class Garbage {
         delete: (permit) => blocks.sweep(permit, signal, { has: (key) => listed.has(fingerprintOf(salt, key)) }),
         onMarked: (key, pin, stage) => (stage !== 'running' || spared.has(pin)) && unneeded.delete(key)
       }
+      this.#isDiscarding = true
       for await (const _multihash of this.#passes(deletion, signal));
       return roots.flatMap(({ cid }, at) => (unneeded.has(blockKey(cid)) && blocks.has(cid) ? at : []))
     } finally {
+      this.#isDiscarding = false
       done()
     }
   }

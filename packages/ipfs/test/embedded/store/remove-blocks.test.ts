@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
 import type { PinOwner } from '../../../src/connector.ts'
-import { collect, node, randomBlock, streamOf } from '../../blocks.ts'
+import { collect, multihashOf, node, randomBlock, streamOf } from '../../blocks.ts'
 import { embeddedNode } from '../embedded-node.ts'
 
 const { connector, remove } = await embeddedNode()
@@ -56,4 +56,27 @@ it('removes nothing while the wanted pins are not known', async () => {
   })
   await assert.rejects(embedded.removeBlocks!([block.cid]), /no leader/)
   assert.ok((await listed()).includes(block.cid))
+})
+
+it('discards only the listed content, also while it is read, and reports a root that an upload still has', async () => {
+  const [pinned, spared, read, loose, other, uploading] = Array.from({ length: 6 }, () => randomBlock())
+  const [root, sparedRoot] = [node([pinned!, spared!, read!]), node([spared!])]
+  const blocks = [pinned!, spared!, read!, loose!, other!, uploading!, root, sparedRoot]
+  ;(await connector.putBlocks(streamOf(blocks))).release()
+  const upload = await connector.putBlocks(streamOf([uploading!]))
+  await connector.pin(pinned!.cid, { mode: 'recursive' })
+  own(async function* () {
+    await connector.getBlock(read!.cid)
+    yield []
+  })
+  const rootOf = ({ cid }: { cid: string }) => ({ cid, mode: 'recursive' as const })
+  const roots = [root, pinned!, uploading!].map(rootOf)
+  const content = { roots, blocks: [Buffer.from(multihashOf(loose!.cid), 'hex')], spared: [rootOf(sparedRoot)] }
+  assert.deepEqual(await connector.embedded!.discard!(content), [2])
+  const left = (await listed()).map(multihashOf)
+  assert.deepEqual(
+    blocks.filter(({ cid }) => !left.includes(multihashOf(cid))),
+    [read, loose, root]
+  )
+  upload.release()
 })
