@@ -1,7 +1,7 @@
 /** Lets an operation count its memory for the request that it serves, which it knows only by its signal. `http/request-budget.ts` does the counting. */
 
-/** `upload` is for the block that an upload is filling, and `fastUpload` for those on their way to the disks. `list` is for a long list. */
-export type Reservation = 'upload' | 'fastUpload' | 'list'
+/** `upload` is for the block that an upload is filling, and the next two for those on their way to the disks. `list` is for a long list. */
+export type Reservation = 'upload' | 'fastUpload' | 'smallBlocks' | 'list'
 
 /** The methods return undefined if the request may go on at once. */
 export interface RequestMemory {

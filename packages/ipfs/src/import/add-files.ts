@@ -13,7 +13,7 @@ import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
 /** Each is a pin of its own, and is kept in memory until the upload is complete. */
 const MAX_TOP_ENTRIES = 100_000
 /** A few bytes of an upload may make a block, so this many blocks are one piece of work for `threadTurns`. */
-const BLOCKS_PER_TURN = 64
+const BLOCKS_PER_TURN = 128
 
 export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>

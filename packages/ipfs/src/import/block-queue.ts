@@ -6,7 +6,7 @@ import type { IpfsBlock } from '../connector.ts'
 /** Limit of blocks that wait for the IPFS node. Reading the upload pauses when it is reached. */
 const QUEUE_BYTES = 512 * 1024
 /** The memory of a block besides its bytes. */
-const BLOCK_BYTES = 512
+const BLOCK_BYTES = 256
 
 export class BlockQueue implements AsyncIterable<IpfsBlock> {
   readonly #blocks: IpfsBlock[] = []

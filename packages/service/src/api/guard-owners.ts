@@ -8,6 +8,8 @@ import { approximateBytes } from '../state/recent-list.ts'
 
 const SHORT_LIST_BYTES = 128 * 1024
 
+const bytesOf = ({ name, metadata, origins }: Pin): number => 400 + approximateBytes([name, metadata, origins])
+
 /** While a list waits, its source is closed. Otherwise it would keep its pages, and on a client one of the calls that a server accepts. */
 async function* budgeted<T extends { readonly pin: Pin }>(
   open: (call: PageOptions) => AsyncIterable<readonly T[]>,
@@ -20,7 +22,7 @@ async function* budgeted<T extends { readonly pin: Pin }>(
   for (;;) {
     let waiting: Promise<void> | undefined
     for await (const page of open(rest)) {
-      if (bytes <= SHORT_LIST_BYTES) bytes += approximateBytes(page)
+      for (let at = 0; at < page.length && bytes <= SHORT_LIST_BYTES; at++) bytes += bytesOf(page[at]!.pin)
       waiting = bytes > SHORT_LIST_BYTES ? reserveMemory('list', call.signal) : undefined
       waiting?.catch(() => undefined)
       if (waiting !== undefined) break

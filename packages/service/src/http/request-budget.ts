@@ -33,7 +33,12 @@ const PAUSE_MS = { pausing: 300, working: 30 } as const
 const STEP_BYTES = 64 * 1024
 
 /** That of a list is mostly its garbage. */
-const RESERVED_BYTES: Readonly<Record<Reservation, number>> = { upload: MIB, fastUpload: 10 * MIB, list: 11 * MIB }
+const RESERVED_BYTES: Readonly<Record<Reservation, number>> = {
+  upload: MIB,
+  fastUpload: 10 * MIB,
+  smallBlocks: 10 * MIB,
+  list: 11 * MIB
+}
 
 interface Account {
   /** For messages. Empty for the operators. */
@@ -120,7 +125,8 @@ export class RequestBudget {
     const nowMs = performance.now()
     this.lateMs = (this.lateMs + nowMs - this.#lookedAtMs - LOOK_MS) / 2
     this.#lookedAtMs = nowMs
-    if (this.#bytes > this.maxBytes / 16) limitGarbageInSteps()
+    // Early collections take time, so they begin only when the process has become large.
+    if (this.#bytes > this.maxBytes / 16 && process.memoryUsage.rss() > 1.5 * this.maxBytes) limitGarbageInSteps()
     this.#dropUnread()
   }
 
@@ -197,9 +203,9 @@ export class RequestShare implements RequestMemory {
   }
 
   reserve(kind: Reservation, signal: AbortSignal): Promise<void> | undefined {
-    return this.account.name === '' || this.reserved.has(kind)
-      ? undefined
-      : this.#wait(RESERVED_BYTES[kind], signal, kind)
+    if (this.account.name === '' || this.reserved.has(kind)) return undefined
+    const bodyBytes = kind === 'fastUpload' ? Number(this.response.req.headers['content-length']) : 0
+    return this.#wait(Math.min(RESERVED_BYTES[kind], bodyBytes || Infinity), signal, kind)
   }
 
   isReservedBeside(kind: Reservation): boolean {
@@ -215,7 +221,7 @@ export class RequestShare implements RequestMemory {
       return true
     }
     const repeat = async (): Promise<void> => {
-      const backoff = new Backoff(5, LOOK_MS)
+      const backoff = new Backoff(2, LOOK_MS / 2)
       do {
         await backoff.wait(signal)
         signal.throwIfAborted()

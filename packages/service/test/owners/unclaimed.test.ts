@@ -15,12 +15,13 @@ const DAG_JSON = 0x0129
 const owner = { name: 'blog', quotaBytes: 1e6, bytes: 0 } as Owner
 
 it('remembers a large block among many small ones', () => {
-  const arrived = new ArrivedBlocks()
-  const [first, last] = [parseCid(randomBlock().cid), parseCid(randomBlock().cid)]
+  const arrived = new ArrivedBlocks(true)
+  const [first, last] = [randomBlock().cid, randomBlock().cid]
+  const small = randomBlock().cid
   arrived.add(first, 1e6)
-  for (let at = 0; at < MAX_LISTED_BLOCKS; at++) arrived.add({ multihash: { bytes: Buffer.from(`${at}`) } } as never, 1)
+  for (let at = 0; at < MAX_LISTED_BLOCKS; at++) arrived.add(small, 1)
   arrived.add(last, 2e6)
-  arrived.reach(last)
+  arrived.reach(parseCid(last))
   assert.ok(arrived.unclaimed(false).blocks.length < MAX_LISTED_BLOCKS)
   assert.deepEqual(
     [false, true].map((mayBeClaimed) => Math.floor(arrived.unclaimed(mayBeClaimed).bytes / 1e6)),

@@ -22,7 +22,7 @@ const CHUNK_BYTES = 1024 * 1024
 const CHUNK_ITEMS = 512
 const SMALL_BLOCK_BYTES = 32 * 1024
 /** The estimated size of an item without its bytes. */
-const ITEM_BYTES = 768
+const ITEM_BYTES = 512
 
 /** Created once, because creating an error takes longer than most calls. */
 const CALL_ENDED = new Error('the call has ended')

@@ -32,12 +32,13 @@ const ROOTS_AT_ONCE = 32
 /** An upload remembers the lengths of this many blocks without links. Further ones are read again. */
 const MAX_KNOWN_LEAVES = MAX_LISTED_BLOCKS
 /** The memory for a block while it is in those lists, and for each further one. */
-const BLOCK_MEMORY = { listed: 300, further: 32 } as const
+const BLOCK_MEMORY = { listed: 300, further: 48 } as const
 /** A link with a hash has at least this many bytes, so a DAG within the quota cannot have more blocks than such links fit into it. */
 const LINK_BYTES = 24
 /** Roots have no link. */
 const MAX_FREE_BLOCKS = 10_000
 const MANY_BLOCKS = 512
+const SMALL_BLOCK_BYTES = 16 * 1024
 
 export interface OwnerContentComponents {
   /** As the operators see it. */
@@ -64,7 +65,7 @@ export function ownerContent(
       refuseOptions(options)
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
-      const keeper = new OwnerUpload(parts, room, options.noPin, { ...call, warn })
+      const keeper = new OwnerUpload(parts, room, options, { ...call, warn })
       // The cluster has all blocks of an upload, so its origins have no use.
       yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, keeper })
     },
@@ -73,7 +74,7 @@ export function ownerContent(
       async putBlock(block, isPinned, call = {}) {
         refuseFollower()
         using room = await rooms.open(owner, call)
-        const upload = new OwnerUpload(parts, room, !isPinned, call)
+        const upload = new OwnerUpload(parts, room, { noPin: !isPinned, format: 'unixfs' }, call)
         await upload.admit(block)
         const stored = await connector.putBlocks(ReadableStream.from([block]), call)
         try {
@@ -157,14 +158,20 @@ class OwnerUpload implements UploadKeeper {
   /** Of all roots so far. */
   #measuredBytes = 0
   #measuredBlocks = 0
-  readonly #arrived = new ArrivedBlocks()
+  readonly #arrived: ArrivedBlocks
   /** False until a claim is sent, and again if the only one was refused. */
   #mayBeClaimed = false
 
-  constructor(parts: OwnerContentComponents, room: Room, isUnpinned: boolean, { pinRoot, signal, warn }: AddCall) {
+  constructor(
+    parts: OwnerContentComponents,
+    room: Room,
+    { noPin, format }: Pick<AddOptions, 'noPin' | 'format'>,
+    { pinRoot, signal, warn }: AddCall
+  ) {
     this.#parts = parts
     this.#room = room
-    this.#isUnpinned = isUnpinned
+    this.#isUnpinned = noPin
+    this.#arrived = new ArrivedBlocks(format === 'car')
     this.#pinRoot = pinRoot
     this.#warn = warn
     this.#call = signal === undefined ? {} : { signal }
@@ -189,11 +196,16 @@ class OwnerUpload implements UploadKeeper {
     if (owner.quotaBytes > 0 && linkBytes > Math.max(owner.quotaBytes, owner.bytes))
       throw new NoRoomError(owner, linkBytes, 0)
     // Few bytes may make many blocks, and each of them takes time and memory on its way.
-    if (this.#blocks.size === MANY_BLOCKS) await reserveMemory('fastUpload', this.#call.signal)
-    await holdMemory(BLOCK_MEMORY[this.#blocks.size > MAX_LISTED_BLOCKS ? 'further' : 'listed'], this.#call.signal)
+    if (this.#blocks.size === MANY_BLOCKS && this.#room.bytes < MANY_BLOCKS * SMALL_BLOCK_BYTES)
+      await reserveMemory('smallBlocks', this.#call.signal)
+    const waiting = holdMemory(
+      BLOCK_MEMORY[this.#blocks.size > MAX_LISTED_BLOCKS ? 'further' : 'listed'],
+      this.#call.signal
+    )
+    if (waiting !== undefined) await waiting
     if (this.#leaves.size < MAX_KNOWN_LEAVES && !mayHaveLinks(cid, bytes)) this.#leaves.set(packCid(cid), bytes.length)
     await this.#room.take(bytes.length, () => this.#isStored(text))
-    this.#arrived.add(cid, bytes.length)
+    this.#arrived.add(text, bytes.length)
   }
 
   async keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined> {
