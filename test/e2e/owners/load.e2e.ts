@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
+import { connect } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { pause } from '@quorate/base'
 import { createClient, type QuorateClient } from '@quorate/client'
@@ -241,4 +243,24 @@ it('counts names and folders for the size of an upload URL', async () => {
   assert.match(`${status} ${text}`, /^413 .*takes 1000 bytes of files, and 18384 with their names/)
   assert.equal((await admin.owner('form')).bytes, 0)
   assert.equal((await send(2)).status, 200)
+})
+
+it('does not use up an upload URL while its owner has too many requests', async (t) => {
+  const { token, owner } = await newOwner('busy', MB, leader)
+  const { url } = await owner.uploadUrl()
+  const head = `POST /add HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\nContent-Length: 9\r\nContent-Type: ${form([]).type}\r\n\r\n`
+  const sockets = Array.from({ length: 128 }, () =>
+    connect(leader.ports.rest, '127.0.0.1').on('error', () => undefined)
+  )
+  const close = (): void => {
+    for (const socket of sockets) socket.destroy()
+  }
+  t.after(close)
+  const send = async () => (await fetch(url, { method: 'POST', body: 'a file' })).status
+  for (const socket of sockets) socket.write(head)
+  // Each upload is answered after a second, although its body has not arrived.
+  await Promise.all(sockets.map((socket) => once(socket, 'data')))
+  assert.equal(await send(), 429)
+  close()
+  await until('the URL is taken', async () => (await send()) === 200)
 })

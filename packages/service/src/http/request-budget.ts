@@ -85,7 +85,7 @@ export class RequestBudget {
     response.once('close', () => {
       this.count(share, -share.bytes)
       account.shares.delete(share)
-      if (account.shares.size === 0) this.#accounts.delete(account.name)
+      if (account.shares.size === 0 && this.#accounts.get(account.name) === account) this.#accounts.delete(account.name)
     })
   }
 

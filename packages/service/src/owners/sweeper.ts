@@ -91,7 +91,11 @@ export class Sweeper extends LoopWorker {
       owners.some(({ leftovers }) => leftovers > 0) &&
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
     const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
-    if (!isDue && this.#queue.length === 0) return
+    if (!isDue && this.#queue.length === 0) {
+      // For example, this server has lost the lead in the middle of a round.
+      if (this.status().state === 'failing') this.activity.finish()
+      return
+    }
     if (isRecheck) {
       // A member that has just returned may not be ready yet.
       this.#planRecheck(alive.join() === this.#alive ? this.#rechecks + 1 : 0)

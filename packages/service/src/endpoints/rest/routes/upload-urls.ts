@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import {
   type AddedOutput,
   ApiError,
+  accessTokenId,
   BadRequestError,
   blockFramesType,
   encodeLine,
@@ -67,12 +68,17 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
   server.raw(routes.upload, async ({ params, query, signal: gone }, { raw }, reply) => {
     const ended = new AbortController()
     const signal = AbortSignal.any([gone, ended.signal])
+    const admit = ({ owner }: StoredToken): void =>
+      requestBudget.begin(owner === undefined ? 'upload URLs' : `the owner ${owner}`, reply.raw)
     try {
+      // A busy peer refuses before the URL is used up, unless it has not heard of the URL yet.
+      const known = tokens.get(accessTokenId(params.name))
+      if (known?.upload !== undefined) admit(known)
       const record = await tokens.spend(params.name, { signal })
       if (record?.upload === undefined)
         throw new UnauthorizedError('unauthorized: this upload URL is wrong, was used, or has ended')
       const sender = senderFor(record, tokens)
-      requestBudget.begin(record.owner === undefined ? 'upload URLs' : `the owner ${record.owner}`, reply.raw)
+      admit(record)
       rememberSender(raw, sender)
       abortWithToken(raw, reply.raw, ended)
       const parts = isForm(raw)
