@@ -104,7 +104,8 @@ for (const [route, swap] of Object.entries({
       assert.deepEqual(await allocationsOf(peer, 'linearizable'), new Set([next]))
       assert.deepEqual(await Array.fromAsync(peer.client.statusAll(), ({ cid }) => cid), [next])
       assert.deepEqual((await peer.client.searchPins({ name: 'site' })).pins.length, 1)
-      assert.equal((await peer.client.statusCount()).pins, 1)
+      // A client hears the number of pins from its server a moment later.
+      await until('one pin is counted', async () => (await peer.client.statusCount()).pins === 1)
       for (const { status } of Object.values((await peer.client.status(old)).peerMap)) assert.equal(status, 'unpinned')
       for (const method of ['allocation', 'unpin', 'protect'] as const)
         await assert.rejects(peer.client[method](old), { code: 'pin-not-found' })
