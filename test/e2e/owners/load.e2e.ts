@@ -109,7 +109,9 @@ describe('heavy requests on each route', () => {
     const statuses = new Map<number, number>()
     for (const { name, api, requests, count } of loadsFor({ cid, removed, label: 'www', key }, cids)) {
       const sent = []
-      for (let at = 0; at < count; at++) {
+      // To save time in CI, only the lists of pins get all their requests there.
+      const isFull = tier === 'release' || ['allocations', 'pin/ls', 'list'].includes(name)
+      for (let at = 0; at < (isFull ? count : Math.max(requests.length, count / 5)); at++) {
         for (const { ports } of [leader, client]) {
           const request = requests[at % requests.length]!
           const url =
@@ -121,7 +123,7 @@ describe('heavy requests on each route', () => {
       try {
         // Some requests wait for memory, or for content. They are ended after a while.
         const ended = new AbortController()
-        await Promise.race([Promise.all(sent.map(({ status }) => status)), pause(1500, ended.signal)])
+        await Promise.race([Promise.all(sent.map(({ status }) => status)), pause(isFull ? 1500 : 500, ended.signal)])
         ended.abort()
         for (const { daemon } of count < 30 ? [] : [leader, client]) {
           const second = createClient({ baseUrl: daemon.api, token: other.token })
@@ -136,7 +138,10 @@ describe('heavy requests on each route', () => {
       }
       for (const { status } of sent) statuses.set(await status, (statuses.get(await status) ?? 0) + 1)
     }
-    assert.ok(statuses.get(200)! > 2000, `few requests have reached their routes: ${[...statuses]}`)
+    assert.ok(
+      statuses.get(200)! > (tier === 'release' ? 2000 : 400),
+      `few requests have reached their routes: ${[...statuses]}`
+    )
     assert.equal(await termOf(), term)
     for (const [at, { daemon }] of sites.entries()) {
       const [peak, growth] = [await peakBytesOf(daemon), (await folderBytes(daemon.folder)) - sizesBefore[at]!]
