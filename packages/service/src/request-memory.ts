@@ -6,8 +6,8 @@ export type Reservation = 'upload' | 'fastUpload' | 'smallBlocks' | 'list'
 /** The methods return undefined if the request may go on at once. */
 export interface RequestMemory {
   /**
-   * Counts memory that stays in use until the request ends. A request of the operators waits for it. That of an owner cannot, because all that wait
-   * might need each other's memory.
+   * Counts memory that stays in use until the request ends. If the memory is not free, a request of the operators waits. A request of an owner is
+   * refused, because several growing requests could otherwise wait for each other forever.
    *
    * @throws {ApiError} `too-large` if the request would not fit even alone, otherwise `rate-limited`
    */

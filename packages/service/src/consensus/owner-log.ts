@@ -125,7 +125,7 @@ export class OwnerLog {
     return this.#parts.consensus.hasSuperseded()
   }
 
-  /** Records what has become of leftovers. Without any, it only begins to count those of the owner. */
+  /** Records which leftovers the members have deleted. The first call for an owner also starts the counting, so the list may be empty. */
   async sweep(owner: string, swept: readonly SweptLeftover[], call: AbortOptions = {}): Promise<void> {
     for (let at = 0; at === 0 || at < swept.length; at += SWEPT_AT_ONCE)
       await this.#commit({ kind: 'owner-sweep', owner, swept: swept.slice(at, at + SWEPT_AT_ONCE) }, call)

@@ -32,7 +32,7 @@ const PAUSE_MS = { pausing: 300, working: 30 } as const
 /** What a request holds is counted in steps of this size. */
 const STEP_BYTES = 64 * 1024
 
-/** That of a list is mostly its garbage. */
+/** The size of each reservation. Most of the memory for a list is garbage that V8 has not collected yet. */
 const RESERVED_BYTES: Readonly<Record<Reservation, number>> = {
   upload: MIB,
   fastUpload: 10 * MIB,
@@ -53,7 +53,7 @@ export class RequestBudget {
   maxBytes = 256 * MIB
   readonly #operators: Account = { name: '', shares: new Set(), bytes: 0 }
   readonly #accounts = new Map<string, Account>()
-  /** Of all accounts but that of the operators. */
+  /** The bytes that all owners and upload URLs use together. */
   #bytes = 0
   #timer: NodeJS.Timeout | undefined
   #lookedAtMs = 0

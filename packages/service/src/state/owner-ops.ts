@@ -36,7 +36,7 @@ export type OwnerOperation = { readonly owner: string } & (
 
 export interface SweptLeftover {
   readonly cid: CidString
-  /** That of the leftover. A later one of the same CID stays. */
+  /** The log index of the leftover. If the CID has a newer leftover by now, the command does not change it. */
   readonly index: number
   /** A member still has the content, so the leftover stays without its bytes. */
   readonly remains: boolean

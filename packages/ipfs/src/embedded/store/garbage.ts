@@ -118,7 +118,7 @@ export class Garbage {
     this.#marks?.add(blockKey(cid))
   }
 
-  /** The same for a read. `discard` ignores it, because whoever keeps reading a block could otherwise keep it here. */
+  /** Like `touch`, for a block that is only read. It does nothing during `discard`, because a reader could otherwise prevent the deletion. */
   touchForRead(cid: CID): void {
     if (!this.#isDiscarding) this.touch(cid)
   }

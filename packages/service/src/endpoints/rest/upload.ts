@@ -20,7 +20,7 @@ const MAX_PATH_BYTES = 4096
 /** The request is paused while this many bytes, or this many chunks, wait for the parser. */
 const BUFFER_BYTES = 128 * 1024
 const BUFFER_CHUNKS = 256
-/** A smaller upload needs no memory besides that of any request. */
+/** An upload up to this size fits into the memory that the budget counts for every request. */
 const SMALL_BYTES = 256 * 1024
 /** An upload is fast if this much arrives within a second. */
 const FAST_BYTES = 2 * 1024 * 1024
