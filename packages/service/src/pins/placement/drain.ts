@@ -118,6 +118,8 @@ async function* finish(
     if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
     // This comes last, because a pin may be removed while it moves.
     await handOver.passRemoved((isSafe) => (isSafe ? removed-- : stuckRemoved++), call)
+    // The peer may have removed a copy after it was counted. That pin is then not among the moved ones.
+    if (leftCopies > 0 && last.stuck === 0) leftCopies = await keptCopies(call)
     if (moved.size === 0 || stuckPins > 0) return
     // The peer removes the copies that have waited for a check at its next attempt.
     for (let untilMs = performance.now() + STUCK_AFTER_MS; leftCopies > 0 && performance.now() < untilMs; ) {

@@ -100,6 +100,25 @@ describe('a peer is drained', () => {
     assert.deepEqual([reports.slice(0, 3), reports.at(-1)], [[1, 1, 1], 0])
   })
 
+  it('when it removes its last copy between two questions of one count', async (context) => {
+    let [nowMs, kept] = [0, 1]
+    context.mock.method(performance, 'now', () => nowMs)
+    const parts: DrainComponents = {
+      members,
+      pins: { async *list() {} },
+      keptCopies: async () => kept,
+      async *statuses() {
+        kept = 0
+        const peerMap = { a: { status: 'remote' }, b: { status: 'pinned' } }
+        yield [{ cid: 'moved', allocations: ['b'], peerMap } as unknown as GlobalPinInfo]
+      },
+      handOver: { countRemoved: async () => 0, confirmPins: async () => undefined, passRemoved: async () => undefined }
+    }
+    let last: DrainProgress | undefined
+    for await (last of watchDrain(parts, 'a', {})) nowMs += 11_000
+    assert.deepEqual(last, { allocated: 0, kept: 0, stuck: 0 })
+  })
+
   it('never, if no other peer can store a pin that was moved', async (context) => {
     const reports = await drain(context, ['b'], { a: 'unpin_queued', b: 'pin_error' })
     assert.deepEqual(reports.at(-1), { allocated: 0, kept: 1, stuck: 1 })
