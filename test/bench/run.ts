@@ -10,7 +10,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { labNames, runLabBench } from '../lab/bench/run.ts'
+import { HOUR_NAME, labNames, runLabBench } from '../lab/bench/run.ts'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
@@ -130,8 +130,9 @@ const groups = new Map<string, readonly string[]>([
   ['lab', labNames]
 ])
 const names = values.only?.split(',').flatMap((name) => groups.get(name) ?? name) ?? known
-const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${known.join(', ')}`)
+const unknown = names.find((name) => name !== HOUR_NAME && !known.includes(name))
+if (unknown !== undefined)
+  refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${HOUR_NAME}, ${known.join(', ')}`)
 buildPrograms()
 await runColdBench(names, init)
 for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)

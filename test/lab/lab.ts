@@ -34,14 +34,15 @@ const ipfs = outsideProgram('ipfs')
 export const skipWithoutLab = async (): Promise<string | false> =>
   go.skip || ipfs.skip || (await skipWithoutFirewall()) || (await skipWithoutTun())
 
-/** The gateway of all hosts, which have the addresses 44.1.0.1, 44.2.0.1, and so on. The servers and routers are in 80.0.0.0/5. */
+/** The gateway of all hosts, which have the addresses 44.1.0.1, 44.2.0.1, and so on. The servers and routers are in 80.0.0.0/4 and 96.0.0.0/6. */
 const CORE = '44.0.0.1'
 
 /** Every packet from or to a host passes the device `wire` once. */
 const CORE_SETUP = [
   'ip tuntap add dev wire mode tun vnet_hdr',
   'ip link set wire up txqueuelen 10000',
-  'ip route add local 80.0.0.0/5 dev lo',
+  'ip route add local 80.0.0.0/4 dev lo',
+  'ip route add local 96.0.0.0/6 dev lo',
   'ip route add default dev wire table 7',
   `ip rule add priority 10 to ${CORE} lookup local`,
   'ip rule add priority 20 iif eth0 lookup 7',
@@ -55,7 +56,7 @@ const CORE_SETUP = [
 ].join(' && ')
 
 export interface LabInit {
-  /** From 30 to 1750. A fifth are dead, two of fifteen are slow, and a tenth come and go. */
+  /** From 30 to 5000. A fifth are dead, two of fifteen are slow, and a tenth come and go. */
   readonly servers: number
   /** @default `QUORATE_SEED`, or 1 */
   readonly seed?: number
@@ -80,6 +81,12 @@ export interface ProviderRecord {
   readonly server: string
   readonly provider: string
   /** The public addresses of the provider that the server knows. */
+  readonly multiaddrs: readonly string[]
+}
+
+/** One of the 20 servers that are closest to the ID of a peer. */
+export interface Neighbour extends Pick<Server, 'kind'> {
+  /** The addresses of the peer that the server knows. */
   readonly multiaddrs: readonly string[]
 }
 
@@ -111,6 +118,10 @@ export interface LabPeer {
   readonly address: string
   /** Starts the daemon, and waits until it serves. */
   start(): Promise<Running>
+  /** The peer ID of its IPFS node. The daemon must run. */
+  nodeId(): Promise<string>
+  /** Gives a peer with `nat: 'open'` another public address, and tells neither the peer nor the servers. */
+  move(): Promise<void>
 }
 
 export class Lab {
@@ -121,12 +132,14 @@ export class Lab {
   readonly bootstrap: readonly string[]
   /** The host of the Go program. */
   readonly #core: Host
+  readonly #program: string
   readonly #hosts: Host[] = []
   #addressCount = 0
 
-  private constructor(bed: Bed, core: Host, { servers, routers }: World) {
+  private constructor(bed: Bed, core: Host, program: string, { servers, routers }: World) {
     this.bed = bed
     this.#core = core
+    this.#program = program
     this.servers = servers
     this.routers = routers
     this.bootstrap = [...this.multiaddrsOf('good').slice(0, 3), ...this.multiaddrsOf('dead').slice(0, 1)]
@@ -139,7 +152,7 @@ export class Lab {
       const core = await bed.host('core', { internet: `${CORE}/8` })
       await core.run(CORE_SETUP)
       await core.start(`${quote(program)} -servers ${servers} -seed ${seed}`).logged('The lab is ready')
-      return new Lab(bed, core, await ask<World>(core, 'world'))
+      return new Lab(bed, core, program, await ask<World>(core, 'world'))
     } catch (error) {
       await bed.close()
       throw error
@@ -171,7 +184,17 @@ export class Lab {
       if (!this.#hosts.includes(host)) this.#hosts.push(host)
       return host.start('quorate-service daemon').ready()
     }
-    return { host, address: outer.address, start }
+    const nodeId = async (): Promise<string> =>
+      (await host.json<{ ipfs: { id: string } }>('http://127.0.0.1:9094/id')).ipfs.id
+    const move = async (): Promise<void> => {
+      const { internet } = this.#nextInterface()
+      peer.address = internet.split('/')[0]!
+      await outer.run(`ip address flush dev eth0 && ip address add ${internet} dev eth0`)
+      await outer.run(`nft add rule ip router arriving ip daddr ${peer.address} tcp dport 4001 dnat to 10.0.0.2:4001`)
+      await this.#connect(outer)
+    }
+    const peer = { host, address: outer.address, start, nodeId, move }
+    return peer
   }
 
   /**
@@ -209,6 +232,25 @@ export class Lab {
 
   providerRecords(cid: string): Promise<ProviderRecord[]> {
     return ask(this.#core, `providers/${cid}`)
+  }
+
+  async neighboursOf(peer: LabPeer): Promise<Neighbour[]> {
+    return await ask(this.#core, `neighbours/${await peer.nodeId()}`)
+  }
+
+  /** The multihashes whose providers a host has looked up, in hexadecimal. */
+  lookedUp({ address }: { readonly address: string }): Promise<string[]> {
+    return ask(this.#core, `looked-up/${address}`)
+  }
+
+  /**
+   * Lets a new client of go-libp2p on this host find the provider of each CID, and connect to it within a minute.
+   *
+   * @returns the reason for each CID that has failed
+   */
+  async resolve(host: Host, cids: readonly string[]): Promise<Record<string, string>> {
+    const command = `${quote(this.#program)} -read ${this.bootstrap.join(',')} ${cids.join(' ')}`
+    return JSON.parse(await host.run(command, { timeoutMs: 60_000 + 5_000 * cids.length })) as Record<string, string>
   }
 
   /** The peer IDs of the servers that were sent a record of this name, such as `k51…`. */

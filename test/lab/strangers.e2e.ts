@@ -48,9 +48,9 @@ describe('in a DHT of 100 servers', { skip: await skipWithoutLab(), concurrency:
 
     it('accepts a connection after it has announced its content', async () => {
       assert.ok((await lab.traffic(peer)).announcedKeys > 0, 'The peer has announced nothing')
-      const { ipfs } = await peer.host.json<{ ipfs: { id: string } }>('http://127.0.0.1:9094/id')
+      const id = await peer.nodeId()
       const caller = await lab.kubo('caller', { Bootstrap: [] })
-      assert.match(await caller.run(`ipfs ping -n 1 /ip4/${peer.address}/tcp/4001/p2p/${ipfs.id}`), /Pong received/)
+      assert.match(await caller.run(`ipfs ping -n 1 /ip4/${peer.address}/tcp/4001/p2p/${id}`), /Pong received/)
     })
   })
 

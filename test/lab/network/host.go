@@ -69,6 +69,9 @@ func (s *server) start(seen *observations) {
 				if kind == pb.Message_ADD_PROVIDER {
 					t.keys[key] = true
 				}
+				if kind == pb.Message_GET_PROVIDERS {
+					t.questions[key]++
+				}
 			})
 		}),
 	))

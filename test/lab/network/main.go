@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 )
 
 func main() {
@@ -18,7 +19,12 @@ func main() {
 	seed := flag.Uint64("seed", 1, "decides the keys, delays, faults and routing tables of the servers")
 	device := flag.String("device", "wire", "the TUN device to which the kernel routes all packets")
 	socket := flag.String("socket", "lab.sock", "the Unix socket for tests")
+	bootstrap := flag.String("read", "", "run no servers, but find the CIDs in the arguments through these bootstrap nodes, with commas between them")
 	flag.Parse()
+	if *bootstrap != "" {
+		readAll(strings.Split(*bootstrap, ","), flag.Args())
+		return
+	}
 	if *count < minServers || *count > maxServers {
 		log.Fatalf("-servers must be from %d to %d, not %d", minServers, maxServers, *count)
 	}
@@ -52,6 +58,8 @@ func main() {
 	answer("/providers/{argument}", func(cid string) (any, error) { return providersOf(servers, cid) })
 	answer("/name/{argument}", func(name string) (any, error) { return holdersOfName(servers, name) })
 	answerForHost("/traffic/{argument}", func(host netip.Addr) any { return seen.trafficOf(host) })
+	answer("/neighbours/{argument}", func(id string) (any, error) { return neighboursOf(servers, id) })
+	answerForHost("/looked-up/{argument}", func(host netip.Addr) any { return seen.lookedUpBy(host) })
 	answerForHost("/cut/{argument}", func(host netip.Addr) any { wire.setCut(host, true); return nil })
 	answerForHost("/restore/{argument}", func(host netip.Addr) any { wire.setCut(host, false); return nil })
 

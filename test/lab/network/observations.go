@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/hex"
 	"maps"
 	"net/netip"
 	"sync"
@@ -17,6 +18,8 @@ type traffic struct {
 	AnnouncedKeys   int            `json:"announcedKeys"`
 	RouterRequests  int            `json:"routerRequests"`
 	keys            map[string]bool
+	// For each key, the number of requests for its providers.
+	questions map[string]int
 }
 
 type observations struct {
@@ -32,7 +35,7 @@ func (o *observations) note(host netip.Addr, change func(*traffic)) {
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	if o.hosts[host] == nil {
-		o.hosts[host] = &traffic{Requests: map[string]int{}, keys: map[string]bool{}}
+		o.hosts[host] = &traffic{Requests: map[string]int{}, keys: map[string]bool{}, questions: map[string]int{}}
 	}
 	change(o.hosts[host])
 }
@@ -44,4 +47,17 @@ func (o *observations) trafficOf(host netip.Addr) (copied traffic) {
 		copied.AnnouncedKeys = len(t.keys)
 	})
 	return copied
+}
+
+// lookedUpBy returns the multihashes whose providers the host has looked up. The few requests that confirm a batch of records do not count.
+func (o *observations) lookedUpBy(host netip.Addr) []string {
+	keys := []string{}
+	o.note(host, func(t *traffic) {
+		for key, count := range t.questions {
+			if count > 5 {
+				keys = append(keys, hex.EncodeToString([]byte(key)))
+			}
+		}
+	})
+	return keys
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,8 +24,8 @@ import (
 
 const (
 	minServers = 30
-	// Each server has a /16 of its own in 80.0.0.0/5, because Kubo takes only a few peers from one /16.
-	maxServers = 1750
+	// Each server has a /16 of its own from 80.0.0.0 to 99.249.0.0, because Kubo takes only a few peers from one /16.
+	maxServers = 5000
 )
 
 type server struct {
@@ -149,6 +150,34 @@ func providersOf(servers []*server, text string) ([]providerRecord, error) {
 		}
 	}
 	return records, nil
+}
+
+// neighbour is one of the servers that are closest to the ID of a peer.
+type neighbour struct {
+	Kind string `json:"kind"`
+	// The addresses of the peer that the server knows.
+	Multiaddrs []multiaddr.Multiaddr `json:"multiaddrs"`
+}
+
+// neighboursOf reads the peer stores of the 20 closest servers, which refreshes nothing in them.
+func neighboursOf(servers []*server, text string) ([]neighbour, error) {
+	id, err := peer.Decode(text)
+	if err != nil {
+		return nil, err
+	}
+	position := kbucket.ConvertPeerID(id)
+	sorted := slices.SortedFunc(slices.Values(servers), func(a, b *server) int {
+		return slices.Compare(kbucket.Xor(a.position, position), kbucket.Xor(b.position, position))
+	})
+	neighbours := []neighbour{}
+	for _, s := range sorted[:amino.DefaultBucketSize] {
+		known := []multiaddr.Multiaddr{}
+		if s.dht != nil {
+			known = append(known, s.dht.Host().Peerstore().Addrs(id)...)
+		}
+		neighbours = append(neighbours, neighbour{s.Kind, known})
+	}
+	return neighbours, nil
 }
 
 // holdersOfName returns the servers that were sent a record of an IPNS name.

@@ -1,10 +1,6 @@
 /** The command that measures the model test: it plants each bug in turn, and searches with fresh seeds. `docs/design/testing.md` describes it. */
 
-import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { cpSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../../tools/build-programs.ts'
 import { sharedItems, stopItems } from '../items.ts'
@@ -12,6 +8,7 @@ import { isFailure, type Result, Runner } from '../runner.ts'
 import { formatScript, parseScript } from '../script.ts'
 import { runSeeds } from '../seeds.ts'
 import { BUGS } from './patches.ts'
+import { buildWith } from './plant.ts'
 
 /** A busy machine can cause these verdicts without any bug, so they never count. */
 const INCONCLUSIVE = ['error', 'no-cluster', 'refused', 'stuck', 'not-fetched', 'not-followed', 'mirror-behind']
@@ -33,26 +30,7 @@ for (const name of names)
   if (!Object.hasOwn(BUGS, name))
     throw new Error(`There is no bug "${name}". Choose from ${Object.keys(BUGS).join(', ')}`)
 
-const root = fileURLToPath(new URL('../../..', import.meta.url))
 const open = new Set<Runner>()
-
-/** @returns the folder of the programs */
-function buildWith(name: string): string {
-  const folder = join(root, 'node_modules/.cache/quorate-planted')
-  const preload = new URL('./planting-build.ts', import.meta.url).href
-  const words = [
-    '--conditions=quorate-source',
-    '--import',
-    preload,
-    join(root, 'packages/quorate/build.ts'),
-    join(folder, 'dist')
-  ]
-  const env = { ...process.env, QUORATE_PLANTED_BUG: name }
-  if (spawnSync(process.execPath, words, { env, stdio: 'inherit' }).status !== 0)
-    throw new Error(`The bug ${name} could not be planted`)
-  cpSync(join(root, 'packages/quorate/package.json'), join(folder, 'package.json'))
-  return join(folder, 'dist')
-}
 
 /** Runs work on clusters of these programs. */
 async function withRunners<T>(programs: string, count: number, work: (runners: Runner[]) => Promise<T>): Promise<T> {
@@ -95,7 +73,7 @@ function search(programs: string, limitMs: number): Promise<Finding | undefined>
 
 /** A finding counts only if its steps do not fail without the bug too. Otherwise the search goes on for the rest of its time. */
 async function measure(name: string, soundPrograms: string): Promise<Finding | undefined> {
-  const programs = buildWith(name)
+  const programs = buildWith(BUGS[name]!)
   const limitMs = 60_000 * Number(values.minutes)
   for (let usedMs = 0; usedMs < limitMs; ) {
     const finding = await search(programs, limitMs - usedMs)
@@ -113,7 +91,9 @@ async function measure(name: string, soundPrograms: string): Promise<Finding | u
 
 /** Runs the steps of `--script` with a bug. */
 async function replay(name: string, script: string): Promise<void> {
-  const { verdict, message } = await withRunners(buildWith(name), 1, ([runner]) => runner!.run(parseScript(script)))
+  const { verdict, message } = await withRunners(buildWith(BUGS[name]!), 1, ([runner]) =>
+    runner!.run(parseScript(script))
+  )
   console.log(`${name}: ${verdict}. ${message}`)
 }
 

@@ -3,15 +3,18 @@
  * are there. `planting-build.ts` applies a patch while it builds the programs, so the sources contain no trace of them.
  */
 
-export interface Bug {
-  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate'
-  /** Whether it does harm only if two things happen at the same time. */
-  readonly isRace: boolean
+export interface Patch {
   /** From the root of the repository. */
   readonly file: string
   /** A part of one line. It must occur exactly once in the file. */
   readonly text: string
   readonly replacement: string
+}
+
+export interface Bug extends Patch {
+  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate'
+  /** Whether it does harm only if two things happen at the same time. */
+  readonly isRace: boolean
 }
 
 const bug = (area: Bug['area'], file: string, text: string, replacement: string): Bug => {
@@ -160,7 +163,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
 }
 
 /** @throws unless the text of the bug is in the source exactly once */
-export function applyBug(source: string, { file, text, replacement }: Bug): string {
+export function applyBug(source: string, { file, text, replacement }: Patch): string {
   const found = source.split(text).length - 1
   if (found !== 1) throw new Error(`${file} has the text of a planted bug ${found} times, and not once:\n${text}`)
   return source.replace(text, () => replacement)

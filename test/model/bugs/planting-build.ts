@@ -1,12 +1,12 @@
 /**
- * Plants the bug that `QUORATE_PLANTED_BUG` names while `packages/quorate/build.ts` runs. `measure.ts` preloads this file into that process, where it
+ * Plants the bug that `QUORATE_PLANTED_BUG` describes while `packages/quorate/build.ts` runs. `plant.ts` preloads this file into that process, where it
  * stands in for the package `esbuild`, and adds a plugin that patches one source file.
  */
 
 import { readFileSync } from 'node:fs'
 import { createRequire, registerHooks } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import { applyBug, BUGS } from './patches.ts'
+import { applyBug, type Patch } from './patches.ts'
 
 const BUILD = new URL('../../../packages/quorate/build.ts', import.meta.url).href
 
@@ -22,8 +22,7 @@ registerHooks({
 })
 
 export async function build(options: { readonly plugins: readonly object[] }): Promise<unknown> {
-  const bug = BUGS[process.env.QUORATE_PLANTED_BUG ?? '']
-  if (bug === undefined) throw new Error(`There is no bug "${process.env.QUORATE_PLANTED_BUG}"`)
+  const bug = JSON.parse(process.env.QUORATE_PLANTED_BUG!) as Patch
   const patched = fileURLToPath(new URL(`../../../${bug.file}`, import.meta.url))
   let isPlanted = false
   const setup = ({ onLoad }: PluginBuild): void =>

@@ -7,6 +7,7 @@
  */
 
 import { noise } from '@chainsafe/libp2p-noise'
+import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
@@ -46,6 +47,13 @@ export interface HostInit {
   readonly outerAddress: () => Multiaddr | undefined
   /** True if this address belongs to a trusted node or a remote node. */
   readonly isSource: (address: Multiaddr) => boolean
+}
+
+/** Options for a second host that only dials, under a new ID. It sees the DHT as a stranger does, and obeys the same guard and limits. */
+export async function strangerOptions({ guard, limits, isSource }: HostInit): Promise<Libp2pOptions> {
+  const privateKey = await generateKeyPair('Ed25519')
+  const own = { network: 'public', privateKey, listenMultiaddrs: [], outerAddress: () => undefined } as const
+  return { ...(await hostOptions({ ...own, guard, limits, isSource })), services: {}, start: true }
 }
 
 /** Returns options for `createLibp2p`. Loads the DHT library only for a public network. */

@@ -34,7 +34,7 @@ import type { ServedBlocks } from './exchange/served-blocks.ts'
 import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
-import { hostOptions } from './network-config.ts'
+import { type HostInit, hostOptions, strangerOptions } from './network-config.ts'
 import { NodeDirectory } from './node-directory.ts'
 import { AutoNat } from './reach/autonat.ts'
 import { PublicAddresses } from './reach/public-addresses.ts'
@@ -89,6 +89,7 @@ interface PublicParts {
   readonly addresses: AddressGuard
   readonly dials: DialGuard
   readonly announceMultiaddrs: readonly string[]
+  readonly hostInit: HostInit
 }
 
 /** How one pin gets the blocks that the sources lack. */
@@ -270,25 +271,25 @@ export class Network {
     })
     const privateKey = await loadOrCreateIdentity(init.folder, components.logger)
     const port = new SharedPort()
-    const libp2p = await createLibp2p(
-      await hostOptions({
-        network: init.network,
-        privateKey,
-        port,
-        listenMultiaddrs: init.listenMultiaddrs,
-        announceMultiaddrs,
-        certificate: init.certificate,
-        guard: dials,
-        limits,
-        outerAddress: () => (network === undefined ? undefined : network.#own?.confirmed),
-        isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
-      })
-    )
+    const hostInit: HostInit = {
+      network: init.network,
+      privateKey,
+      port,
+      listenMultiaddrs: init.listenMultiaddrs,
+      announceMultiaddrs,
+      certificate: init.certificate,
+      guard: dials,
+      limits,
+      outerAddress: () => (network === undefined ? undefined : network.#own?.confirmed),
+      isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
+    }
+    const libp2p = await createLibp2p(await hostOptions(hostInit))
     const routing = isPublic
       ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
       : undefined
     const host = { limits, port, identity: new TlsIdentity(privateKey) }
-    network = new Network(libp2p, components, host, routing && { routing, addresses, dials, announceMultiaddrs })
+    const publicParts = routing && { routing, addresses, dials, announceMultiaddrs, hostInit }
+    network = new Network(libp2p, components, host, publicParts)
     limits.start(libp2p)
     await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
       // The message of libp2p has stack traces, and advice about its own options.
@@ -380,6 +381,11 @@ export class Network {
       protocol: AMINO_DHT_PROTOCOL,
       addresses: () => this.#announcedAddresses()
     })
+  }
+
+  /** Only for a public node. See `strangerOptions`. The caller stops the host. */
+  async startStranger(): Promise<Libp2p> {
+    return await createLibp2p(await strangerOptions(this.#public!.hostInit))
   }
 
   /** See `BlockClient.usefulWants`. */

@@ -282,6 +282,7 @@ export class EmbeddedNode {
     this.#announcer = new Announcer(
       {
         dht: this.#net.dht,
+        startStranger: () => this.#net.startStranger(),
         content: new AnnouncedContent({
           strategy: announce,
           blocks: this.#blocks,

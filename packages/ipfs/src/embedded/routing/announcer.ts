@@ -6,6 +6,7 @@
  *
  * A node cannot tell a small DHT from a small part of a large one, and servers lose records. The announcer therefore keeps looking up a
  * sample of its own records. It sweeps again if they are missing, if it finds more servers than it has sent them to, or if it has a new address.
+ * Records are of no use without the address of their provider, which `address-upkeep.ts` keeps in the DHT.
  */
 
 import { randomInt } from 'node:crypto'
@@ -14,6 +15,7 @@ import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, Backoff, errorMessage, pause, Tasks } from '@quorate/base'
 import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
 import type { StoredPin } from '../store/pin-store.ts'
+import { AddressUpkeep, type AddressUpkeepComponents } from './address-upkeep.ts'
 import type { AnnouncedContent } from './announced-content.ts'
 import type { DhtClient } from './dht-client.ts'
 import { REPLICATION } from './dht-lookup.ts'
@@ -26,8 +28,10 @@ const SWEEP_INTERVAL_MS = 22 * 60 * 60 * 1000
 const FIRST_RETRY_MS = 5000
 /** Between sweeps that do not help. */
 const LONGEST_SWEEP_PAUSE_MS = 60 * 60 * 1000
-/** A check opens about 50 connections, which is most of the work of an idle node. */
+/** A check opens about 70 connections, which is most of the work of an idle node. */
 const CHECK_INTERVAL_MS = 3 * 60 * 1000
+/** As the specification recommends. Servers forget an address after 15 minutes. */
+const ADDRESS_INTERVAL_MS = 10 * 60 * 1000
 /** While records are missing, or the DHT is small or does not answer. */
 const SHORT_CHECK_PAUSE_MS = 30_000
 /** About 15 MB in each queue. A sweep takes more keys in slices. What new pins have beyond it is left to a sweep. */
@@ -43,9 +47,9 @@ const CHECKED_KEYS = 4
 const NO_ADDRESS =
   'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
 
-export type AnnouncerDht = Pick<DhtClient, 'addresses' | 'closestPeers' | 'addProvider' | 'check'>
+export type AnnouncerDht = AddressUpkeepComponents['dht'] & Pick<DhtClient, 'closestPeers' | 'addProvider' | 'check'>
 
-export interface AnnouncerComponents {
+export interface AnnouncerComponents extends AddressUpkeepComponents {
   readonly dht: AnnouncerDht
   readonly content: Pick<
     AnnouncedContent,
@@ -64,6 +68,8 @@ export interface AnnouncerInit {
   readonly firstRetryMs?: number
   /** The pause between checks while all is well. @default 3 minutes */
   readonly checkIntervalMs?: number
+  /** How often the node tells the servers closest to its ID its addresses. @default 10 minutes */
+  readonly addressIntervalMs?: number
   /** How many regions a sweep works on at a time. @default 4 */
   readonly sweepRegions?: number
   /** @default 50,000 */
@@ -89,6 +95,7 @@ export class Announcer implements BackgroundWorker {
   readonly #checkBackoff: Backoff
   readonly #newKeys: RecordQueue
   readonly #sweptKeys: RecordQueue
+  readonly #addresses: AddressUpkeep
   readonly #unlisted: { readonly pin: StoredPin; readonly rank: number }[] = []
   #listing: Promise<void> | undefined
   #state = NEVER_SWEPT
@@ -116,12 +123,17 @@ export class Announcer implements BackgroundWorker {
     this.#init = {
       firstRetryMs: FIRST_RETRY_MS,
       checkIntervalMs: CHECK_INTERVAL_MS,
+      addressIntervalMs: ADDRESS_INTERVAL_MS,
       sweepRegions: SWEEP_REGIONS,
       keysInMemory: KEYS_IN_MEMORY,
       ...init
     }
     this.#sweepBackoff = new Backoff(this.#init.firstRetryMs, LONGEST_SWEEP_PAUSE_MS)
     this.#checkBackoff = new Backoff(this.#init.firstRetryMs, SHORT_CHECK_PAUSE_MS)
+    this.#addresses = new AddressUpkeep(components, {
+      intervalMs: this.#init.addressIntervalMs,
+      retryMs: 2 * this.#init.firstRetryMs
+    })
     setMaxListeners(0, this.#tasks.signal)
     const shared = { dht: components.dht, firstRetryMs: this.#init.firstRetryMs, signal: this.#tasks.signal }
     this.#newKeys = new RecordQueue({
@@ -356,7 +368,9 @@ export class Announcer implements BackgroundWorker {
   async #keepChecking(): Promise<void> {
     let failures = 0
     while (await this.#tick()) {
-      if (this.#state.sample.length === 0 || !this.#hasAddress || performance.now() < this.#checkAtMs) continue
+      // A server needs a moment to read the addresses from a new connection, so the check waits for the next tick.
+      if (!this.#hasAddress || (await this.#addresses.publishIfDue(this.#tasks.signal))) continue
+      if (this.#state.sample.length === 0 || performance.now() < this.#checkAtMs) continue
       const { startedAtMs } = this.#state
       const before = this.#fault
       this.#checkAtMs = Number.POSITIVE_INFINITY
@@ -388,7 +402,7 @@ export class Announcer implements BackgroundWorker {
     this.#logFailure()
   }
 
-  /** Looks up some of the records, and demands a sweep if they need one. Returns what is wrong, or an empty text. */
+  /** Looks up some of the records and the address, and demands a sweep if they need one. Returns what is wrong, or an empty text. */
   async #check(isSameSweep: () => boolean): Promise<string> {
     const { dht } = this.#components
     const { sample, fewestServers } = this.#state
@@ -400,8 +414,9 @@ export class Announcer implements BackgroundWorker {
     const hasGrown = checks.every(({ named }) => named > fewestServers)
     if ((hasGrown || weak >= checks.length / 2) && isSameSweep()) this.#owe()
     this.#counts = { ...this.#counts, foundRatio: 1 - missing / checks.length }
-    if (missing > 0) this.#checkBackoff.reset()
-    return missing === 0 ? '' : `the DHT lacks ${missing} of the ${checks.length} records that it has looked up`
+    if (missing === 0) return await this.#addresses.check(this.#tasks.signal)
+    this.#checkBackoff.reset()
+    return `the DHT lacks ${missing} of the ${checks.length} records that it has looked up`
   }
 }
 

@@ -4,18 +4,19 @@
  * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md#rpc-messages
  */
 
-import { bytesField, valuesOf, varintField } from '../protobuf.ts'
+import { bytesField, fieldsOf, valuesOf, varintField } from '../protobuf.ts'
 
-const TYPE = { putValue: 0, addProvider: 2, getProviders: 3, findNode: 4 } as const
+const TYPE = { putValue: 0, getValue: 1, addProvider: 2, getProviders: 3, findNode: 4 } as const
 const MESSAGE = { type: 1, key: 2, record: 3, closer: 8, providers: 9 } as const
 const PEER = { id: 1, address: 2 } as const
 const RECORD = { key: 1, value: 2 } as const
 
-/** What exceeds these limits is left out. */
-const MAX_CLOSER = 20
+/** What exceeds these limits is left out. A server names the 20 closest servers, and the peer itself if the key is the ID of one that it knows. */
+const MAX_CLOSER = 21
 const MAX_PROVIDERS = 100
 const MAX_ADDRESSES = 32
 const MAX_FIELD_BYTES = 256
+const MAX_VALUE_BYTES = 10 * 1024
 
 /** A peer as a server has named it. Nothing in it is verified. */
 export interface NamedPeer {
@@ -27,11 +28,15 @@ export interface NamedPeer {
 export interface DhtAnswer {
   readonly closer: readonly NamedPeer[]
   readonly providers: readonly NamedPeer[]
+  /** The value of the record that the server has for the key. It is not verified. */
+  readonly value?: Buffer
 }
 
 export const findNode = (key: Uint8Array): Uint8Array => message(TYPE.findNode, key)
 
 export const getProviders = (key: Uint8Array): Uint8Array => message(TYPE.getProviders, key)
+
+export const getValue = (key: Uint8Array): Uint8Array => message(TYPE.getValue, key)
 
 /** @param provider - from `encodePeer` */
 export const addProvider = (key: Uint8Array, provider: Uint8Array): Uint8Array =>
@@ -45,11 +50,17 @@ export const encodePeer = ({ id, addresses }: NamedPeer): Uint8Array =>
 
 /** The result shares no memory with `bytes`. @throws {MalformedError} */
 export function decodeAnswer(bytes: Uint8Array): DhtAnswer {
+  const [value] = first(bytes, MESSAGE.record, 1).flatMap((record) => first(record, RECORD.value, 1))
   return {
+    ...(value !== undefined && value.length <= MAX_VALUE_BYTES && { value: Buffer.from(value) }),
     closer: first(bytes, MESSAGE.closer, MAX_CLOSER).flatMap(decodePeer),
     providers: first(bytes, MESSAGE.providers, MAX_PROVIDERS).flatMap(decodePeer)
   }
 }
+
+/** The specification lets a server repeat each provider record as an acknowledgement. go-libp2p does not. @throws {MalformedError} */
+export const isEchoedRecord = (bytes: Uint8Array): boolean =>
+  fieldsOf(bytes).find(([number]) => number === MESSAGE.type)?.[1] === TYPE.addProvider
 
 function decodePeer(bytes: Uint8Array): NamedPeer[] {
   const short = (field: number, count: number): Buffer[] =>

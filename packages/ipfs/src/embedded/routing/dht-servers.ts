@@ -10,8 +10,8 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { BoundedMap, ByteWriter, Deadline, orUndefined, Semaphore, untilAborted } from '@quorate/base'
 import * as Digest from 'multiformats/hashes/digest'
 import { lookUp, type Neighbourhood, REPLICATION, type Server, serverOf } from './dht-lookup.ts'
-import { type DhtAnswer, decodeAnswer, findNode, getProviders, type NamedPeer } from './dht-messages.ts'
-import { closestTo } from './key-space.ts'
+import { type DhtAnswer, decodeAnswer, findNode, getProviders, isEchoedRecord, type NamedPeer } from './dht-messages.ts'
+import { closestTo, keyOfMultihash } from './key-space.ts'
 
 const LOOKUP_TIMEOUT_MS = 30_000
 const DIAL_TIMEOUT_MS = 5000
@@ -31,11 +31,19 @@ const DEAD_MS = 5 * 60_000
 
 const ANSWERED = new Error('the request was answered')
 
+/** What a lookup asks each server. */
+interface Question {
+  readonly encode: (key: Uint8Array) => Uint8Array
+  readonly onAnswer: (server: Server, answer: DhtAnswer) => void
+}
+
 const instances = new WeakMap<Libp2p, DhtServers>()
 
 export class DhtServers {
   readonly #libp2p: Libp2p
   readonly #protocol: string
+  /** The ID of this node, which no lookup may dial. */
+  readonly #ownId: Uint8Array
   /** By name. The last one has answered last. */
   readonly #known = new BoundedMap<string, Server>(MAX_REMEMBERED)
   readonly #deadUntilMs = new BoundedMap<string, number>(MAX_REMEMBERED)
@@ -43,9 +51,10 @@ export class DhtServers {
   readonly #dialSlots = new Semaphore(CONCURRENT_DIALS)
   #answeredAtMs = 0
 
-  private constructor(libp2p: Libp2p, protocol: string) {
+  private constructor(libp2p: Libp2p, protocol: string, ownId: Uint8Array = libp2p.peerId.toMultihash().bytes) {
     this.#libp2p = libp2p
     this.#protocol = protocol
+    this.#ownId = ownId
   }
 
   /** All users of a host share one instance, and with it the limit of dials. A host is in only one DHT. */
@@ -55,18 +64,21 @@ export class DhtServers {
     return servers
   }
 
+  /** An instance for a second host of this node. It begins with the servers that this one knows, and what it learns does not come back. */
+  copyFor(libp2p: Libp2p): DhtServers {
+    const copy = new DhtServers(libp2p, this.#protocol, this.#ownId)
+    for (const server of this.#known.values()) if (!this.#isDead(server)) copy.#known.set(server.name, server)
+    return copy
+  }
+
   /** @param key - as it is sent, not hashed. @throws if too few servers answer */
   closest(key: Uint8Array, signal: AbortSignal): Promise<Neighbourhood> {
     return this.#lookUp(key, undefined, signal)
   }
 
-  /** Asks each of the closest servers, and those on the way, for the providers of a block. */
-  askForProviders(
-    multihash: Uint8Array,
-    onAnswer: (server: Server, answer: DhtAnswer) => void,
-    signal: AbortSignal
-  ): Promise<Neighbourhood> {
-    return this.#lookUp(multihash, onAnswer, signal)
+  /** Asks each of the closest servers, and those on the way, about a key. @throws if too few servers answer */
+  askAll(key: Uint8Array, question: Question, signal: AbortSignal): Promise<Neighbourhood> {
+    return this.#lookUp(key, question, signal)
   }
 
   /** Reports a provider again for each server that names it. */
@@ -75,7 +87,8 @@ export class DhtServers {
       const id = orUndefined(() => idOf(peer))
       if (id !== undefined) onProvider({ id, multiaddrs: addressesOf(peer) })
     }
-    await this.#lookUp(multihash, (_server, { providers }) => providers.forEach(report), signal)
+    const onAnswer = (_server: Server, { providers }: DhtAnswer): void => providers.forEach(report)
+    await this.#lookUp(multihash, { encode: getProviders, onAnswer }, signal)
   }
 
   /**
@@ -103,14 +116,17 @@ export class DhtServers {
       for (const message of messages) writer.bytes(message)
       const answers = lpStream(stream, { maxDataLength: MAX_ANSWER_BYTES })
       stream.send(writer.finish())
-      const { closer, providers } = decodeAnswer((await answers.read(options)).subarray())
+      let bytes = (await answers.read(options)).subarray()
+      for (let count = 1; count < messages.length && isEchoedRecord(bytes); count++)
+        bytes = (await answers.read(options)).subarray()
+      const answer = decodeAnswer(bytes)
       // A server that never closes its half would keep the stream, and so the connection, open.
       stream.abort(ANSWERED)
       this.#deadUntilMs.delete(server.name)
       const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
       if (addresses.length > 0) this.#known.set(server.name, { ...server, addresses })
       this.#answeredAtMs = performance.now()
-      return { closer: closer.filter(({ id }) => !id.equals(this.#libp2p.peerId.toMultihash().bytes)), providers }
+      return answer
     } catch (error) {
       stream.abort(error as Error)
       if (deadline.signal.aborted && signal?.aborted !== true) this.#noteDead(server)
@@ -118,15 +134,11 @@ export class DhtServers {
     }
   }
 
-  async #lookUp(
-    key: Uint8Array,
-    onProviders: ((server: Server, answer: DhtAnswer) => void) | undefined,
-    signal: AbortSignal
-  ): Promise<Neighbourhood> {
+  async #lookUp(key: Uint8Array, question: Question | undefined, signal: AbortSignal): Promise<Neighbourhood> {
     const timeout = (): Error => new Error(`a lookup in the DHT did not end within ${LOOKUP_TIMEOUT_MS / 1000} s`)
     using deadline = new Deadline(LOOKUP_TIMEOUT_MS, signal, timeout)
-    const target = serverOf({ id: Buffer.from(key), addresses: [] }).key
-    const isDead = ({ name }: Server): boolean => (this.#deadUntilMs.get(name) ?? 0) > performance.now()
+    const target = keyOfMultihash(key)
+    const isDead = (server: Server): boolean => this.#isDead(server)
     const known = [...this.#known.values()].filter((server) => !isDead(server))
     const connected = (wanted: Connection['direction']): Server[] =>
       this.#libp2p
@@ -145,12 +157,12 @@ export class DhtServers {
         seeds,
         // The request outlasts the lookup, so that the next one knows whether the server is dead.
         ask: async (server) => {
-          const answer = await this.request(server, [(onProviders ? getProviders : findNode)(key)], undefined, true)
-          if (!isOver) onProviders?.(server, answer)
-          return answer
+          const answer = await this.request(server, [(question?.encode ?? findNode)(key)], undefined, true)
+          if (!isOver) question?.onAnswer(server, answer)
+          return { ...answer, closer: answer.closer.filter(({ id }) => !id.equals(this.#ownId)) }
         },
         isDead,
-        asksAll: onProviders !== undefined,
+        asksAll: question !== undefined,
         signal: deadline.signal
       })
       // In a small DHT each server matters, and trying it again costs little.
@@ -198,6 +210,10 @@ export class DhtServers {
       if (this.#answeredAtMs > startMs - DIAL_TIMEOUT_MS) this.#known.delete(server.name)
       throw error
     }
+  }
+
+  #isDead({ name }: Server): boolean {
+    return (this.#deadUntilMs.get(name) ?? 0) > performance.now()
   }
 
   #noteDead({ name }: Server): void {

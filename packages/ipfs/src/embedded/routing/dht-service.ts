@@ -1,5 +1,5 @@
 /**
- * The options of `@libp2p/kad-dht`, which finds the addresses of peers and the records of names. Used by `network-config.ts`.
+ * The options of `@libp2p/kad-dht`, which finds the addresses of peers. Used by `network-config.ts`.
  *
  * The defaults suit a server. A lookup would keep 100 requests open, and the routing table would connect to 1,280 servers to ping them.
  */
@@ -13,21 +13,18 @@ const KEEP_ALIVE_TAG = 'keep-alive-kad-dht'
 /** Loads the library, which a private node does not need. */
 export async function dhtService(guard: DialGuard) {
   const { kadDHT } = await import('@libp2p/kad-dht')
-  const { ipnsSelector } = await import('ipns/selector')
-  const { ipnsValidator } = await import('ipns/validator')
   const create = kadDHT({
     protocol: AMINO_DHT_PROTOCOL,
     // A DHT client sends queries but does not answer them. A node behind a NAT would only slow others down.
     clientMode: true,
     peerInfoMapper: (peer) => ({ ...peer, multiaddrs: peer.multiaddrs.filter((address) => guard.mayAllow(address)) }),
-    validators: { ipns: ipnsValidator },
-    selectors: { ipns: ipnsSelector },
     disjointPaths: 1,
     alpha: 10,
     // By default each dead server makes the limit longer, up to a minute.
     networkDialTimeout: { minTimeout: 5000, maxTimeout: 5000 },
-    // Otherwise every lookup waits for the first lookup of the node's own key. A client has no use for its neighbours.
+    // Otherwise every lookup waits for the first lookup of the node's own key.
     allowQueryWithZeroPeers: true,
+    // The library's lookup of that key waits for every dead server. `address-upkeep.ts` contacts the closest servers instead.
     initialQuerySelfInterval: 3_600_000,
     querySelfInterval: 24 * 3_600_000,
     // At most 4 buckets of 20 servers. The table pings each server that an answer names, unless this queue is full.

@@ -1,32 +1,36 @@
 /** Gets and puts IPNS records (https://specs.ipfs.tech/ipns/ipns-record/) in the DHT and at the routers. Not used in a private network. */
 
-import type { KadDHT } from '@libp2p/kad-dht'
-import { errorMessage, pause } from '@quorate/base'
+import { errorMessage, orUndefined, pause } from '@quorate/base'
+import { ipnsSelector } from 'ipns/selector'
 import { ipnsValidator } from 'ipns/validator'
 import { IpfsRequestError } from '../../errors.ts'
 import { parseName } from '../../name-key.ts'
+import { REPLICATION, type Server } from './dht-lookup.ts'
+import { type DhtAnswer, getValue, putValue } from './dht-messages.ts'
+import type { DhtServers } from './dht-servers.ts'
+import { closestTo, keyOfMultihash } from './key-space.ts'
 import type { NameSender } from './name-sender.ts'
 import type { Router } from './routers.ts'
 
 const LOOKUP_TIMEOUT_MS = 25_000
+/** A lookup ends when this many servers have sent a record, or when all of the closest ones have answered. */
+const QUORUM = 16
 /** After the first record, the others have this time to send a newer one. */
-const LATER_RECORDS_MS = 3000
+const LATER_RECORDS_MS = 5000
 /** The time that a router may take, if the DHT has ended and the work has succeeded without that router. */
 const ROUTER_MS = 1000
 const PUT_TIMEOUT_MS = 60_000
 const MAX_RECORDS = 32
 
 export interface NameRouting {
-  readonly dht: KadDHT
-  readonly sender: NameSender
-  /** A lookup in a DHT without peers waits for one. */
-  readonly hasDhtPeers: () => boolean
+  readonly servers: Pick<DhtServers, 'askAll' | 'request'>
+  readonly sender: Pick<NameSender, 'put'>
   readonly routers: readonly Router[]
 }
 
 const routingKey = (name: string): Uint8Array => Buffer.concat([Buffer.from('/ipns/'), parseName(name).multihash.bytes])
 
-/** Returns the valid records that were found, each once. */
+/** Returns the valid records that were found, each once. Sends the newest one to those of the closest servers that lack it, in the background. */
 export async function getNameRecords(routing: NameRouting, name: string, signal: AbortSignal): Promise<Uint8Array[]> {
   const key = routingKey(name)
   const ended = new AbortController()
@@ -34,29 +38,51 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
   const timer = setTimeout(() => ended.abort(), LOOKUP_TIMEOUT_MS)
   const records = new Map<string, Uint8Array>()
   const first = Promise.withResolvers<void>()
-  const add = async (record: Uint8Array | undefined): Promise<void> => {
-    if (record === undefined || records.size >= MAX_RECORDS) return
+  const quorum = Promise.withResolvers<void>()
+  const add = async (record: Uint8Array | undefined): Promise<boolean> => {
+    if (record === undefined) return false
+    const text = Buffer.from(record).toString('base64')
+    if (records.has(text)) return true
     await ipnsValidator(key, record)
-    records.set(Buffer.from(record).toString('base64'), new Uint8Array(record))
+    if (records.size < MAX_RECORDS) records.set(text, new Uint8Array(record))
     first.resolve()
+    return true
   }
+  const answers: Answered[] = []
   const overDht = async (): Promise<void> => {
-    if (!routing.hasDhtPeers()) return
-    for await (const event of routing.dht.get(key, { signal: lookup })) {
-      const record =
-        event.name === 'VALUE' ? event.value : event.name === 'PEER_RESPONSE' ? event.record?.value : undefined
-      await add(record).catch(() => undefined)
+    const checks: Promise<unknown>[] = []
+    let validCount = 0
+    const onAnswer = (server: Server, { value }: DhtAnswer): void => {
+      answers.push({ ...server, value })
+      const counted = add(value).then((isValid) => isValid && ++validCount >= QUORUM && quorum.resolve())
+      checks.push(counted.catch(() => undefined))
     }
+    await routing.servers.askAll(key, { encode: getValue, onAnswer }, lookup).catch(() => undefined)
+    await Promise.all(checks)
   }
   const asked = routing.routers.map(async (router) => add(await router.getRecord(parseName(name), lookup)))
   const enough = first.promise.then(() => pause(LATER_RECORDS_MS, lookup))
-  const dht = overDht()
+  const dht = Promise.race([overDht(), quorum.promise])
   const withoutRouters = Promise.allSettled([dht, first.promise, pause(ROUTER_MS, lookup)])
   await Promise.race([Promise.allSettled([dht, ...asked]), withoutRouters, enough])
   clearTimeout(timer)
   ended.abort()
   signal.throwIfAborted()
-  return [...records.values()]
+  const found = [...records.values()]
+  if (found.length > 0) correctServers(routing, key, found, answers)
+  return found
+}
+
+/** A server with the value that it has sent. */
+type Answered = Server & { readonly value: Buffer | undefined }
+
+/** https://specs.ipfs.tech/routing/kad-dht/#entry-correction */
+function correctServers({ servers }: NameRouting, key: Uint8Array, records: Uint8Array[], answers: Answered[]): void {
+  const newest = records[orUndefined(() => ipnsSelector(key, records)) ?? -1]
+  if (newest === undefined) return
+  for (const server of closestTo(keyOfMultihash(key), answers, REPLICATION))
+    if (server.value?.equals(newest) !== true)
+      servers.request(server, [putValue(key, newest)], undefined).catch(() => undefined)
 }
 
 /** @throws {IpfsRequestError} if the record is invalid, or if no peer of the DHT and no router has taken it */

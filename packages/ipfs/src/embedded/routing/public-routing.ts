@@ -2,7 +2,6 @@
 
 import { join } from 'node:path'
 import type { Libp2p, PeerInfo } from '@libp2p/interface'
-import type { KadDHT } from '@libp2p/kad-dht'
 import { pause, Tasks } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
 import type { CID } from 'multiformats/cid'
@@ -40,13 +39,11 @@ export class PublicRouting {
     this.#libp2p = libp2p
     this.#http = new GuardedHttp(guard)
     const routers = (init.routers ?? ROUTER_URLS).map((url) => new Router(url, this.#http))
-    const hasDhtPeers = (): boolean => this.dhtPeerCount > 0
     this.#routers = routers
     const servers = DhtServers.of(libp2p, AMINO_DHT_PROTOCOL)
     this.#providers = new Providers({ libp2p, http: this.#http, routers, servers })
-    const { dht } = libp2p.services as { dht: KadDHT }
     const sender = new NameSender(servers, this.#tasks.signal)
-    this.#names = { dht, sender, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
+    this.#names = { servers, sender, routers: routers.filter((router) => router.hasNames) }
     this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
       if (protocols.includes(AMINO_DHT_PROTOCOL) && connection.status === 'open') this.#dhtPeers.add(peerId.toString())

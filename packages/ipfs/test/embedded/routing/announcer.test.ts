@@ -40,10 +40,15 @@ interface Disk {
   saved?: SweepState
 }
 
+/** A host that only dials. */
+const startStranger = (): Promise<Libp2p> =>
+  createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()] })
+
 function start(t: TestContext, dht: AnnouncerDht, disk: Disk, init: Partial<AnnouncerInit> = {}): Announcer {
   const announcer = new Announcer(
     {
       dht,
+      startStranger: dht instanceof SimulatedDht ? async () => ({ stop() {} }) as Libp2p : startStranger,
       content: {
         strategy: disk.strategy ?? 'roots',
         listAll: async (onBlock) => {
@@ -202,6 +207,39 @@ describe('the announcer', { timeout: 120_000 }, () => {
     addProvider.mock.restore()
     await confirmed(announcer)
     dht.assertHas(contents)
+  })
+
+  it('contacts the servers closest to its ID again and again, although no check has found a fault', async (t) => {
+    const dht = new SimulatedDht(100)
+    start(t, dht, { contents: [] }, { addressIntervalMs: 30 })
+    await until('it has contacted them three times', () => dht.publications >= 3)
+  })
+
+  it('contacts them early only if its address changes, or if they have forgotten it', async (t) => {
+    const dht = new SimulatedDht(100)
+    const checks = t.mock.method(dht, 'checkAddresses')
+    await settled(t, dht, { contents: many(3) })
+    await until('it has checked several times', () => checks.mock.callCount() > 3)
+    assert.equal(dht.publications, 1)
+    dht.published = []
+    await until('they know it again', () => dht.published === dht.own)
+
+    const empty = new SimulatedDht(100)
+    start(t, empty, { contents: [] })
+    await until('they know the first address', () => empty.published === empty.own)
+    empty.own = ['/ip4/192.0.2.2/tcp/4001']
+    await until('they know the second one', () => empty.published === empty.own)
+  })
+
+  it('is failing while its records are found, but its address is not', async (t) => {
+    const dht = new SimulatedDht(100)
+    const switchedOff = t.mock.method(dht, 'publishAddresses', async () => true)
+    const announcer = start(t, dht, { contents: many(3) })
+    await until('it fails', () => announcer.health.state === 'failing')
+    assert.equal(announcer.status().detail, 'only 1 of the 16 DHT servers closest to its peer ID know its address')
+    assert.equal(announcer.counts.foundRatio, 1)
+    switchedOff.mock.restore()
+    await confirmed(announcer)
   })
 
   it('sweeps again with a new address, and with another strategy', async (t) => {

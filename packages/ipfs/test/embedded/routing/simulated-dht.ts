@@ -31,6 +31,9 @@ export class SimulatedDht implements AnnouncerDht {
   readonly dead = new Set<string>()
   /** For each server, the address in each of its records. */
   readonly records = new Map<string, Map<string, string>>()
+  /** What the servers closest to the ID of the node know about it. */
+  published: readonly string[] = []
+  publications = 0
   lookups = 0
   calls = 0
   /** All lookups from this number on fail. */
@@ -71,6 +74,17 @@ export class SimulatedDht implements AnnouncerDht {
     const records = this.#recordsOf(multihash)
     const copies = records.filter((address) => address !== undefined).length
     return { named: Math.min(20, this.servers.length), answers: records.length, copies }
+  }
+
+  async publishAddresses(): Promise<boolean> {
+    if (this.lookups >= this.failFrom) throw new Error('no network')
+    this.published = this.own
+    this.publications++
+    return true
+  }
+
+  async checkAddresses(): Promise<RecordCheck> {
+    return { named: 20, answers: 16, copies: this.published === this.own ? 16 : 1 }
   }
 
   /** Whether each live one of the 20 closest servers has the record with today's address, so that every lookup finds it. */

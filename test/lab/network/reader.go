@@ -1,0 +1,78 @@
+// Finds the providers of CIDs as a program on go-libp2p does, and connects to them. It runs on a host of its own.
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	dht "github.com/libp2p/go-libp2p-kad-dht"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
+	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
+	routedhost "github.com/libp2p/go-libp2p/p2p/host/routed"
+)
+
+const (
+	concurrentReaders = 25
+	readLimit         = time.Minute
+)
+
+// readAll prints the reason for each CID that has not led to a connection, as JSON.
+func readAll(bootstrap []string, cids []string) {
+	failures := map[string]string{}
+	var mutex sync.Mutex
+	var readers sync.WaitGroup
+	slots := make(chan bool, concurrentReaders)
+	for _, text := range cids {
+		slots <- true
+		readers.Go(func() {
+			defer func() { <-slots }()
+			if err := read(bootstrap, must(cid.Decode(text))); err != nil {
+				mutex.Lock()
+				defer mutex.Unlock()
+				failures[text] = err.Error()
+			}
+		})
+	}
+	readers.Wait()
+	check(json.NewEncoder(os.Stdout).Encode(failures))
+}
+
+// read uses a new client for each CID, because one that has met the provider needs no lookup of its address.
+func read(bootstrap []string, content cid.Cid) error {
+	ctx, cancel := context.WithTimeout(context.Background(), readLimit)
+	defer cancel()
+	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
+	check(err)
+	bus := eventbus.NewBus()
+	host := must(basichost.NewHost((&server{}).newSwarm(key, bus), &basichost.HostOpts{EventBus: bus}))
+	defer host.Close()
+	host.Start()
+	client := must(dht.New(ctx, host, dht.Mode(dht.ModeClient), dht.DisableAutoRefresh(), dht.QueryFilter(dht.PublicQueryFilter)))
+	defer client.Close()
+	for _, address := range bootstrap {
+		go host.Connect(ctx, *must(peer.AddrInfoFromString(address)))
+	}
+	for client.RoutingTable().Size() == 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	err = errors.New("no provider was found")
+	// The search reports a provider again if a later record has addresses. The routed host looks up those that are missing or do not work.
+	for provider := range client.FindProvidersAsync(ctx, content, 0) {
+		if err = routedhost.Wrap(host, client).Connect(ctx, provider); err == nil {
+			return nil
+		}
+		err = fmt.Errorf("the provider was not reached at %v: %w", provider.Addrs, err)
+	}
+	return err
+}
