@@ -3,7 +3,6 @@
  * stranger learns a CID. A block is missing when every member has said that it lacks it, or has been away for some time.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, type Logger, threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
@@ -14,10 +13,15 @@ import type { Member, Members } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../rpc/schemas.ts'
+import { type Found, firstStep, Question, type Wanted } from './block-question.ts'
 
 /** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250
+/** After this time without a block, `WIDENING` times as many members are asked at once. It adapts to the pace of the members that send. */
+const MIN_PATIENCE_MS = 400
+const MAX_PATIENCE_MS = 2000
+const WIDENING = 4
 const INDIRECT_MS = 10_000
 /** The size of a block is unknown before it is read, so this limits the memory of a request to 32 MiB. */
 const CONCURRENT_READS = 16
@@ -30,14 +34,6 @@ export interface ClusterBlocksComponents {
   /** The ID of a member's IPFS node; undefined if unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly logger: Logger
-}
-
-/** A block after its position in the request. */
-type Found = [at: number, bytes: Uint8Array]
-
-/** An object, because a request may name a block twice. */
-interface Wanted {
-  readonly cid: CID
 }
 
 /** `bytes` is undefined if no member has the block. */
@@ -61,8 +57,8 @@ export class ClusterBlocks {
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that has sent the last block. It probably has the next ones too. */
   #lastSender: PeerIdString | undefined
-  /** The member that a request was waiting for when it gave up. It may hang, so it is asked after the other live members until it answers. */
-  #lastAwaited: PeerIdString | undefined
+  /** The members that have kept a request waiting. They may hang, so each is asked after the other live members until it answers. */
+  readonly #slow = new Set<PeerIdString>()
 
   constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
     this.#parts = components
@@ -97,32 +93,70 @@ export class ClusterBlocks {
     }
   }
 
-  /** Asks each member, and then again those that have failed and are awaited. */
+  /**
+   * Asks one member after the other, and then again those that have failed and are awaited. While no block arrives, more and more members are asked at
+   * the same time, so those that hang cannot hide the others. The first one that sends a block continues alone.
+   */
   async *#takeFromMembers(wanted: Set<Wanted>, isPatient: boolean, signal: AbortSignal): AsyncGenerator<Read> {
-    let open = this.#order().filter(({ id, status }) => isPatient || id === this.#self || status === 'alive')
-    while (wanted.size > 0 && open.length > 0) {
-      const awaited = new Set<PeerIdString>()
-      for (const member of open)
-        if (wanted.size > 0 && (yield* this.#takeFrom(member, wanted, signal))) awaited.add(member.id)
-      open = this.#order().filter(({ id }) => isPatient && awaited.has(id))
-      if (wanted.size > 0 && open.length > 0) await delay(RETRY_MS, undefined, { signal })
-    }
-  }
-
-  /** @returns whether the member has to be asked again */
-  async *#takeFrom(member: Member, wanted: Set<Wanted>, signal: AbortSignal): AsyncGenerator<Read, boolean> {
-    const askedCount = wanted.size
+    const queue = this.#order()
+      .filter(({ id, status }) => isPatient || id === this.#self || status === 'alive')
+      .map(({ id }) => ({ id, notBeforeMs: 0 }))
+    const running = new Set<Question>()
+    let width = 1
+    let patienceMs = MIN_PATIENCE_MS
+    let dueMs = performance.now() + patienceMs
     try {
-      yield* take(wanted, (asked) => this.#ask(member, asked, signal))
-      this.#absences.delete(member.id)
-      if (member.id === this.#lastAwaited) this.#lastAwaited = undefined
-      if (wanted.size < askedCount && member.id !== this.#self) this.#lastSender = member.id
-      return false
-    } catch (error) {
-      if (signal.aborted && member.id !== this.#self) this.#lastAwaited = member.id
-      signal.throwIfAborted()
-      if (wanted.size < askedCount) this.#absences.delete(member.id)
-      return this.#isAwaited(member, error)
+      for (;;) {
+        while (wanted.size > 0 && running.size < width && queue.length > 0) {
+          const { id, notBeforeMs } = queue.shift()!
+          const member = this.#parts.members.list().find((listed) => listed.id === id)
+          if (member !== undefined)
+            running.add(new Question(member, wanted, notBeforeMs, (cids, own) => this.#ask(member, cids, own)))
+        }
+        if (running.size === 0) return
+        const step = await firstStep(running, dueMs, signal)
+        if (step === undefined) {
+          if (wanted.size === 0) return
+          for (const { member } of running) this.#slow.add(member.id)
+          width *= WIDENING
+          dueMs = performance.now() + patienceMs
+          continue
+        }
+        const { question } = step
+        const { member } = question
+        if (step.kind !== 'block') {
+          running.delete(question)
+          this.#slow.delete(member.id)
+          if (step.kind === 'end') this.#absences.delete(member.id)
+          else if (this.#isAwaited(member, step.error) && isPatient)
+            queue.push({ id: member.id, notBeforeMs: performance.now() + RETRY_MS })
+          continue
+        }
+        if (wanted.delete(step.block)) {
+          this.#absences.delete(member.id)
+          this.#slow.delete(member.id)
+          if (member.id !== this.#self) this.#lastSender = member.id
+          for (const other of running) {
+            if (other === question) continue
+            other.cancel()
+            running.delete(other)
+            queue.push({ id: other.member.id, notBeforeMs: 0 })
+          }
+          width = 1
+          // On a slow link, the others would otherwise be asked for each block.
+          patienceMs = Math.min(MAX_PATIENCE_MS, Math.max(patienceMs, 2 * step.tookMs))
+          yield { cid: step.block.cid, bytes: step.bytes }
+          dueMs = performance.now() + patienceMs
+        }
+        question.advance()
+      }
+    } finally {
+      for (const question of running) {
+        question.cancel()
+        // A call to a member that is down may outlast every request. Its absence would then never be noted.
+        if (signal.aborted && question.member.status !== 'alive')
+          this.#isAwaited(question.member, new Error(`it has ${question.member.status}`))
+      }
     }
   }
 
@@ -132,11 +166,11 @@ export class ClusterBlocks {
     const rank = ({ id, status }: Member): number => {
       if (id === this.#self) return ownRank
       if (this.#absences.has(id) || status !== 'alive') return 4
-      if (id === this.#lastAwaited) return 3
+      if (this.#slow.has(id)) return 3
       return id === this.#lastSender ? 1 : 2
     }
     const members = this.#parts.members.list()
-    for (const byPeer of [this.#absences, this.#indirectUntilMs])
+    for (const byPeer of [this.#absences, this.#indirectUntilMs, this.#slow])
       for (const id of byPeer.keys()) if (!members.some((member) => member.id === id)) byPeer.delete(id)
     // A client that holds no pins any more may still have the only copy of one.
     return members.toSorted((a, b) => rank(a) - rank(b) || Number(b.holdsPins) - Number(a.holdsPins))

@@ -6,6 +6,7 @@ import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
+import { codeOf } from '../../http/error-response.ts'
 import type { Pins } from '../../ports.ts'
 import type { NearBlocks } from './near-blocks.ts'
 
@@ -42,12 +43,12 @@ export async function heldBlocks(
   if (!asksServer && (await isPinned(parts, root))) return connector
   if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, near, root, signal)
   if (asksServer && (await isPinned(parts, root))) return connector
-  const first = isInline ? undefined : await near.get(root, signal)
-  if (first !== undefined) return fromMembers(parts, near, root, signal, first)
+  const first = isInline ? undefined : await search(near, root, signal)
+  if (first instanceof Uint8Array) return fromMembers(parts, near, root, signal, first)
   // Another peer may have acknowledged the pin before this one has applied it.
   await parts.pins.refresh('default', { signal })
   if (await isPinned(parts, root)) return connector
-  throw notHeld(root)
+  throw first ?? notHeld(root)
 }
 
 /**
@@ -85,8 +86,8 @@ function fromMembers(
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
     const cid = CID.parse(text)
     if (first !== undefined && cid.equals(root)) return first
-    const sent = isNear && !isRootPinned ? await near.get(cid, signal) : undefined
-    if (sent !== undefined) return sent
+    const sent = isNear && !isRootPinned ? await search(near, cid, signal) : undefined
+    if (sent instanceof Uint8Array) return sent
     if (!isRootPinned) {
       try {
         return await connector.getBlock(text, { signal, isLocal: true })
@@ -96,14 +97,23 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    // This may be the second try. If the first one timed out because a member hangs, `near` now asks another one first.
-    const bytes = await near.get(cid, signal)
-    if (bytes === undefined) throw notHeld(cid)
+    const bytes = sent ?? (await search(near, cid, signal))
+    if (bytes instanceof Error) throw bytes
     isNear = true
     return bytes
   }
   const { embedded } = connector
   return embedded === undefined ? { getBlock } : { getBlock, embedded }
+}
+
+/** @returns the block, or the error for the case that its root is not a pin either */
+async function search(near: NearBlocks, cid: CID, signal: AbortSignal): Promise<Uint8Array | Error> {
+  try {
+    return (await near.get(cid, signal)) ?? notHeld(cid)
+  } catch (error) {
+    if (codeOf(error) !== 'ipfs-timeout') throw error
+    return error as Error
+  }
 }
 
 const notHeld = (cid: CID): ApiError =>

@@ -16,14 +16,20 @@ const CIDS_PER_ROUND = 32
 const MAX_WAITING = 1024
 /** The pause after a round with an unknown CID. So a member gets at most 40 such rounds in a second from this peer. */
 const PAUSE_MS = 100
-/** A member that is down would be awaited for much longer. */
-const ROUND_TIMEOUT_MS = 3000
+/** The longest time without a block. A member that hangs or is down would be awaited for much longer. */
+const ROUND_TIMEOUT_MS = 5000
 
 interface Wish extends PromiseWithResolvers<Uint8Array | undefined> {
   readonly cid: CID
   /** Whether several requests wait for it. None of them may then free the memory of the block. */
   isShared?: true
 }
+
+const timedOut = (cid: CID): ApiError =>
+  new ApiError(
+    'ipfs-timeout',
+    `cannot tell whether the cluster holds ${cid}, because a member has not answered within ${ROUND_TIMEOUT_MS / 1000} seconds. Try again later`
+  )
 
 export class NearBlocks {
   readonly #read: BackupApi['blocks']
@@ -37,7 +43,10 @@ export class NearBlocks {
     this.#stopping = stopping
   }
 
-  /** @returns undefined if no member has sent the block @throws {ApiError} `rate-limited` if too many requests wait */
+  /**
+   * @returns undefined if no member has the block
+   * @throws {ApiError} `rate-limited` if too many requests wait; `ipfs-timeout` if a member that may have the block has not answered
+   */
   async get(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     signal.throwIfAborted()
     const key = cid.toString()
@@ -83,8 +92,9 @@ export class NearBlocks {
       }
     } catch (error) {
       // A member that only stores may not ask the others.
-      const isAnswer = !this.#stopping.aborted && (timeout.signal.aborted || codeOf(error) === 'forbidden')
-      if (!isAnswer) for (const wish of wishes.values()) wish.reject(this.#stopping.reason ?? error)
+      const isAnswer = !this.#stopping.aborted && codeOf(error) === 'forbidden'
+      for (const { cid, reject } of isAnswer ? [] : wishes.values())
+        reject(this.#stopping.reason ?? (timeout.signal.aborted ? timedOut(cid) : error))
     } finally {
       clearTimeout(timer)
       this.#stopping.removeEventListener('abort', abort)

@@ -73,6 +73,27 @@ describe('blocks in the gateway', () => {
     assert.equal(String((await get(`/ipfs/${inner}/a`)).body), 'the same')
   })
 
+  it('reports a search that times out as 504, unless the root turns out to be a pin', async (t) => {
+    const gateway = await serveFiles([
+      { path: 'top/inner/a', content: 'inside' },
+      { path: 'top/new/b', content: 'new' }
+    ])
+    t.after(gateway.stop)
+    const [inner, fresh] = [gateway.cids.get('top/inner/a')!, gateway.cids.get('top/new/b')!]
+    for (const cid of [inner, fresh]) gateway.unanswered.add(blockKey(cid))
+    gateway.committed.add(fresh.toString())
+    const asked = Promise.all(
+      [`/ipfs/${inner}`, `/routing/v1/providers/${inner}`, `/ipfs/${fresh}`].map((path) => gateway.get(path))
+    )
+    const [content, providers, pin] = await asked
+    gateway.unanswered.clear()
+    assert.deepEqual([content!.status, content!.headers['cache-control'], providers!.status], [504, 'no-store', 504])
+    assert.match(String(content!.body), /a member has not answered/)
+    assert.equal(String(pin!.body), 'new')
+    gateway.onMembers.set(blockKey(inner), gateway.blocks.get(blockKey(inner))!)
+    assert.equal(String((await gateway.get(`/ipfs/${inner}`)).body), 'inside')
+  })
+
   it('asks the members in few rounds for a flood of unknown CIDs, and refuses the rest', async () => {
     let rounds = 0
     const { signal } = new AbortController()

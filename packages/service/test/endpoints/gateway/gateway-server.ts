@@ -22,7 +22,7 @@ export interface Answer {
 
 /** Serves the files, whose common first folder is pinned. Its blocks are on another node. */
 export async function serveFiles(
-  files: readonly { path: string; content: string | Buffer }[],
+  files: readonly { path: string; content?: string | Buffer; mtime?: { secs: bigint } }[],
   options: ImporterOptions = {},
   settings: Partial<GatewaySection> = {}
 ) {
@@ -37,6 +37,12 @@ export async function serveFiles(
   const rounds: number[] = []
   const names = new Map<string, ResolvedName | Error>()
   const resolved: string[] = []
+  /** Blocks whose reads never end, and the signals of those reads. */
+  const hanging = new Set<string>()
+  const hangingReads: AbortSignal[] = []
+  /** Blocks for which the members never answer. */
+  const unanswered = new Set<string>()
+  const errors: string[] = []
   const api = createGateway(
     {
       pins: {
@@ -48,6 +54,11 @@ export async function serveFiles(
       },
       connector: {
         getBlock: async (cid, options) => {
+          if (options?.isLocal !== true && hanging.has(blockKey(CID.parse(cid)))) {
+            hangingReads.push(options!.signal!)
+            await once(options!.signal!, 'abort')
+            options!.signal!.throwIfAborted()
+          }
           const bytes = options?.isLocal === true ? undefined : blocks.get(blockKey(CID.parse(cid)))
           if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
           return bytes
@@ -55,8 +66,10 @@ export async function serveFiles(
       },
       peer: {
         backup: {
-          async *blocks(asked) {
+          async *blocks(asked, signal) {
             rounds.push(asked.length)
+            if (asked.some((cid) => unanswered.has(blockKey(cid)))) await once(signal, 'abort')
+            signal.throwIfAborted()
             for (const cid of asked) yield { cid, bytes: onMembers.get(blockKey(cid)) }
           }
         }
@@ -78,7 +91,7 @@ export async function serveFiles(
         target: () => Promise.reject(new Error('the gateway follows names to their end')),
         put: async () => undefined
       },
-      logger: silent
+      logger: { ...silent, error: (...parts: unknown[]) => void errors.push(JSON.stringify(parts)) }
     },
     { ...section, corsAllowedOrigins: ['*'], subdomainHosts: [], ...settings }
   )
@@ -88,7 +101,10 @@ export async function serveFiles(
       return cid
     }
   }
-  const entries = files.map(({ path, content }) => ({ path, content: [Buffer.from(content)] }))
+  const entries = files.map(({ content, ...entry }) => ({
+    ...entry,
+    ...(content !== undefined && { content: [Buffer.from(content)] })
+  }))
   for await (const { path, cid } of importer(entries, store as never, options)) cids.set(path ?? '', cid)
   const root = cids.get(files[0]!.path.split('/')[0]!)!.toString()
   pinned.add(root)
@@ -113,6 +129,10 @@ export async function serveFiles(
     rounds,
     names,
     resolved,
+    hanging,
+    hangingReads,
+    unanswered,
+    errors,
     root,
     port,
     get,
