@@ -35,6 +35,8 @@ export interface OpenFile {
   readonly size: bigint
   /** All of the content, if it is in the first block. */
   readonly bytes?: Uint8Array | undefined
+  /** Since 1970. Whoever made the file has chosen it, so it may be any number. */
+  readonly mtimeSeconds?: number | undefined
   content(options?: ExportContentOptions): AsyncGenerator<Uint8Array, void, undefined>
 }
 

@@ -141,9 +141,12 @@ export async function followPath(root: CID, names: readonly string[], blocks: Bl
   return path
 }
 
-export type OpenEntry = OpenFile | ObjectNode | { readonly type: 'directory'; readonly cid: CID }
+export type OpenEntry =
+  | OpenFile
+  | ObjectNode
+  | { readonly type: 'directory'; readonly cid: CID; readonly mtimeSeconds?: number | undefined }
 
-/** Like `exporter`, but without the entries of a directory and the metadata of a file. It uses the cache of `blocks`, and copies no bytes. */
+/** Like `exporter`, but without the entries of a directory and the mode of a file. It uses the cache of `blocks`, and copies no bytes. */
 export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntry> {
   if (cid.code !== DAG_PB && cid.code !== RAW) return await exporter(cid, blocks)
   const node = await readNode(blocks, cid)
@@ -159,11 +162,12 @@ export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntr
       }
     }
   }
-  if (node.type === 'directory') return { type: 'directory', cid }
+  const { mtimeSeconds } = node
+  if (node.type === 'directory') return { type: 'directory', cid, mtimeSeconds }
   if (node.isSymlink) return await exporter(cid, blocks)
   const bytes = node.links.length === 0 && node.ends.length === 0 ? node.data : undefined
   const content: OpenFile['content'] = (range = {}) => readContent(cid, node, blocks, range)
-  return { type: 'file', cid, size: BigInt(node.size), bytes, content }
+  return { type: 'file', cid, size: BigInt(node.size), bytes, mtimeSeconds, content }
 }
 
 const HASH_BITS = 64

@@ -28,6 +28,7 @@ export interface FileNode {
   /** For each child, the offset after its last byte. */
   readonly ends: Float64Array
   readonly size: number
+  readonly mtimeSeconds?: number | undefined
 }
 
 export interface NamedLinks {
@@ -41,6 +42,7 @@ export interface DirectoryNode extends NamedLinks {
   readonly type: 'directory'
   /** Undefined if the directory is not sharded. */
   readonly branches: number | undefined
+  readonly mtimeSeconds?: number | undefined
 }
 
 export type UnixFsNode = FileNode | DirectoryNode
@@ -94,13 +96,13 @@ function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
     const unixfs = UnixFS.unmarshal(node.data)
     if (!unixfs.isDirectory()) return fileNode(node.links(), unixfs)
     const branches = unixfs.type === 'hamt-sharded-directory' ? Number(unixfs.fanout ?? 0) : undefined
-    return { type: 'directory', branches, ...namedLinks(node) }
+    return { type: 'directory', branches, mtimeSeconds: unixfs.mtime && Number(unixfs.mtime.secs), ...namedLinks(node) }
   } catch {
     return undefined
   }
 }
 
-export function fileNode(links: readonly string[], { type, data = NO_BYTES, blockSizes }: UnixFS): FileNode {
+export function fileNode(links: readonly string[], { type, data = NO_BYTES, blockSizes, mtime }: UnixFS): FileNode {
   let size = data.length
   const ends = blockSizes.length === 0 ? NO_ENDS : new Float64Array(blockSizes.length)
   for (const [at, bytes] of blockSizes.entries()) {
@@ -114,7 +116,8 @@ export function fileNode(links: readonly string[], { type, data = NO_BYTES, bloc
     data: data.length === 0 ? NO_BYTES : data,
     links,
     ends,
-    size
+    size,
+    mtimeSeconds: mtime && Number(mtime.secs)
   }
 }
 

@@ -32,13 +32,20 @@ export interface Range {
 /**
  * The part that the client asks for. Of several parts, it is the first.
  *
+ * @param modified - the value of `Last-Modified`, which `If-Range` may have instead of the tag
  * @returns undefined for the whole file; `unsatisfiable` if the part is behind the end
  */
-export function rangeOf({ headers }: IncomingMessage, size: number, etag: string): Range | 'unsatisfiable' | undefined {
+export function rangeOf(
+  { headers }: IncomingMessage,
+  size: number,
+  etag: string,
+  modified?: string
+): Range | 'unsatisfiable' | undefined {
   const ifRange = headers['if-range']
   const match = /^bytes=(\d*)-(\d*)(?:$|\s*,)/.exec(headers.range ?? '')
   // An empty file has no part, and players ask for `0-` without knowing the size.
-  if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag)) return undefined
+  if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag && ifRange !== modified))
+    return undefined
   const [, first = '', last = ''] = match
   if (first === '' && last === '') return undefined
   if (first === '') {

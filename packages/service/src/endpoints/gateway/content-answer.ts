@@ -18,6 +18,7 @@ import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
+import { conditionalStatus, lastModified } from './conditions.ts'
 import { directoryPage, PAGE_VERSION } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
@@ -37,6 +38,9 @@ export interface Caches {
   readonly types: ByteCache<string>
   readonly answers: SmallAnswers
 }
+
+/** The file or directory whose CID and time tell a cache which version it has. */
+type Version = Pick<OpenFile, 'cid' | 'mtimeSeconds'>
 
 export class ContentAnswer extends Responder {
   readonly #caches: Caches
@@ -112,8 +116,8 @@ export class ContentAnswer extends Responder {
     if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
     const { openEntry } = await loadUnixfs()
     const entry = await openEntry(cid, this.blocks)
-    if (entry.type === 'directory') return this.#sendDirectory(cid, names)
-    return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', cid)
+    if (entry.type === 'directory') return this.#sendDirectory(entry, names)
+    return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', { ...entry, cid })
   }
 
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
@@ -146,12 +150,17 @@ export class ContentAnswer extends Responder {
     const entry = await (await loadUnixfs()).openEntry(cid, this.blocks)
     if (entry.type !== 'directory') {
       const otherName = status === 200 ? (names.at(-1) ?? '') : 'index.html'
-      return this.#sendFile(entry, hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName, cid, status)
+      return this.#sendFile(
+        entry,
+        hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName,
+        { ...entry, cid },
+        status
+      )
     }
-    if (status === 200) return this.#sendDirectory(cid, target, status)
+    if (status === 200) return this.#sendDirectory(entry, target, status)
     const page = await this.#indexOf(cid, target)
     if (page === undefined) throw new Error(`_redirects leads to ${path}, which is not a page`)
-    return this.#sendFile(page, 'index.html', page.cid, status)
+    return this.#sendFile(page, 'index.html', page, status)
   }
 
   #refuse(names: readonly string[]): void {
@@ -166,7 +175,12 @@ export class ContentAnswer extends Responder {
    * @param tagged - the node that the address names, which is the directory for its `index.html`
    * @param rewritten - the status of a page that a rule of the site sends instead
    */
-  async #sendFile(entry: OpenFile | ObjectNode, name: string, tagged: CID, rewritten?: number): Promise<FastifyReply> {
+  async #sendFile(
+    entry: OpenFile | ObjectNode,
+    name: string,
+    tagged: Version,
+    rewritten?: number
+  ): Promise<FastifyReply> {
     const { query } = this.wanted.address
     if (entry.type === 'object') {
       throw new ApiError(
@@ -174,11 +188,14 @@ export class ContentAnswer extends Responder {
         `${entry.cid} is neither a file nor a directory: add ?format=raw to get its block`
       )
     }
-    const etag = `"${cidText(tagged)}"`
+    const etag = `"${cidText(tagged.cid)}"`
     const isError = rewritten !== undefined && rewritten !== 200
-    if (!isError && this.isCached(etag)) return this.notModified(etag)
+    // A name may later point to a file with the same or an earlier time, which a cache would take for the one that it has.
+    const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
+    const instead = isError ? undefined : conditionalStatus(this.request.raw, etag, modified)
+    if (instead !== undefined) return instead === 304 ? this.notModified(etag) : this.reply.code(instead).send()
     const size = Number(entry.size)
-    const range = isError ? undefined : rangeOf(this.request.raw, size, etag)
+    const range = isError ? undefined : rangeOf(this.request.raw, size, etag, modified)
     if (range === 'unsatisfiable') return this.unsatisfiable(size)
     const { start, length } = range ?? { start: 0, length: size }
     const filename = (!isError && query.get('filename')) || name
@@ -212,6 +229,7 @@ export class ContentAnswer extends Responder {
       'cache-control': sentType === type ? this.cacheControl() : 'no-store',
       etag
     }
+    if (modified !== undefined) headers['last-modified'] = modified
     if (filename !== '' || kind !== 'inline')
       headers['content-disposition'] = contentDisposition(kind, filename || `${entry.cid}`)
     if (range !== undefined) headers['content-range'] = `bytes ${start}-${start + length - 1}/${size}`
@@ -234,7 +252,8 @@ export class ContentAnswer extends Responder {
   }
 
   /** Sends the `index.html` of a directory, or a list of its entries. */
-  async #sendDirectory(cid: CID, at: readonly string[], rewritten?: number): Promise<FastifyReply> {
+  async #sendDirectory(version: Version, at: readonly string[], rewritten?: number): Promise<FastifyReply> {
+    const { cid } = version
     const { start, names, hasOwnHost } = this.wanted
     const { path, search, query, isDirectoryPath } = this.wanted.address
     // `go get` reads the page at the address of a module.
@@ -243,7 +262,7 @@ export class ContentAnswer extends Responder {
       return this.reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${search}`, 301)
     }
     const index = await this.#indexOf(cid, at)
-    if (index !== undefined) return this.#sendFile(index, 'index.html', cid, rewritten)
+    if (index !== undefined) return this.#sendFile(index, 'index.html', version, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
     const { exporter } = await loadUnixfs()

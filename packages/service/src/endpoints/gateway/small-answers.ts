@@ -11,6 +11,8 @@ const CACHE_BYTES = 24 * 1024 * 1024
 const MAX_FILE_BYTES = 128 * 1024
 /** The memory of an answer without its bytes and the values of its headers. */
 const ANSWER_BYTES = 768
+/** The answer depends on these headers of a request. */
+const CONDITIONS = ['range', 'if-none-match', 'if-match', 'if-modified-since', 'if-unmodified-since']
 
 export interface SmallAnswer {
   /** Their names are in lower case. */
@@ -27,7 +29,7 @@ export class SmallAnswers {
     { address, hasOwnHost, root, ttlMs }: ContentRequest
   ): string | undefined {
     if (method !== 'GET' || address.form !== 'file' || ttlMs !== undefined) return undefined
-    if (headers.range !== undefined || headers['if-none-match'] !== undefined) return undefined
+    if (CONDITIONS.some((name) => headers[name] !== undefined)) return undefined
     return hasOwnHost ? `${cidText(root)} ${url}` : url
   }
 
