@@ -1,13 +1,15 @@
 /**
  * Follows docs/start/website.md on the test bed, with a real Caddy and a real nginx. The bed has its own DNS server and its own certificate authority,
- * and no way to a public one.
+ * and no way to a public one. A real Kubo fetches from each proxy, and from the gateway's own TLS listener, over HTTPS alone.
  */
 
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
 import { until } from './support/daemon.ts'
 import { Bed, type Host, type Running, skipWithoutHosts } from './support/hosts.ts'
+import { Kubo, withoutKubo } from './support/kubo.ts'
 import { Section } from './support/manual.ts'
 import { prepareNginx, withoutNginx } from './support/nginx.ts'
 import { outsideProgram } from './support/outside-programs.ts'
@@ -37,6 +39,7 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
   let web: Host
   let visitor: Host
   let peer: Running
+  let site: string
 
   before(async () => {
     bed = await Bed.create()
@@ -46,12 +49,14 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
     await mkdir(web.file('public', 'blog'), { recursive: true })
     await writeFile(web.file('public', 'index.html'), INDEX)
     await writeFile(web.file('public', 'blog', 'index.html'), 'blog')
+    await writeFile(web.file('public', 'large'), randomBytes(2_500_000))
     await web.run('quorate-service init')
     const first = await web.start('quorate-service daemon').ready()
     const steps = new Section(PAGE)
     const create = steps.take('quorate-ctl name create')
     await until('names can be used', () => web.run(create))
     const [name] = /\/ipns\/k51\w+/.exec(await web.run(steps.take('quorate-ctl publish')))!
+    site = (await web.run('quorate-ctl add -r --quieter public')).trim()
     await first.stop()
 
     const zone = JSON.stringify({ [`_dnslink.${SITE}`]: [[`dnslink=${name}`]] })
@@ -81,6 +86,34 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
     assert.equal((await get('/blog/', ...forged)).body, 'blog')
   }
 
+  /** Kubo learns of the gateway from its `/routing/v1`, and has no libp2p connection. With `Bitswap.Libp2pEnabled` off, it would not fetch at all. */
+  function fetchWithKubo(t: TestContext, root: string, origin = `https://${SITE}`): Promise<void> {
+    return t.test('and Kubo fetches it over HTTPS alone', { skip: withoutKubo }, async (inner) => {
+      const kubo = await Kubo.init()
+      inner.after(() => kubo.remove())
+      const file = `${kubo.folder}/config`
+      const overHttps = {
+        Routing: { Type: 'delegated', DelegatedRouters: [origin] },
+        HTTPRetrieval: { Enabled: true, Allowlist: [SITE] },
+        Provide: { Enabled: false }
+      }
+      await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...overHttps }))
+      const variables = Object.entries({ ...kubo.env, SSL_CERT_FILE: root }).map(([name, value]) => `${name}=${value}`)
+      const ipfs = ['env', ...variables, ...outsideProgram('ipfs').command].map(quote).join(' ')
+      const daemon = visitor.start(`${ipfs} daemon`)
+      try {
+        await daemon.logged('Daemon is ready')
+        const copy = `copy-${randomBytes(4).toString('hex')}`
+        await visitor.run(`${ipfs} --timeout=60s get -o ${copy} ${site}`)
+        for (const name of ['large', 'index.html', 'blog/index.html'])
+          assert.ok((await readFile(visitor.file(copy, name))).equals(await readFile(web.file('public', name))), name)
+        assert.equal((await visitor.run(`${ipfs} swarm peers`)).trim(), '')
+      } finally {
+        await daemon.stop('SIGKILL')
+      }
+    })
+  }
+
   async function startNginx(servers: string): Promise<Running> {
     // In a namespace of users, nginx could not give its folders to another one.
     const command = [...(await prepareNginx(web.home, servers, SITE)), '-g', 'user root;']
@@ -99,12 +132,14 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
     t.after(() => proxy.stop('SIGKILL'))
     await proxy.logged('certificate obtained successfully')
     await visit(root)
+    await fetchWithKubo(t, root)
   })
 
   it('is served by nginx', { skip: withoutNginx }, async (t) => {
     const proxy = await startNginx(example('nginx', 'nginx').replaceAll(`/etc/ssl/${SITE}`, web.home))
     t.after(() => proxy.stop('SIGKILL'))
     await visit(web.file('cert.pem'))
+    await fetchWithKubo(t, web.file('cert.pem'))
   })
 
   it('names each usual mistake as the manual does', { skip: withoutNginx }, async (t) => {
@@ -130,5 +165,24 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
     }
     await peer.logged('api.gateway.trusted_proxies')
     assert.equal(peer.log.match(/ignores the X-Forwarded headers from 127\.0\.0\.2\b/g)?.length, 1)
+  })
+
+  it('is served by the TLS listener of the gateway', { skip: withoutNginx }, async (t) => {
+    // Only for the certificate.
+    await prepareNginx(web.home, '', SITE)
+    await peer.stop()
+    const settings = [
+      'CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS=/ip4/0.0.0.0/tcp/8443',
+      `CLUSTER_GATEWAY_SSLCERTFILE=${web.file('cert.pem')}`,
+      `CLUSTER_GATEWAY_SSLKEYFILE=${web.file('key.pem')}`
+    ]
+    peer = await web.start(`env ${settings.map(quote).join(' ')} quorate-service daemon`).ready()
+    const origin = `https://${SITE}:8443`
+    for (const version of ['--http2', '--http1.1'])
+      await until(
+        'the site is served',
+        async () => (await visitor.http(origin, [version, '--cacert', web.file('cert.pem')])).body === INDEX
+      )
+    await fetchWithKubo(t, web.file('cert.pem'), origin)
   })
 })

@@ -42,6 +42,7 @@ import { Connections } from './connections.ts'
 import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
 import { clientOf, ignoredHost, rememberClient, TrustedProxies } from './forwarded.ts'
+import { serveHttp2 } from './http2.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
 import { keepPrivate } from './private-answer.ts'
 import { RateLimit } from './rate-limit.ts'
@@ -75,6 +76,8 @@ export interface HttpEndpoint {
   readonly takesBytePaths?: boolean
   /** Whether a client that reads nothing of its answer for `idle_timeout` is disconnected. Operators may leave a list in a pager. */
   readonly closesStalled?: boolean
+  /** Whether clients may use HTTP/2 on the addresses with TLS. */
+  readonly speaksHttp2?: boolean
   /** The role that the sender of a request needs. `none`: the request needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
   /** What the token of an owner, or one for some names, may do. @default nothing */
@@ -243,6 +246,7 @@ export class HttpListener implements Startable {
       {
         maxConnections: this.#maxConnections,
         idleTimeoutMs,
+        readTimeoutMs,
         writeTimeoutMs,
         closesStalled: endpoint.closesStalled === true
       },
@@ -294,6 +298,17 @@ export class HttpListener implements Startable {
       })
     app.server.headersTimeout = readHeaderTimeoutMs
     connections.watch(app.server, isSecure)
+    if (isSecure && endpoint.speaksHttp2 === true)
+      serveHttp2(app.server, {
+        connections,
+        answer: app.routing,
+        maxHeaderBytes: http.maxHeaderSize,
+        maxBodyBytes: MAX_BODY_BYTES,
+        readHeaderTimeoutMs,
+        idleTimeoutMs,
+        stopping: this.#stopping.signal,
+        drainMs: DRAIN_MS
+      })
 
     const policy: WebAccessPolicy = { ...config, section: endpoint.section, hostname: hostname() }
     // See `hostRefusal`.

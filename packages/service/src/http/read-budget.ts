@@ -6,7 +6,6 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
 import { Semaphore, threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { type Allowance, mapBlockBuffers } from '@quorate/ipfs/dag'
@@ -45,6 +44,14 @@ const NEW_PER_ROUND = 4
 /** With more requests that hold memory, garbage is limited as in a shortage. */
 const MANY_SHARES = 128
 
+/** Where an answer goes: a socket, or a stream of HTTP/2. */
+export interface Outlet {
+  readonly bytesWritten: number
+  readonly writableLength: number
+  destroy(): unknown
+  resetAndDestroy?(): unknown
+}
+
 export class ReadBudget {
   /** Limit of the memory of all shares. */
   maxBytes: number
@@ -73,7 +80,8 @@ export class ReadBudget {
 
   /** The share of one answer. It ends with the answer. */
   open(response: ServerResponse): Share {
-    return new Share(this, response.req.socket, response)
+    const isStream = response.req.httpVersionMajor === 2
+    return new Share(this, isStream ? (response as ServerResponse & Outlet) : response.req.socket, response)
   }
 
   /**
@@ -170,7 +178,7 @@ export class Share implements Allowance {
   /** Aborts with `rate-limited` when the share is dropped. Its owner may abort it for other reasons. */
   readonly controller = new AbortController()
   readonly #budget: ReadBudget
-  readonly #socket: Socket
+  readonly #socket: Outlet
   readonly #response: ServerResponse | undefined
   /** Undefined until the share is used. An answer from memory never uses it. */
   #sentBefore: number | undefined
@@ -191,7 +199,7 @@ export class Share implements Allowance {
   debt = 0
   workBeganMs: number | undefined
 
-  constructor(budget: ReadBudget, socket: Socket, response?: ServerResponse) {
+  constructor(budget: ReadBudget, socket: Outlet, response?: ServerResponse) {
     this.#budget = budget
     this.#socket = socket
     this.#response = response
@@ -289,9 +297,10 @@ export class Share implements Allowance {
 }
 
 /** A reset also frees the buffers of the system, and tells a client of HTTP/1.0 that the answer is not complete. */
-export function breakOff(socket: Socket): void {
+export function breakOff(socket: Outlet): void {
   try {
-    socket.resetAndDestroy()
+    if (socket.resetAndDestroy === undefined) socket.destroy()
+    else socket.resetAndDestroy()
   } catch {
     // Only plain TCP has a reset.
     socket.destroy()

@@ -17,7 +17,8 @@ export function answerSignal(
   }
   const close = (): void => {
     for (const signal of outer) signal.removeEventListener('abort', follow)
-    if (!response.writableEnded) controller.abort(CLIENT_GONE)
+    // The listener may have ended the answer with an error of its own, such as a timeout.
+    if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()
   else response.once('close', close)

@@ -46,6 +46,7 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
     tokens: parts.tokens,
     takesBytePaths: true,
     closesStalled: true,
+    speaksHttp2: true,
     roleFor: () => 'read' as const,
     ruleFor: ({ method }: FastifyRequest) =>
       method === 'GET' || method === 'HEAD' ? { ownerRole: 'read' as const } : undefined,
