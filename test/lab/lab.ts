@@ -86,6 +86,8 @@ export interface ProviderRecord {
 
 /** One of the 20 servers that are closest to the ID of a peer. */
 export interface Neighbour extends Pick<Server, 'kind'> {
+  /** Whether the peer has looked up its own ID at this server. */
+  readonly wasAsked: boolean
   /** The addresses of the peer that the server knows. */
   readonly multiaddrs: readonly string[]
 }

@@ -46,6 +46,17 @@ describe('in a DHT of 100 servers', { skip: await skipWithoutLab(), concurrency:
       }
     })
 
+    it('gives its address to the servers closest to its ID, and sees that a stranger finds it there', async () => {
+      const address = `/ip4/${peer.address}/tcp/4001`
+      await until('they were asked, and know the address', async () => {
+        const good = (await lab.neighboursOf(peer)).filter(({ kind }) => kind === 'good')
+        const knowing = good.filter(({ wasAsked, multiaddrs }) => wasAsked && multiaddrs.includes(address))
+        // A busy machine makes some dials run out of time.
+        return knowing.length >= good.length / 3
+      })
+      await peer.host.daemon.logged('found its own records in the DHT', 120_000)
+    })
+
     it('accepts a connection after it has announced its content', async () => {
       assert.ok((await lab.traffic(peer)).announcedKeys > 0, 'The peer has announced nothing')
       const id = await peer.nodeId()

@@ -9,6 +9,7 @@ import { mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { Lock } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import { type Programs, until } from '../../e2e/support/daemon.ts'
 import { buildRelease } from '../../e2e/support/releases.ts'
@@ -44,8 +45,11 @@ export async function* afterAnHour(lab: Lab, { short }: PartInit): AsyncIterable
   const program = (name: string): string[] => [process.execPath, join(planted, `quorate-${name}.js`)]
   const rows = new EventEmitter()
   // No server forgets anything in a short run, so it judges nothing.
+  const report = (row: Row): void => void rows.emit('row', short ? { text: row.text } : row)
+  // Announcing takes a whole processor, so the peers do it one after the other.
+  const turns = new Lock()
   const start = (name: string, programs?: Programs): Promise<Provider> =>
-    Provider.start(lab, { name, programs, sizes, report: (row) => rows.emit('row', short ? { text: row.text } : row) })
+    turns.run(() => Provider.start(lab, { name, programs, sizes, report }))
   const lives = [
     async () => stay(await start('stays')),
     async () => move(await start('moves')),

@@ -61,7 +61,7 @@ func (s *server) start(seen *observations) {
 		}),
 		dht.OnRequestHook(func(_ context.Context, stream network.Stream, request *pb.Message) {
 			kind, key := request.GetType(), string(request.GetKey())
-			if kind == pb.Message_ADD_PROVIDER || kind == pb.Message_PUT_VALUE {
+			if kind == pb.Message_ADD_PROVIDER || kind == pb.Message_PUT_VALUE || key == string(stream.Conn().RemotePeer()) {
 				s.records.Store(key, true)
 			}
 			seen.note(remoteAddress(stream.Conn()), func(t *traffic) {

@@ -37,7 +37,7 @@ type server struct {
 	position  kbucket.ID
 	// It is nil for a dead server.
 	dht *dht.IpfsDHT
-	// The keys of the records that it was sent.
+	// The keys of the records that it was sent, and the IDs of the peers that have asked it about themselves.
 	records sync.Map
 }
 
@@ -155,6 +155,8 @@ func providersOf(servers []*server, text string) ([]providerRecord, error) {
 // neighbour is one of the servers that are closest to the ID of a peer.
 type neighbour struct {
 	Kind string `json:"kind"`
+	// Whether the peer has looked up its own ID at this server.
+	WasAsked bool `json:"wasAsked"`
 	// The addresses of the peer that the server knows.
 	Multiaddrs []multiaddr.Multiaddr `json:"multiaddrs"`
 }
@@ -175,7 +177,8 @@ func neighboursOf(servers []*server, text string) ([]neighbour, error) {
 		if s.dht != nil {
 			known = append(known, s.dht.Host().Peerstore().Addrs(id)...)
 		}
-		neighbours = append(neighbours, neighbour{s.Kind, known})
+		_, wasAsked := s.records.Load(string(id))
+		neighbours = append(neighbours, neighbour{s.Kind, wasAsked, known})
 	}
 	return neighbours, nil
 }

@@ -79,8 +79,10 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/damaged-folder.e2e.ts': ['quick', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/first-start.e2e.ts': ['release'],
+  'test/e2e/guides/bootstrap-expect.e2e.ts': ['release'],
   'test/e2e/guides/datacenters.e2e.ts': ['release'],
   'test/e2e/guides/joining-by-tag.e2e.ts': ['release'],
+  'test/e2e/guides/manual-bootstrap.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/kubo-sites.e2e.ts': ['long', 'release'],
   'test/e2e/layouts/lan.e2e.ts': ['quick'],
@@ -92,6 +94,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/readme.e2e.ts': ['long', 'release'],
   'test/e2e/scheduled-backups.e2e.ts': ['release'],
   'test/e2e/takedown/files.e2e.ts': ['long', 'release'],
+  'test/e2e/upgrade-datacenters.e2e.ts': ['release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/kubo/commands.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']

@@ -28,6 +28,8 @@ const DOUBT_MS = 60_000
 const SERVERS_PER_CHECK = 4
 /** One server may lie, or be unable to dial. */
 const MIN_FAILURES = 2
+/** A confirmed address is given up only after this many failed checks in a row, because slow servers also fail when this node is busy. */
+const CHECKS_TO_CLOSE = 3
 
 export interface OuterAddressComponents {
   readonly libp2p: Libp2p
@@ -55,6 +57,8 @@ export class OuterAddress {
   #woken = new AbortController()
   #doubtedAtMs = Number.NEGATIVE_INFINITY
   #finding: OuterFinding | undefined
+  /** Since the finding was last set or confirmed. */
+  #failedChecks = 0
 
   constructor(components: OuterAddressComponents) {
     this.#components = components
@@ -115,7 +119,7 @@ export class OuterAddress {
       for (let count = 0; count < MAX_LOOKUPS && !this.#observations.isSettled; count++) await this.#explore(signal)
       await this.#check(signal)
       const result = this.#finding?.result
-      if (result === 'open') pauseMs = longestPauseMs
+      if (result === 'open') pauseMs = this.#failedChecks === 0 ? longestPauseMs : firstPauseMs
       else if (result === 'closed') pauseMs = Math.max(2 * pauseMs, CLOSED_PAUSE_FACTOR * firstPauseMs)
       else pauseMs = wasWoken ? firstPauseMs : 2 * pauseMs
       pauseMs = Math.min(pauseMs, longestPauseMs)
@@ -150,12 +154,17 @@ export class OuterAddress {
       })
     )
     const failures = results.filter((result) => result === 'closed').length
-    if (!results.includes('open') && failures >= MIN_FAILURES) this.#set({ address, result: 'closed' })
+    if (results.includes('open')) return
+    // A check without a result ends the haste, so that silent servers do not keep the node busy.
+    this.#failedChecks = failures >= MIN_FAILURES ? this.#failedChecks + 1 : 0
+    if (this.#failedChecks >= (this.#finding?.result === 'open' ? CHECKS_TO_CLOSE : 1))
+      this.#set({ address, result: 'closed' })
   }
 
   #set(finding: OuterFinding): void {
     const before = this.#finding
     this.#finding = finding
+    this.#failedChecks = 0
     if (before?.result !== finding.result || !before.address.equals(finding.address)) this.#components.onChange()
   }
 }

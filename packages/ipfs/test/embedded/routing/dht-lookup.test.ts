@@ -5,7 +5,13 @@ import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
 import fc from 'fast-check'
 import { type LookupInit, lookUp, type Server } from '../../../src/embedded/routing/dht-lookup.ts'
-import { addProvider, decodeAnswer, encodePeer } from '../../../src/embedded/routing/dht-messages.ts'
+import {
+  addProvider,
+  decodeAnswer,
+  encodePeer,
+  isEchoedRecord,
+  putValue
+} from '../../../src/embedded/routing/dht-messages.ts'
 import { closestTo, keyOfMultihash } from '../../../src/embedded/routing/key-space.ts'
 import { NameSender } from '../../../src/embedded/routing/name-sender.ts'
 import { RecordQueue } from '../../../src/embedded/routing/record-queue.ts'
@@ -100,9 +106,10 @@ describe('a message of the DHT', () => {
 
   it('is read or called malformed, whichever byte is changed', () => {
     const property = fc.property(peer, fc.nat(), fc.nat(255), (provider, at, byte) => {
-      const bytes = addProvider(key, encodePeer(provider))
+      const bytes = Buffer.concat([addProvider(key, encodePeer(provider)), putValue(key, provider.id)])
       bytes[at % bytes.length] = byte
       try {
+        isEchoedRecord(bytes)
         decodeAnswer(bytes)
       } catch (error) {
         assert.ok(error instanceof MalformedError)
@@ -116,6 +123,8 @@ describe('a message of the DHT', () => {
     const one = addProvider(key, encodePeer({ id: key, addresses }))
     const { providers } = decodeAnswer(Buffer.concat(Array.from({ length: 200 }, () => one)))
     assert.deepEqual([providers.length, providers[0]?.addresses.length], [100, 31])
+    const valueBytes = (count: number) => decodeAnswer(putValue(key, Buffer.alloc(count))).value?.length
+    assert.deepEqual([valueBytes(10_240), valueBytes(10_241)], [10_240, undefined])
   })
 })
 
