@@ -50,7 +50,7 @@ async function node(t: TestContext, configured: readonly string[] = [], names: R
     await until('a whole check has run', () => world.rounds >= rounds + 4)
     return own.status()
   }
-  return { world, report, afterChecks }
+  return { world, report, afterChecks, own }
 }
 
 const networks = (count: number, first = 0): string[] =>
@@ -82,6 +82,17 @@ describe('the outer address', { timeout: 60_000 }, () => {
       closedAddress: OUTER,
       privateNames: []
     })
+  })
+
+  it('stays announced if two checks in a row fail, and the third one succeeds', async (t) => {
+    const { world, report, afterChecks, own } = await node(t)
+    report(networks(3), '44.0.0.1')
+    await afterChecks()
+    const seen: boolean[] = []
+    // Each check asks all three servers.
+    world.answer = () => (seen.push(own.confirmed !== undefined) <= 6 ? 'closed' : 'open')
+    await until('the third check has run', () => seen.length >= 9)
+    assert.deepEqual([...new Set(seen)], [true])
   })
 
   it('is not taken from one network, from a minority, or from nodes that have dialled in', async (t) => {
