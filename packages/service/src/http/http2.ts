@@ -21,6 +21,7 @@ const HEADER_MARGIN_BYTES = 8192
 /** How long a client has to close its side of an idle session. */
 const GOODBYE_MS = 1000
 const RECOUNT_MS = 250
+const MAX_WAITING = 4096
 
 type Messages = typeof import('./http2-messages.ts')
 
@@ -39,6 +40,8 @@ export interface Http2Options {
 }
 
 const turns = new Turns(256)
+/** The streams that wait for `turns`, also those that were reset meanwhile. */
+let waitingCount = 0
 
 /** Call it after the server has all of its listeners for HTTP/1.1. */
 export function serveHttp2(server: Server, options: Http2Options): void {
@@ -140,7 +143,7 @@ class Session {
       response as unknown as ServerResponse & typeof response
     ] as const
     const { method } = request
-    if (!connections.addStream(this.#socket, ...pair))
+    if (waitingCount >= MAX_WAITING || !connections.addStream(this.#socket, ...pair))
       stream.close(process.getBuiltinModule('node:http2').constants.NGHTTP2_REFUSED_STREAM)
     else if (headerBytes > maxHeaderBytes) connections.refuse(response, headerTooLarge())
     else if (method === 'CONNECT' || !METHODS.includes(method))
@@ -148,16 +151,19 @@ class Session {
         response,
         new ApiError('bad-request', `${JSON.stringify(method.slice(0, 40))} is not supported`)
       )
-    else
+    else {
+      waitingCount++
       turns
         .next()
         .then(() => {
+          waitingCount--
           // A stream that was reset at once costs no more work.
           if (stream.closed || response.headersSent) return
           if (headers.expect === '100-continue') response.writeContinue()
           answer(...pair)
         })
         .catch(() => response.destroy())
+    }
   }
 
   /** Also counts the resets that this side sends, because a client can provoke them with invalid frames. */

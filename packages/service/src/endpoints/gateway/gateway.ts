@@ -29,6 +29,8 @@ import { SmallAnswers } from './small-answers.ts'
 
 /** A pin needs several turns of the event loop, and waits for the answers of each. */
 const ANSWERS_PER_TURN = 2
+/** Limit of the requests that wait for their turn. The limit of connections is no bound, because a client of HTTP/2 can reset them and send new ones. */
+const MAX_WAITING = 2048
 const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
 
@@ -89,6 +91,7 @@ function register(
     return caches
   }
   const turns = new Turns(ANSWERS_PER_TURN)
+  let waitingCount = 0
   const hosts = new Hosts(section)
   const locator = new Locator(parts.names, stopping, parts.denyList)
   const near = new NearBlocks((cids, signal) => parts.peer.backup.blocks(cids, signal), stopping)
@@ -120,12 +123,24 @@ function register(
     const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
     // An answer from memory has passed the list, and needs nothing of the budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
-    if (mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined) {
+    const isNew = mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined
+    if (isNew) {
       guard.check(wanted.root)
       refuseBelow(guard.list(), wanted, wanted.names)
-      if (readBudget.isShort) await readBudget.enter(share, signal)
     }
-    await turns.next()
+    if (waitingCount >= MAX_WAITING)
+      throw new ApiError(
+        'rate-limited',
+        `this peer cannot answer, because ${MAX_WAITING} other requests wait. Try again later`
+      )
+    waitingCount++
+    try {
+      if (isNew && readBudget.isShort) await readBudget.enter(share, signal)
+      await turns.next()
+    } finally {
+      waitingCount--
+    }
+    signal.throwIfAborted()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(source, wanted.root, signal)))
       return reply.code(412).send()
     const held = await heldBlocks(source, near, wanted.root, signal)

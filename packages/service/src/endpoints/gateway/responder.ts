@@ -86,7 +86,10 @@ export class Responder {
       reply.hijack()
       reply.raw.writeHead(status, headersOf(reply))
     }
-    await answerBytes(reply.raw, start, chunks, this.signal)
+    await answerBytes(reply.raw, start, chunks, this.signal).catch((error: unknown) => {
+      // The reason tells a dropped reader from a failure that must be logged.
+      throw this.signal.aborted ? this.signal.reason : error
+    })
     return reply
   }
 }

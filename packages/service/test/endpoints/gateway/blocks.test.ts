@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { encode } from '@ipld/dag-cbor'
 import { blockKey, DAG_CBOR, DAG_JSON, RAW } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
@@ -82,9 +83,13 @@ describe('blocks in the gateway', () => {
     const [inner, fresh] = [gateway.cids.get('top/inner/a')!, gateway.cids.get('top/new/b')!]
     for (const cid of [inner, fresh]) gateway.unanswered.add(blockKey(cid))
     gateway.committed.add(fresh.toString())
+    t.mock.timers.enable({ apis: ['setTimeout'] })
     const asked = Promise.all(
       [`/ipfs/${inner}`, `/routing/v1/providers/${inner}`, `/ipfs/${fresh}`].map((path) => gateway.get(path))
     )
+    while (gateway.rounds.length < 3) await setImmediate()
+    t.mock.timers.tick(5000)
+    t.mock.timers.reset()
     const [content, providers, pin] = await asked
     gateway.unanswered.clear()
     assert.deepEqual([content!.status, content!.headers['cache-control'], providers!.status], [504, 'no-store', 504])

@@ -267,6 +267,22 @@ describe('HTTP/2 in the gateway', { skip, timeout: 120_000 }, () => {
     assert.equal(String((await gateway.open().get('page')).body), 'page')
   })
 
+  it('limits the requests that wait, although their streams were reset', async (t) => {
+    const gateway = await serve(t)
+    const entrance = Promise.withResolvers<void>()
+    t.mock.getter(readBudget, 'isShort', () => true)
+    const enter = t.mock.method(readBudget, 'enter', () => entrance.promise)
+    for (let count = 64; count <= 2048; count += 64) {
+      const socket = gateway.sendFrames(streamIds(64).map((id) => requestFrame(id, gateway.endless)))
+      await until(() => enter.mock.callCount() === count)
+      socket.destroy()
+    }
+    const { get } = gateway.open()
+    assert.equal((await get('page')).status, 429)
+    entrance.resolve()
+    await until(async () => (await get('page')).status === 200)
+  })
+
   it('survives bodies in tiny frames, and random frames', async (t) => {
     const gateway = await serve(t)
     const tiny = Array.from({ length: 20_000 }, () => frame(DATA, 0, 1, Buffer.of(0)))
@@ -299,7 +315,7 @@ describe('HTTP/2 in the gateway', { skip, timeout: 120_000 }, () => {
       return streams.some(({ rstCode }) => rstCode === constants.NGHTTP2_INTERNAL_ERROR)
     })
     for (const stream of streams) stream.destroy()
-    assert.equal(String((await get('page')).body), 'page')
+    assert.deepEqual([String((await get('page')).body), gateway.errors], ['page', []])
   })
 
   it('charges the budget for what reset streams leave in a blocked connection', async (t) => {
