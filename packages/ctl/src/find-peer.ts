@@ -1,30 +1,52 @@
 /** Reads an operand that names a member. Messages call peers by their names, so commands take these too. */
 
-import { parsePeerId } from '@quorate/client'
+import { type GroupMember, type PeerInfo, parsePeerId } from '@quorate/client'
 import { parseOption } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
+import { describeMember, hasName, type NamedMember, namedMembers } from './namesakes.ts'
 
-/** @param text - a peer ID, or the name of a member. @throws {CtlError} */
-export async function findPeer(context: Context, text: string): Promise<string> {
+/**
+ * @param text - a peer ID, or the name of a member
+ * @param meant - which of the two the command means if a lost member and its replacement have the name. Without it, the name is refused
+ * @throws {CtlError}
+ */
+export async function findPeer(context: Context, text: string, meant?: 'lost' | 'replacement'): Promise<string> {
   try {
     return parseOption('peer ID', text, parsePeerId)
   } catch (error) {
-    const ids = await membersNamed(context, text).catch(() => Promise.reject(error))
-    if (ids.length === 1) return ids[0]!
-    if (ids.length > 1)
+    const named = await membersNamed(context, text).catch(() => Promise.reject(error))
+    const found = named.length === 1 ? named[0] : meant && replacementIn(named)?.[meant]
+    if (found !== undefined) return found.id
+    if (named.length > 1)
       throw new CtlError(
-        `${ids.length} members are named ${JSON.stringify(text)}. Give one of their IDs: ${ids.join(', ')}`
+        `${named.length} members are named ${JSON.stringify(text)}. Give one of their IDs: ${named.map(describeMember).join(', ')}`
       )
     if (error instanceof Error) error.message += '. No member has this name either'
     throw error
   }
 }
 
-async function membersNamed({ client, signal }: Context, text: string): Promise<readonly string[]> {
-  const found = new Set<string>()
-  for await (const { id, peername } of client.peers({ signal })) if (text !== '' && peername === text) found.add(id)
-  // Gossip also has the names of members that do not answer.
-  for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
-  return [...found]
+/** A member of another role replaces nothing. Otherwise a client could have a stopped server removed in its place, by taking the server's name. */
+function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacement', NamedMember> | undefined {
+  const lost = named.find(({ state }) => state === 'down')
+  const replacement = named.find(({ state }) => state === 'alive')
+  if (named.length !== 2 || lost === undefined || replacement === undefined) return undefined
+  // Gossip drops a node that has been down for days, so its role may be unknown.
+  const isSameRole = lost.role === replacement.role || (lost.role === '' && replacement.role === 'server')
+  return isSameRole ? { lost, replacement } : undefined
+}
+
+async function membersNamed({ client, signal }: Context, text: string): Promise<readonly NamedMember[]> {
+  const peers: PeerInfo[] = []
+  const gossiped: GroupMember[] = []
+  for await (const peer of client.peers({ signal })) peers.push(peer)
+  for await (const node of client.members({ signal })) gossiped.push(node)
+  const listed = gossiped.filter(({ name }) => name === text)
+  const named = namedMembers(peers, gossiped).filter(
+    (member) => hasName(member, text) || listed.some(({ id }) => id === member.id)
+  )
+  if (named.length > 0) return named
+  // A node that is not a member can still be taken off the list of gossip.
+  return listed.map(({ id, name, role, status }) => ({ id, name, role, state: status === 'alive' ? 'alive' : 'down' }))
 }

@@ -140,6 +140,13 @@ function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string
 
 function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: () => void }) {
   const name = nameOf(member)
+  // A lost peer and its replacement have the same name.
+  const identity = (
+    <p>
+      This peer {member.status === 'alive' ? 'is running' : 'is down'}, and its ID ends in{' '}
+      <code>{member.id.slice(-6)}</code>.
+    </p>
+  )
   if (kind === 'lead')
     return (
       <Dialog
@@ -161,6 +168,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
           Its pins move to other peers, and it gets no new ones. It stays a member. You can end the draining at any
           time.
         </p>
+        {identity}
       </Dialog>
     )
   return (
@@ -177,6 +185,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
       <p>
         Its pins move to other peers first, which can take a while. Then it leaves the cluster, and its daemon stops.
       </p>
+      {identity}
     </Dialog>
   )
 }

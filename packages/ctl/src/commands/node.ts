@@ -79,7 +79,7 @@ export const commands: readonly CommandEntry[] = [
     name: 'force-leave',
     describe: 'Remove a failed node permanently',
     options: { prune: { type: 'boolean', describe: 'Remove the node from the list of members as well' } },
-    operands: { usage: '<node name>', min: 1, max: 1 },
+    operands: { usage: '<node name or peer ID>', min: 1, max: 1 },
     run: likeConsul('force leaving', async (args, { client, signal }) => {
       await client.forceLeave(args.operands[0] ?? '', { prune: args.flag('prune'), signal })
     })

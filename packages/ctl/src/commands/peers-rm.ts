@@ -1,4 +1,4 @@
-/** `peers rm`: removes a member from the cluster. Prints only warnings, and as in IPFS Cluster, it succeeds if there is no such member. */
+/** `peers rm`: removes a member from the cluster. As in IPFS Cluster, it prints nothing on stdout, and succeeds if there is no such member. */
 
 import type { PeerInfo } from '@quorate/client'
 import type { Command } from '../command-table.ts'
@@ -13,17 +13,21 @@ export const peersRm: Command = {
   operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
     const [name = ''] = args.operands
-    const peer = await findPeer(context, name)
+    const peer = await findPeer(context, name, 'lost')
     const { client, signal } = context
     let member: PeerInfo | undefined
     for await (const info of client.peers({ signal })) if (info.id === peer) member = info
+    // The name may also be that of its replacement.
+    const label = name === peer ? peer : `${printable(name)} (${peer})`
     // A member that answers gives its pins to others first.
     if (member !== undefined && member.error !== '') {
-      await warnOfOnlyCopies(context, peer, printable(name))
-      await warnOfKeptContent(context, peer, printable(name))
+      await warnOfOnlyCopies(context, peer, label)
+      await warnOfKeptContent(context, peer, label)
     }
     await client.peerRemove(peer, { signal })
     if (member === undefined) await context.warn(`${peer} was not a member of this cluster`)
+    else if (name !== peer)
+      await context.io.writeErr(`removed ${label}${member.error === '' ? '' : ', which did not answer'}\n`)
   }
 }
 

@@ -65,7 +65,7 @@ export const commands: readonly CommandEntry[] = [
     operands: { usage: '[<peer ID or name>]', min: 0, max: 1 },
     run: async (args, context) => {
       const [named] = args.operands
-      const to = named === undefined ? undefined : await findPeer(context, named)
+      const to = named === undefined ? undefined : await findPeer(context, named, 'replacement')
       const leader = await context.client.peersTransfer(to, { signal: context.signal })
       await context.print(raftLeaderCodec, { leader }, layoutRaftLeader)
     }

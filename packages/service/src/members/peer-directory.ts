@@ -70,12 +70,12 @@ export class PeerDirectory {
   /** One member, asked now; with `error` set if it does not answer. */
   async infoOf(peer: PeerIdString, options: AbortOptions = {}): Promise<PeerInfo> {
     if (peer === this.#init.id) return await this.info(options)
+    const member = this.#parts.members.list().find(({ id }) => id === peer)
     try {
       const info = await this.#parts.rpc.call(peer, rpcMethods.peer.info, null, {
         ...options,
         timeoutMs: INFO_TIMEOUT_MS
       })
-      const member = this.#parts.members.list().find(({ id }) => id === peer)
       // Commands find a peer by its name in this list.
       return member?.storing === undefined ? info : { ...info, id: peer, peername: member.peername }
     } catch (error) {
@@ -90,7 +90,7 @@ export class PeerDirectory {
         rpcProtocolVersion: '',
         error: errorMessage(error),
         ipfs: { id: undefined, addresses: [], error: '' },
-        peername: ''
+        peername: member?.peername ?? ''
       }
     }
   }

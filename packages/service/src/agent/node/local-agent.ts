@@ -17,6 +17,7 @@ import {
 import type { InvitationTerms } from '../../access/invitations.ts'
 import type { StartMode } from '../../bootstrap/start-mode.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
+import { findFailedNode } from '../../members/failed-node.ts'
 import type { Pool } from '../../members/pool.ts'
 import { withStoringMembers } from '../../members/storing-members.ts'
 import type { AdmissionRequest, Member } from '../../ports.ts'
@@ -138,14 +139,10 @@ export class LocalAgent implements HttpAgent {
 
   async forceLeave(name: string, options: { readonly prune: boolean }, call: AbortOptions = {}): Promise<void> {
     const { pool } = this.#parts
-    const member = this.allMembers().find((other) => other.name.toLowerCase() === name.toLowerCase())
-    if (member === undefined) throw new ApiError('member-not-found', `No node found with name '${name}'`)
-    if (member.status === 'alive') {
-      throw new ApiError('bad-request', `node '${name}' is alive: stop it with \`quorate-ctl leave\` there`)
-    }
+    const node = findFailedNode(name, this.allMembers(), this.#member?.members() ?? [])
     this.#refuseWhileStarting()
-    await this.#member?.remove(member.id, call)
-    if (member.storing === undefined) pool.gossip.forceLeave(member.name, options)
+    await this.#member?.remove(node.id, call)
+    if (node.storing === undefined) pool.gossip.forceLeave(node.id, options)
   }
 
   forget(peer: PeerIdString): void {

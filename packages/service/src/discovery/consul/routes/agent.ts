@@ -42,7 +42,7 @@ export function agentRoutes(context: ConsulContext): ConsulRoutes {
     'PUT /v1/agent/leave': async ({ signal }) => await agent.leave({ signal }),
     'PUT /v1/agent/force-leave/:node': async ({ params, query, signal }) => {
       const { node = '' } = params
-      if (!agent.members().some(({ name }) => name.toLowerCase() === node.toLowerCase()))
+      if (!agent.members().some(({ id, name }) => id === node || name.toLowerCase() === node.toLowerCase()))
         throw failure(`agent: No node found with name '${node}'`)
       await agent.forceLeave(node, { prune: query.has('prune') }, { signal })
     },
