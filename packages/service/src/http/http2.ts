@@ -53,9 +53,9 @@ export function serveHttp2(server: Server, options: Http2Options): void {
   })
   const open = async (socket: TLSSocket): Promise<void> => {
     socket.on('error', () => socket.destroy())
-    const messages = await import('./http2-messages.ts')
+    const { StreamRequest, StreamResponse } = await import('./http2-messages.ts')
     if (socket.destroyed || options.stopping.aborted) return void socket.destroy()
-    const session = new Session(socket, messages, options)
+    const session = new Session(socket, { StreamRequest, StreamResponse }, options)
     sessions.add(session)
     socket.on('close', () => sessions.delete(session))
   }
