@@ -75,8 +75,15 @@ describe('the runner', () => {
     const test = `import fc from '${import.meta.resolve('fast-check')}'
       const { QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH } = process.env
       it('t', () => assert.deepEqual(
-        [QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH, fc.readConfigureGlobal().seed], ['quick', undefined, undefined, 1]))`
-    const env = { QUORATE_TESTS: 'release', CLUSTER_SECRET: 'x', IPFS_CLUSTER_PATH: 'x', QUORATE_SEED: undefined }
+        [QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH, fc.readConfigureGlobal().seed], ['quick', undefined, undefined, 1]))
+      it('aws', () => assert.deepEqual([process.env.AWS_EC2_METADATA_DISABLED, process.env.AWS_ROLE_ARN], ['true', undefined]))`
+    const env = {
+      QUORATE_TESTS: 'release',
+      CLUSTER_SECRET: 'x',
+      IPFS_CLUSTER_PATH: 'x',
+      AWS_ROLE_ARN: 'x',
+      QUORATE_SEED: undefined
+    }
     const { code, output } = await runner(t, { 'a.test.ts': test }, ['a.test'], env)
     assert.equal(code, 0, output)
   })

@@ -9,6 +9,7 @@ export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.
 export { CallGroups, type CallGroupsInit } from './call-groups.ts'
 export { Deadline } from './deadline.ts'
 export { each } from './each.ts'
+export { endpointUrl } from './endpoint-url.ts'
 export { freeBytes, noteShortLived } from './free-bytes.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
 export { Lock } from './lock.ts'
@@ -22,6 +23,7 @@ export {
   machineAddresses
 } from './machine.ts'
 export { Backoff, backoffMs, pause } from './pause.ts'
+export { readUpTo } from './read-up-to.ts'
 export { type RetryInit, retry } from './retry.ts'
 export { Semaphore } from './semaphore.ts'
 export { LoopWorker, Tasks } from './tasks.ts'

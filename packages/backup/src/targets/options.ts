@@ -5,7 +5,7 @@ import type { AbortOptions } from '@quorate/base'
 export interface TargetOptions extends AbortOptions {
   /** Whether a target that has no files may be prepared. Only the making of a backup sets it. */
   readonly create?: boolean
-  /** Supplies what the options lack: the `AWS_*` variables, `QUORATE_BACKUP_PASSWORD`, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. @default none */
+  /** Supplies what the options lack: the `AWS_*` variables, `QUORATE_BACKUP_PASSWORD`, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. With it, a bucket without keys uses the profile or the role of this machine. @default none */
   readonly env?: Readonly<Record<string, string | undefined>>
   /** The URL of the S3 service, for `s3://bucket/prefix`. @default Amazon's */
   readonly endpoint?: string

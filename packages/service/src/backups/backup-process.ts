@@ -75,6 +75,20 @@ async function secretOf(value: string, file: string | undefined): Promise<string
   return line.trim()
 }
 
+/** The proxy, and for a bucket without a key in the section also what finds credentials. A section with a key does not depend on `AWS_*`. */
+function inheritedVariables(): Record<string, string | undefined> {
+  const hasKey = Boolean(section.s3AccessKeyId || section.s3AccessKeyIdFile)
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => /^(?:https?|no)_proxy$/i.test(name) || (!hasKey && /^(?:AWS_|HOME$)/.test(name))
+  )
+  // These may name the target, as `s3_endpoint` does.
+  for (const [name, value = ''] of inherited) {
+    const host = URL.parse(value.includes('://') ? value : `https://${value}`)?.hostname
+    if (name.startsWith('AWS_ENDPOINT_URL') && host) secrets.push(host)
+  }
+  return Object.fromEntries(inherited)
+}
+
 /** A disk that is not mounted leaves no folder, or an empty one. The backup would then fill the disk below it. */
 async function open(): Promise<Target> {
   const { target, passwordFile, identityFile, s3Addressing } = section
@@ -87,7 +101,7 @@ async function open(): Promise<Target> {
       warn([message])
     },
     env: {
-      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:https?|no)_proxy$/i.test(name))),
+      ...inheritedVariables(),
       QUORATE_BACKUP_PASSWORD: section.password || undefined
     },
     ...(passwordFile !== undefined && { passwordFile }),

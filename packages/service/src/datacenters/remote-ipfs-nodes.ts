@@ -5,10 +5,9 @@
  * - The nodes of the datacenters that may read here. A private node gives blocks only to them and to the members.
  */
 
-import { pause } from '@quorate/base'
+import { pause, readUpTo } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import { readUpTo } from '../config/files/read-up-to.ts'
 import { measured } from '../monitor/informers/measured.ts'
 import type { Informer } from '../ports.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../swarm/remote-metrics.ts'

@@ -1,8 +1,7 @@
 /** The requests to a pinning service and to a gateway. They wait and try again while the other side is busy, and keep the token at its host. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, backoffMs, errorMessage } from '@quorate/base'
-import { readUpTo } from '../config/files/read-up-to.ts'
+import { type AbortOptions, backoffMs, errorMessage, readUpTo } from '@quorate/base'
 import { SourceError } from './pin-source.ts'
 
 const MAX_REDIRECTS = 5

@@ -24,6 +24,9 @@ const xmlOf = ({ body }: Answer): string => body.toString('utf8', 0, 64 * 1024)
 
 export const errorCodeOf = (answer: Answer): string => textOf(xmlOf(answer), 'Code')
 
+export const hasExpired = (answer: Answer): boolean =>
+  /^(?:ExpiredToken|TokenRefreshRequired)$/.test(errorCodeOf(answer))
+
 /** The region of the bucket, if the request was refused because it named another. */
 export function otherRegion(answer: Answer, used: string): string | undefined {
   if (![301, 307, 400].includes(answer.status)) return undefined
@@ -50,6 +53,8 @@ export interface Asked {
   readonly method: string
   readonly region: string
   readonly proxy: ProxyServer | undefined
+  /** Where the credentials come from. Undefined for fixed keys. */
+  readonly origin: string | undefined
   /** They are removed from the server's words. */
   readonly secrets: readonly string[]
 }
@@ -108,8 +113,10 @@ function wrongPlaceOrTime({ answer, status, code, region: usedRegion }: Facts): 
   return undefined
 }
 
-function refusal({ method, status, code, says }: Facts): Finding {
-  if (/^(?:ExpiredToken|TokenRefreshRequired)$/.test(code))
+function refusal({ answer, method, status, code, origin, says }: Facts): Finding {
+  if (hasExpired(answer) && origin !== undefined)
+    return ['denied', `the credentials of ${origin} have expired, and there are no newer ones`]
+  if (hasExpired(answer))
     return ['denied', 'the session token has expired. Get new credentials, and run the command again']
   if (says(/\bkms\b/i))
     return ['denied', "the bucket's KMS key cannot be used. Check that it is enabled, and the rights for it"]
@@ -118,7 +125,9 @@ function refusal({ method, status, code, says }: Facts): Finding {
   if (status === 401 || status === 403 || /Token/.test(code))
     return [
       'denied',
-      'the S3 server refuses the credentials. Check the access key, its secret, and its rights for the bucket'
+      origin === undefined
+        ? 'the S3 server refuses the credentials. Check the access key, its secret, and its rights for the bucket'
+        : `the S3 server refuses the credentials of ${origin}. Check its rights for the bucket`
     ]
   if (status >= 300 && status < 400)
     return ['invalid', 'the server redirects to another address. Check the endpoint and the region']

@@ -9,12 +9,14 @@ import { type BucketLocation, isListed, splitFolder, splitPath } from '../locati
 import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
 import { Connections } from './connections.ts'
+import { RenewedCredentials } from './credentials.ts'
 import { type Answer, exchange } from './exchange.ts'
 import {
   errorCodeOf,
   explainAnswer,
   explainError,
   type Failure,
+  hasExpired,
   isLateError,
   mayRefuseChecksum,
   otherRegion
@@ -61,6 +63,7 @@ export class S3Target implements Target {
   readonly #prefix: string
   readonly #options: TargetOptions
   readonly #settings: Settings
+  readonly #renewed: RenewedCredentials
   readonly #connections = new Connections()
   readonly #signingKeys = new Map<string, ArrayBuffer>()
   #region: string
@@ -75,6 +78,7 @@ export class S3Target implements Target {
     this.#prefix = location.prefix
     this.#options = options
     this.#settings = readSettings(location, options)
+    this.#renewed = new RenewedCredentials(location.name, options)
     this.#region = this.#settings.region ?? 'us-east-1'
   }
 
@@ -154,6 +158,7 @@ export class S3Target implements Target {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#renewed[Symbol.dispose]()
     this.#connections[Symbol.dispose]()
   }
 
@@ -193,10 +198,13 @@ export class S3Target implements Target {
     }
   }
 
-  async #attempt(call: Call, signal: AbortSignal): Promise<Answer> {
+  /** @param mayRenew - whether credentials that turn out to have expired are replaced */
+  async #attempt(call: Call, signal: AbortSignal, mayRenew = this.#settings.keys === undefined): Promise<Answer> {
     signal.throwIfAborted()
     const { method, body, doing, room, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
-    const { credentials } = this.#settings
+    const found = this.#settings.keys ?? (await this.#renewed.get(signal))
+    const { accessKeyId, secretAccessKey, sessionToken } = found
+    const credentials = { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) }
     const region = this.#region
     const url = new URL(this.#settings.bucketUrl(region) + call.rest)
     const proxy = proxyFor(url, this.#options.env)
@@ -234,11 +242,21 @@ export class S3Target implements Target {
     this.#hasAnswered = true
     if ((answer.status === 200 && !isLateError(answer)) || (answer.status === 204 && method !== 'GET')) return answer
     if (answer.status === 404 && method !== 'PUT' && errorCodeOf(answer) === 'NoSuchKey') return answer
+    if (mayRenew && hasExpired(answer)) {
+      this.#renewed.expire(found)
+      return await this.#attempt(call, signal, false)
+    }
     const other =
       this.#settings.region === undefined && region === 'us-east-1' ? otherRegion(answer, region) : undefined
     if (other !== undefined) this.#region = other
     else if (body !== undefined && checksum === 'crc32' && mayRefuseChecksum(answer)) this.#checksum = 'md5'
-    else throw this.#error(doing, explainAnswer(answer, { method, region, proxy, secrets: Object.values(credentials) }))
-    return await this.#attempt(call, signal)
+    else {
+      const origin = found === this.#settings.keys ? undefined : found.origin
+      throw this.#error(
+        doing,
+        explainAnswer(answer, { method, region, proxy, origin, secrets: Object.values(credentials) })
+      )
+    }
+    return await this.#attempt(call, signal, mayRenew)
   }
 }

@@ -1,18 +1,14 @@
-/** The address and the credentials of a bucket. They come only from the options and the environment. */
+/** The address of a bucket, and its fixed keys. They come only from the options and the environment. */
 
 import { isIP } from 'node:net'
+import type { FoundCredentials } from '../../aws/local-credentials.ts'
 import { type BucketLocation, parseEndpoint } from '../location.ts'
 import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
 
-export interface Credentials {
-  readonly accessKeyId: string
-  readonly secretAccessKey: string
-  readonly sessionToken?: string
-}
-
 export interface Settings {
-  readonly credentials: Credentials
+  /** Undefined if there are none, so that `credentials.ts` must look further. */
+  readonly keys: FoundCredentials | undefined
   /** Undefined if the user has named none. */
   readonly region: string | undefined
   /** The URL of the bucket, without a final slash. */
@@ -22,7 +18,7 @@ export interface Settings {
 export const isRegion = (text: string): boolean => /^[\w-]{1,64}$/.test(text)
 
 /** A file of variables with Windows line breaks leaves a carriage return at the end. */
-const firstOf = (...texts: (string | undefined)[]): string | undefined =>
+export const firstOf = (...texts: (string | undefined)[]): string | undefined =>
   texts.map((text) => text?.trim()).find(Boolean)
 
 /** @throws {TargetError} */
@@ -47,7 +43,7 @@ export function readSettings({ name, bucket, endpoint: named }: BucketLocation, 
     throw new TargetError('invalid', `virtual addressing needs a host name, not ${endpoint?.hostname}`)
   }
   return {
-    credentials: readCredentials(name, options),
+    keys: readKeys(name, options),
     region,
     bucketUrl: (current) => {
       const isRegional = endpoint === undefined || endpoint.host === 's3.amazonaws.com'
@@ -64,20 +60,27 @@ export function readSettings({ name, bucket, endpoint: named }: BucketLocation, 
   }
 }
 
-function readCredentials(name: string, { env = {}, ...options }: TargetOptions): Credentials {
+function readKeys(name: string, { env: given, ...options }: TargetOptions): FoundCredentials | undefined {
+  const env = given ?? {}
   const accessKeyId = firstOf(options.accessKeyId, env.AWS_ACCESS_KEY_ID)
   const secretAccessKey = firstOf(options.secretAccessKey, env.AWS_SECRET_ACCESS_KEY)
   // A token belongs to the key beside it.
   const sessionToken = options.accessKeyId ? undefined : firstOf(env.AWS_SESSION_TOKEN)
+  // A caller that passes no environment does not get the role of the machine.
+  if (accessKeyId === undefined && secretAccessKey === undefined && given !== undefined) return undefined
   if (accessKeyId === undefined || secretAccessKey === undefined) {
     throw new TargetError('invalid', `${name} needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`)
   }
-  // The error of an invalid header would repeat it.
-  if (/[^\x21-\x7e]/.test(accessKeyId + (sessionToken ?? ''))) {
+  return checkKeys(name, { accessKeyId, secretAccessKey, sessionToken, origin: 'the access key' })
+}
+
+/** The error of an invalid header would repeat it. */
+export function checkKeys(name: string, keys: FoundCredentials): FoundCredentials {
+  if (/[^\x21-\x7e]/.test(keys.accessKeyId + (keys.sessionToken ?? ''))) {
     throw new TargetError(
       'invalid',
       `the access key ID or the session token for ${name} contains a space or a character that is not ASCII`
     )
   }
-  return { accessKeyId, secretAccessKey, ...(sessionToken === undefined ? {} : { sessionToken }) }
+  return keys
 }

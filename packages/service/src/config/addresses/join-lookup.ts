@@ -5,7 +5,7 @@
  * An entry may contain secrets. Messages therefore name it by {@link lookupLabel}, and never quote it.
  */
 
-import { errorMessage } from '@quorate/base'
+import { endpointUrl, errorMessage } from '@quorate/base'
 
 const ADDRESS_TYPES = ['private_v4', 'public_v4', 'public_v6'] as const
 /** The keys whose values may be shown. */
@@ -178,18 +178,6 @@ function awsLookup(pairs: ReadonlyMap<string, string>): AwsLookup {
 
 /** A region becomes a part of a host name. */
 export const isRegion = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,62}$/i.test(text)
-
-/**
- * @param text - a URL, or a host for HTTPS
- * @param name - of the key or variable, for the message
- * @throws {RangeError}
- */
-export function endpointUrl(text: string, name: string): string {
-  const url = URL.parse(text.includes('://') ? text : `https://${text}`)
-  if (url === null || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '')
-    throw new RangeError(`${name} must be an http or https address without a user and password`)
-  return url.href
-}
 
 const WORD = /\s*((?:[^\s"']|'[^']*'|"(?:[^"\\]|\\.)*")+)/gsy
 

@@ -3,11 +3,11 @@
  * start. If this fails, the start fails, because an older copy could contain an outdated secret.
  */
 
+import { readUpTo } from '@quorate/base'
 import { decodeText } from '@quorate/client/api'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../addresses/join-lookup.ts'
 import { ConfigError, ConfigFolderError } from '../errors.ts'
 import type { JsonObject, JsonValue } from '../field.ts'
-import { readUpTo } from './read-up-to.ts'
 
 const timeoutMs = 30_000
 /** A configuration has a few kilobytes. A larger response is something else. */

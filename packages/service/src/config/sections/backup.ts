@@ -39,7 +39,11 @@ export const backupShape = {
     'auto',
     'Whether the bucket is in the path or in the host name. `auto` is `virtual` only for Amazon.'
   ),
-  s3AccessKeyId: text('', 'The ID of the access key. The variables `AWS_*` are not read.', secret),
+  s3AccessKeyId: text(
+    '',
+    'The ID of the access key. Without a key, the variables `AWS_*` and [the role of the machine](../operate/backup.md#credentials) are used.',
+    secret
+  ),
   s3AccessKeyIdFile: path('', 'A file whose first line is the ID.', secret),
   s3SecretAccessKey: text('', 'The secret of the access key.', secret),
   s3SecretAccessKeyFile: path('', 'A file whose first line is the secret.', secret),
@@ -56,7 +60,14 @@ export const includedBy = ({ withNames, withServices, withTokens }: BackupSectio
 ]
 
 export function backupRules(section: BackupSection): readonly { readonly key: string; readonly reason: string }[] {
-  const isS3 = section.target.startsWith('s3://')
+  const keyParts = [
+    section.s3AccessKeyId,
+    section.s3AccessKeyIdFile,
+    section.s3SecretAccessKey,
+    section.s3SecretAccessKeyFile
+  ]
+  // Half of a key is a mistake. Without any, the role of the machine is used.
+  const needsKey = section.target.startsWith('s3://') && keyParts.some(Boolean)
   const oneOf = (keys: Record<string, string | undefined>, isRequired: boolean) => {
     const names = Object.keys(keys)
     const [first, second] = names.filter((name) => (keys[name] ?? '') !== '')
@@ -73,10 +84,10 @@ export function backupRules(section: BackupSection): readonly { readonly key: st
       { password: section.password, password_file: section.passwordFile, identity_file: section.identityFile },
       false
     ),
-    ...oneOf({ s3_access_key_id: section.s3AccessKeyId, s3_access_key_id_file: section.s3AccessKeyIdFile }, isS3),
+    ...oneOf({ s3_access_key_id: section.s3AccessKeyId, s3_access_key_id_file: section.s3AccessKeyIdFile }, needsKey),
     ...oneOf(
       { s3_secret_access_key: section.s3SecretAccessKey, s3_secret_access_key_file: section.s3SecretAccessKeyFile },
-      isS3
+      needsKey
     )
   ]
 }

@@ -1,10 +1,9 @@
 /** The catalogs of other datacenters, for DNS. Each is fetched when it is asked for, and kept for a few seconds. */
 
 import { addAbortSignal } from 'node:stream'
-import { BoundedMap, errorCode, errorMessage, type Logger } from '@quorate/base'
+import { BoundedMap, errorCode, errorMessage, type Logger, readUpTo } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
-import { readUpTo } from '../../config/files/read-up-to.ts'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
 import type { HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { type OtherCatalog, type OtherCatalogReader, SNAPSHOT_PATH } from './interfaces.ts'

@@ -5,10 +5,10 @@
  */
 
 import { isIP, isIPv6 } from 'node:net'
+import { type AwsAnswer, type AwsContext, awsRequest, type FoundCredentials } from '@quorate/backup/aws'
 import { AwsV4Signer } from 'aws4fetch'
 import type { AwsLookup } from '../../config/addresses/join-lookup.ts'
-import { type AwsAnswer, type AwsContext, awsRequest } from './aws-request.ts'
-import { ec2Url, type FoundCredentials, findCredentials, findRegion } from './aws-settings.ts'
+import { ec2Url, findCredentials, findRegion } from './aws-settings.ts'
 import { xmlTexts } from './xml-texts.ts'
 
 const REQUEST_TIMEOUT_MS = 15_000

@@ -1,11 +1,12 @@
-/** Sends one HTTP request to EC2 or to a metadata service, with limits of time and size. Used by the other `aws-*.ts` files. */
+/** Sends one HTTP request to EC2 or to a metadata service, with limits of time and size. It uses no proxy. */
 
+import { readUpTo } from '@quorate/base'
 import { formatDuration } from '@quorate/client/api'
-import type { Environment } from '../../config/environment.ts'
-import { readUpTo } from '../../config/files/read-up-to.ts'
 
 /** A page of instances has about 10 kB for each. */
 const MAX_ANSWER_BYTES = 8 << 20
+
+export type Environment = Readonly<Record<string, string | undefined>>
 
 export interface AwsContext {
   /** The variables of the process. An empty one counts as not set. */

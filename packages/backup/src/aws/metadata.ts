@@ -1,25 +1,17 @@
 /**
  * Asks the metadata services of AWS for credentials and the region: that of a container (ECS, EKS Pod Identity), and that of an instance, in
- * version 2. Called by `aws-settings.ts`.
+ * version 2.
  */
 
-import * as z from 'zod'
-import { type AwsCredentials, endpointUrl } from '../../config/addresses/join-lookup.ts'
-import type { Environment } from '../../config/environment.ts'
-import { readTextFile } from '../../config/files/text-file.ts'
-import { type AwsContext, type AwsRequest, awsRequest } from './aws-request.ts'
+import { endpointUrl } from '@quorate/base'
+import { type AwsCredentials, readNamedFile } from './local-credentials.ts'
+import { type AwsContext, type AwsRequest, awsRequest, type Environment } from './request.ts'
 
 /** The services are on the same machine. Outside AWS, nothing answers at their addresses. */
 const TIMEOUT_MS = 3_000
 const CONTAINER = 'the container metadata service'
 const INSTANCE = 'the instance metadata service'
 const ROLES_PATH = 'meta-data/iam/security-credentials/'
-
-const credentialsAnswer = z.object({
-  AccessKeyId: z.string().min(1),
-  SecretAccessKey: z.string().min(1),
-  Token: z.string().optional()
-})
 
 /** Undefined outside a container with a role. The full address comes first, so that it can replace the fixed host. */
 export function containerCredentialsUrl(env: Environment): string | undefined {
@@ -43,11 +35,18 @@ export async function roleCredentials(context: AwsContext): Promise<AwsCredentia
     const [role = ''] = (await read(ROLES_PATH, 'the instance has no IAM role')).trim().split('\n')
     text = await read(`${ROLES_PATH}${encodeURI(role.trim())}`)
   } else {
-    const token = await containerToken(context.env)
+    const { env } = context
+    const token =
+      (await readNamedFile(env, 'AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE')) ?? env.AWS_CONTAINER_AUTHORIZATION_TOKEN
     text = await ask({ name: CONTAINER, url, headers: token ? { authorization: token } : {} }, context)
   }
-  const answer = parseAnswer(credentialsAnswer, text, url === undefined ? INSTANCE : CONTAINER)
-  return { accessKeyId: answer.AccessKeyId, secretAccessKey: answer.SecretAccessKey, sessionToken: answer.Token }
+  const answer = parseAnswer(text, url === undefined ? INSTANCE : CONTAINER, 'AccessKeyId', 'SecretAccessKey')
+  return {
+    accessKeyId: answer.AccessKeyId,
+    secretAccessKey: answer.SecretAccessKey,
+    sessionToken: answer.Token || undefined,
+    expiresAtMs: Date.parse(answer.Expiration ?? '') || undefined
+  }
 }
 
 /** The region of the container, or else of the instance. */
@@ -55,22 +54,11 @@ export async function ownRegion(context: AwsContext): Promise<string> {
   const container = context.env.ECS_CONTAINER_METADATA_URI_V4
   if (container) {
     const url = `${endpointUrl(container, 'ECS_CONTAINER_METADATA_URI_V4').replace(/\/$/, '')}/task`
-    const task = parseAnswer(z.object({ TaskARN: z.string() }), await ask({ name: CONTAINER, url }, context), CONTAINER)
+    const task = parseAnswer(await ask({ name: CONTAINER, url }, context), CONTAINER, 'TaskARN')
     return task.TaskARN.split(':')[3] ?? ''
   }
   const read = await instanceReader(context)
-  return parseAnswer(z.object({ region: z.string() }), await read('dynamic/instance-identity/document'), INSTANCE)
-    .region
-}
-
-async function containerToken(env: Environment): Promise<string | undefined> {
-  const file = env.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE
-  if (!file) return env.AWS_CONTAINER_AUTHORIZATION_TOKEN
-  try {
-    return (await readTextFile(file)).trim()
-  } catch (error) {
-    throw new Error(`cannot read ${file}, which AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE names`, { cause: error })
-  }
+  return parseAnswer(await read('dynamic/instance-identity/document'), INSTANCE, 'region').region
 }
 
 /** Opens a session. @returns reads a path below `/latest/` */
@@ -90,11 +78,20 @@ async function ask(request: Omit<AwsRequest, 'timeoutMs'>, context: AwsContext, 
   throw new Error((status === 404 ? ifMissing : undefined) ?? `${request.name} answered with status ${status}`)
 }
 
-/** The errors of the parsers are dropped, because they quote the text. */
-function parseAnswer<Answer>(schema: z.ZodType<Answer>, text: string, service: string): Answer {
+/** @returns the fields whose values are texts. The error of the parser is dropped, because it quotes the answer */
+function parseAnswer<Key extends string>(
+  text: string,
+  service: string,
+  ...required: Key[]
+): Record<Key, string> & Environment {
+  let fields: Environment = {}
   try {
-    return schema.parse(JSON.parse(text))
+    const entries = Object.entries(JSON.parse(text) as object)
+    fields = Object.fromEntries(entries.filter(([, value]) => typeof value === 'string'))
   } catch {
-    throw new Error(`the answer of ${service} does not have the expected fields`)
+    // Reported below.
   }
+  if (required.some((key) => !fields[key]))
+    throw new Error(`the answer of ${service} does not have the expected fields`)
+  return fields as Record<Key, string>
 }

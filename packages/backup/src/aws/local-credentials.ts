@@ -1,0 +1,87 @@
+/** Reads credentials of AWS from variables and from the shared files in `~/.aws`. */
+
+import { readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { errorCode } from '@quorate/base'
+import { decodeText } from '@quorate/client/api'
+import type { Environment } from './request.ts'
+
+export interface AwsCredentials {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken: string | undefined
+  /** Undefined if their source does not say. */
+  readonly expiresAtMs?: number | undefined
+}
+
+export interface FoundCredentials extends AwsCredentials {
+  /** Where they were found, for messages. */
+  readonly origin: string
+}
+
+type Profile = ReadonlyMap<string, string>
+
+export const keysInVariables = (env: Environment): FoundCredentials | undefined =>
+  complete(
+    'AWS_ACCESS_KEY_ID',
+    env.AWS_ACCESS_KEY_ID || env.AWS_ACCESS_KEY,
+    env.AWS_SECRET_ACCESS_KEY || env.AWS_SECRET_KEY,
+    env.AWS_SESSION_TOKEN
+  )
+
+export const keysInProfile = (profile: Profile, origin: string): FoundCredentials | undefined =>
+  complete(
+    origin,
+    ...['aws_access_key_id', 'aws_secret_access_key', 'aws_session_token'].map((key) => profile.get(key))
+  )
+
+/** The key that shows that only the tools of AWS can get the credentials of this profile. */
+export const indirectKey = (profile: Profile): string | undefined =>
+  ['role_arn', 'credential_process', 'sso_session', 'sso_start_url'].find((key) => profile.has(key))
+
+function complete(origin: string, ...values: (string | undefined)[]): FoundCredentials | undefined {
+  const [accessKeyId, secretAccessKey, sessionToken] = values.map((value) => value?.trim() || undefined)
+  if (accessKeyId === undefined || secretAccessKey === undefined) return undefined
+  return { accessKeyId, secretAccessKey, sessionToken, origin }
+}
+
+const readTextFile = async (path: string): Promise<string> => decodeText(await readFile(path))
+
+/** The trimmed text of the file that a variable names. Undefined if the variable is not set. */
+export async function readNamedFile(env: Environment, variable: string): Promise<string | undefined> {
+  const file = env[variable]?.trim()
+  if (!file) return undefined
+  try {
+    return (await readTextFile(file)).trim()
+  } catch (error) {
+    throw new Error(`cannot read ${file}, which ${variable} names (${errorCode(error)})`, { cause: error })
+  }
+}
+
+export const profileName = (env: Environment): string => env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE || 'default'
+
+/** The keys of the profile in both shared files. Those in `credentials` win. */
+export async function readProfile(env: Environment): Promise<Profile> {
+  const name = profileName(env)
+  const inHome = (file: string): string => join(env.HOME || homedir(), '.aws', file)
+  const config = await readSharedFile(env.AWS_CONFIG_FILE || inHome('config'))
+  const credentials = await readSharedFile(env.AWS_SHARED_CREDENTIALS_FILE || inHome('credentials'))
+  return new Map([...section(config, name), ...section(config, `profile ${name}`), ...section(credentials, name)])
+}
+
+/** A service often runs without access to a home folder, and then uses its role. So a file that cannot be read counts as empty. */
+const readSharedFile = (path: string): Promise<string> => readTextFile(path).catch(() => '')
+
+/** The keys of one section of an INI file. */
+function section(text: string, name: string): (readonly [string, string])[] {
+  const pairs: (readonly [string, string])[] = []
+  let isInside = false
+  for (const written of text.split(/\r\n?|\n/)) {
+    const line = written.replace(/(?:^|\s)[#;].*/, '').trim()
+    const at = line.indexOf('=')
+    if (line.startsWith('[')) isInside = line.slice(1, -1).trim().replace(/\s+/g, ' ') === name
+    else if (isInside && at > 0) pairs.push([line.slice(0, at).trim().toLowerCase(), line.slice(at + 1).trim()])
+  }
+  return pairs
+}
