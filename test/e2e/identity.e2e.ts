@@ -262,12 +262,20 @@ describe('a cluster that lost its majority', () => {
 
   it('does not listen to a peer of the old cluster, and lets it in when it asks', async () => {
     const [first, second, third] = daemons as [Daemon, Daemon, Daemon]
-    second.start()
+    second.start([], { CLUSTER_PEERWATCHINTERVAL: '500ms' })
     await until('the old member was told', () => second.log.includes('a peer refuses our messages'))
     assert.equal((await allocationsOf(first)).size, load.asked.size)
     const { code, stdout } = await first.ctl('peers', 'ls')
     assert.equal(code, 0)
     assert.ok(!stdout.includes(second.id))
+    const command = `quorate-service daemon --bootstrap ${first.address}`
+    await until('its log says how to join', () => second.log.includes(command))
+    const report = await until('so does doctor', async () => {
+      const doctor = await second.ctl('doctor')
+      return doctor.stdout.includes(command) && doctor.stdout
+    })
+    assert.match(report, /^PROBLEM quorum +peer1 has been recovered/m)
+    assert.doesNotMatch(report + second.log, /quorate-service recover/)
     await second.stop()
     await second.start(['--bootstrap', first.address]).ready()
     await third.start(['--bootstrap', first.address]).ready()

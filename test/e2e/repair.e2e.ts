@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
-import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
+import { absentCid } from './support/content.ts'
+import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 import { FileLoad } from './support/file-load.ts'
 
 const GRACE_MS = 2_000
@@ -14,16 +15,16 @@ const STORAGE_BYTES = 100_000_000
 describe('five peers with three copies of each pin', () => {
   let daemons: readonly Daemon[] = []
   const cids: string[] = []
+  const env = {
+    CLUSTER_SECRET: secret(),
+    CLUSTER_REPLICATIONFACTORMIN: '3',
+    CLUSTER_REPLICATIONFACTORMAX: '3',
+    CLUSTER_STATESYNCINTERVAL: '1s',
+    CLUSTER_REPINGRACEPERIOD: `${GRACE_MS}ms`,
+    CLUSTER_EMBEDDED_STORAGEMAX: `${STORAGE_BYTES}`
+  }
   before(async () => {
-    daemons = await bootstrapCluster(5, {
-      env: {
-        CLUSTER_REPLICATIONFACTORMIN: '3',
-        CLUSTER_REPLICATIONFACTORMAX: '3',
-        CLUSTER_STATESYNCINTERVAL: '1s',
-        CLUSTER_REPINGRACEPERIOD: `${GRACE_MS}ms`,
-        CLUSTER_EMBEDDED_STORAGEMAX: `${STORAGE_BYTES}`
-      }
-    })
+    daemons = await bootstrapCluster(5, { env })
     for (const daemon of daemons) {
       await until(`${daemon.name} knows the free space of all`, async () => {
         return (await daemon.client.metrics('freespace')).length === daemons.length
@@ -175,6 +176,36 @@ describe('five peers with three copies of each pin', () => {
     assert.equal(code, 0, stderr)
     const left = [daemons[0]!, daemons[1]!, removed]
     assert.ok((await copies(left)).every((count) => count >= 3))
+  })
+
+  it('retire a lost one that a new peer of its name replaces, once every pin has a checked copy', async () => {
+    const [first, lost] = [daemons[0]!, daemons[4]!]
+    const living = [first, daemons[1]!, daemons[3]!]
+    // The lost peer may have the only copy of this.
+    const absent = absentCid()
+    await first.client.pin(absent)
+    const replacement = await Daemon.init({ name: lost.name, env })
+    daemons = [...daemons, replacement]
+    living.push(await replacement.start(['--bootstrap', first.address]).ready())
+    const memberIds = async () => (await Array.fromAsync(first.client.peers())).map(({ id }) => id).sort()
+
+    await Promise.all([
+      until('the leader says why the old ID stays', async () => {
+        const workers = (await Promise.all(living.map(({ client }) => Array.fromAsync(client.workers())))).flat()
+        const texts = workers.flatMap(({ name, detail, lastError }) =>
+          name === 'retirement' ? [detail, lastError?.message ?? ''] : []
+        )
+        return texts.some((text) => text.includes(`stays a member: ${absent} has no checked copy`))
+      }),
+      until('doctor prints the command', async () =>
+        (await first.ctl('doctor')).stdout.includes(`remove the old ID: quorate-ctl peers rm ${lost.id}`)
+      )
+    ])
+    assert.ok((await memberIds()).includes(lost.id))
+
+    await first.client.unpin(absent)
+    await until('the old ID is gone', async () => !(await memberIds()).includes(lost.id))
+    assert.deepEqual(await memberIds(), living.map(({ id }) => id).sort())
   })
 })
 

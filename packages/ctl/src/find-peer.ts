@@ -32,9 +32,7 @@ function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacem
   const lost = named.find(({ state }) => state === 'down')
   const replacement = named.find(({ state }) => state === 'alive')
   if (named.length !== 2 || lost === undefined || replacement === undefined) return undefined
-  // Gossip drops a node that has been down for days, so its role may be unknown.
-  const isSameRole = lost.role === replacement.role || (lost.role === '' && replacement.role === 'server')
-  return isSameRole ? { lost, replacement } : undefined
+  return lost.role === replacement.role ? { lost, replacement } : undefined
 }
 
 async function membersNamed({ client, signal }: Context, text: string): Promise<readonly NamedMember[]> {
@@ -46,6 +44,12 @@ async function membersNamed({ client, signal }: Context, text: string): Promise<
   const named = namedMembers(peers, gossiped).filter(
     (member) => hasName(member, text) || listed.some(({ id }) => id === member.id)
   )
+  if (named.length > 1 && named.some(({ role }) => role === '')) {
+    // After a restart, gossip does not list the members that are down.
+    const servers = new Set<string>()
+    for await (const { id } of client.peersRaft({ signal })) servers.add(id)
+    return named.map((member) => ({ ...member, role: member.role || (servers.has(member.id) ? 'server' : 'client') }))
+  }
   if (named.length > 0) return named
   // A node that is not a member can still be taken off the list of gossip.
   return listed.map(({ id, name, role, status }) => ({ id, name, role, state: status === 'alive' ? 'alive' : 'down' }))

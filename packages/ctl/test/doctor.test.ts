@@ -64,6 +64,17 @@ const counted = (copies: StatusCounts, error = ''): Partial<Facts> => ({
 const worker = (name: string, detail: string) => ({ name, state: 'failing', detail }) as WorkerStatus
 
 describe('doctor', () => {
+  it('gives the ID in the command that removes a lost member whose name a new peer has', () => {
+    const findings = (role: 'server' | 'client') =>
+      diagnose({
+        ...healthy,
+        peers: [peer(peerA, 'alpha'), { ...peer(peerB, ''), error: 'no answer' }],
+        members: [gossiped(peerA, 'alpha'), { ...gossiped(peerB, `alpha~${peerB.slice(-6)}`), status: 'failed', role }]
+      }).filter(({ check, ok }) => check === 'members' && !ok)
+    assert.match(findings('server')[0]!.advice, new RegExp(`quorate-ctl peers rm ${peerB}$`))
+    assert.deepEqual(findings('client'), [])
+  })
+
   it('does not say that all pins have their copies while some are being made, or were not counted', () => {
     const pinsWith = (facts: Partial<Facts>) =>
       diagnose({ ...healthy, ...facts }).find(({ check }) => check === 'pins')!
@@ -203,7 +214,18 @@ describe('doctor', () => {
         /beta is 60 s ahead of that of alpha/,
         /NTP/
       ],
-      ['quorum', { raft: [raft(peerA, 'alpha', 'candidate')] }, /writes wait/, /recover/],
+      [
+        'quorum',
+        { raft: [raft(peerA, 'alpha', 'candidate')] },
+        /writes wait/,
+        /--bootstrap .* recover only one server, once/
+      ],
+      [
+        'quorum',
+        { raft: [raft(peerA, 'alpha', 'candidate')], alerts: [{ ...alert, name: 'recovered', value: 'join beta' }] },
+        /join beta/,
+        /do not recover this one/
+      ],
       ['quorum', { agent: waiting, members: [] }, /two servers/, /join/],
       ['quorum', { agent: waiting }, /two servers/, /^it has found servers, and continues by itself/],
       ['pins', counted({ cluster_error: 2 }), /beta cannot confirm 2 copies/, /its log/],

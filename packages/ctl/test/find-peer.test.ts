@@ -8,6 +8,7 @@ const start = (...names: [string, string]): Promise<FakePeer> =>
   FakePeer.start({
     'GET /peers': stream([peerA, peerB].map((id, at) => JSON.stringify({ id, peername: names[at] }))),
     'GET /agent/members': stream([]),
+    'GET /peers/raft': stream([]),
     [`DELETE /peers/${peerB}`]: nothing
   })
 
@@ -49,6 +50,7 @@ function cluster(...nodes: Node[]): Promise<FakePeer> {
       nodes.map(({ id, isDown, peername }) => JSON.stringify({ id, peername, error: isDown ? 'no answer' : '' }))
     ),
     'GET /agent/members': stream(listed),
+    'GET /peers/raft': stream([peerA, peerB].map((id) => JSON.stringify({ id, role: '', voice: 'voter' }))),
     'GET /pins': stream([]),
     'POST /peers/transfer': json(JSON.stringify({ leader: peerA })),
     [`DELETE /peers/${peerB}`]: nothing
@@ -82,6 +84,7 @@ it('refuses a name unless exactly one lost member has a replacement of its role'
   const cases: Record<string, Node[]> = {
     'both are down': [{ ...live, isDown: true }, lost],
     'one is only slow': [live, { ...lost, gossip: { status: 'alive' } }],
+    'a server has the name of a client that gossip does not list': [live, { ...lost, id: ipfsPeer, gossip: false }],
     'two are lost': [live, lost, { ...lost, id: ipfsPeer }],
     'two are alive': [live, lost, { ...live, id: ipfsPeer }],
     'a client has the name of a server': [{ ...live, gossip: { role: 'client' } }, lost],

@@ -12,6 +12,7 @@ import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
+import { replacedMembers } from '../doctor/replaced-members.ts'
 import { sharedHosts } from '../doctor/shared-hosts.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
@@ -56,7 +57,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge('secret', secret, 'all known nodes are connected, so they have the same secret', noPeers, silent),
     ...judge(
       'members',
-      ifListed(members),
+      ifListed((known) => [...replacedMembers(known), ...members(known)]),
       `gossip and consensus agree on the members (${peers.length})`,
       noPeers,
       silent
@@ -100,6 +101,7 @@ function secret(facts: Facts): Finding[] {
   const explained = new Set([
     ...closedPorts.map(({ name }) => name),
     ...unreachablePeers(facts).map((id) => nameOf(facts, id)),
+    ...facts.alerts.filter(({ name }) => name === 'recovered').map(({ peer }) => nameOf(facts, peer)),
     ...members.filter(({ status }) => status === 'left').map(({ name }) => name)
   ])
   return [...names]
@@ -159,6 +161,15 @@ function quorum(facts: Facts): Finding[] {
           : 'see quorate-ctl info, or join one: quorate-ctl join <address>'
       )
     ]
+  const recovered = alerts.find(({ name }) => name === 'recovered')
+  if (recovered !== undefined)
+    return [
+      problem(
+        'quorum',
+        recovered.value,
+        'join the recovered cluster as described, and do not recover this one. See docs/operate/lost-majority.md'
+      )
+    ]
   if (failures?.raft !== undefined)
     return [
       problem(
@@ -176,13 +187,14 @@ function quorum(facts: Facts): Finding[] {
       problem(
         'quorum',
         `${alert ?? 'there is no majority, so writes wait.'} ${list}`,
-        'start the missing servers, and let them reach each other. If they are lost permanently: quorate-service recover on the remaining one'
+        'start the missing servers, and let them reach each other. If one of them has been recovered, start each other server with --bootstrap <its address>. ' +
+          'If they are lost permanently, recover only one server, once: a second recovery would split the cluster. See docs/operate/lost-majority.md'
       )
     ]
   if (sick.length === 0) return []
-  return [
-    problem('quorum', `a server does not take part. ${list}`, 'start it, or remove it: quorate-ctl peers rm <name>')
-  ]
+  // A name may also be that of the server's replacement.
+  const commands = sick.map(({ id }) => `quorate-ctl peers rm ${id}`).join('; ')
+  return [problem('quorum', `a server does not take part. ${list}`, `start it, or remove it: ${commands}`)]
 }
 
 function disk(facts: Facts): Finding[] {

@@ -49,6 +49,8 @@ export interface OpenNode
   readonly role: 'server' | 'client'
   readonly wideArea: WideAreaLink
   readonly agent: LocalAgent
+  /** True at the first call if this node was in no cluster when the process started. */
+  readonly isFirstJoin: () => boolean
   /** Aborts with the reason when the node gives up joining other nodes. */
   readonly joinFailed: AbortSignal
   /** Aborts with `joinFailed`, or when the daemon is told to stop. */
@@ -142,6 +144,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   if (config.cluster.autoJoin && gossips) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
   const joinFailed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const opened = parts.move()
+  let joinCount = Number(isMember)
   return {
     ...daemon,
     role,
@@ -152,6 +155,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     wideArea,
     bootstrapExpect,
     agent,
+    isFirstJoin: () => joinCount++ === 0,
     joinFailed,
     stop: AbortSignal.any([stopping.signal, joinFailed]),
     [Symbol.asyncDispose]: () => opened.disposeAsync()

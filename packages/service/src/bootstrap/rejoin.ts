@@ -103,7 +103,8 @@ export async function rejoinCluster(
   const log = logger('cluster')
   const waitingFor =
     'consensus data is missing or outdated: rejoining the cluster as a learner. If this peer was alone, or the others are permanently lost, stop it and run ' +
-    '`quorate-service recover`, which keeps its pins. To start a new cluster without them, stop it and delete raft and membership.json'
+    '`quorate-service recover`, which keeps its pins. If another server has been recovered already, start this one with `--bootstrap <its address>` instead. ' +
+    'To start a new cluster without them, stop it and delete raft and membership.json'
   log.warn({ clusterId, why }, waitingFor)
   pool.setWaitingFor(waitingFor)
   const incarnation = newIncarnation()

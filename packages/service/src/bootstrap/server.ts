@@ -14,7 +14,7 @@ import { formOrJoin } from './wait-for-cluster.ts'
 /** What a peer with a damaged log waits for. */
 const REPAIRING =
   'the log of this peer is damaged, and it waits for the missing part from the other peers. If it cannot reach any, start it with ' +
-  '`--bootstrap <address of a member>`. If all others are permanently lost, stop it and run `quorate-service recover`, which keeps its pins'
+  '`--bootstrap <address of a member>`. If all others are permanently lost and none has been recovered, stop it and run `quorate-service recover`, which keeps its pins'
 
 const STEPS = {
   restart: 'it is starting',

@@ -53,7 +53,7 @@ export class VoterChoice {
   }
 }
 
-const hasCaughtUp = ({ state, matchIndex, lastContactAgoMs }: PeerStatus, lastIndex: number): boolean =>
+export const hasCaughtUp = ({ state, matchIndex, lastContactAgoMs }: PeerStatus, lastIndex: number): boolean =>
   state === 'replicate' && lastIndex - matchIndex < MAX_LAG_ENTRIES && lastContactAgoMs < MAX_SILENCE_MS
 
 /** Keeps since when these nodes are in this state, and forgets the others. */

@@ -10,7 +10,7 @@ const hostOf = (address: string): string => address.split('/')[2] ?? ''
  *
  * @returns the addresses without loopback, unless there are no others
  */
-function inOrder(addresses: readonly string[]): readonly string[] {
+export function inOrder(addresses: readonly string[]): readonly string[] {
   const others = addresses.filter((address) => !isLoopbackAddress(address))
   if (others.length === 0 || others.length === addresses.length) return addresses
   const isPrivate = (address: string): number => Number(isPrivateIp(hostOf(address)) === true)

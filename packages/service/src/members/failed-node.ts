@@ -16,7 +16,7 @@ export function findFailedNode(
   listed: readonly Node[],
   members: readonly Pick<Member, 'id' | 'peername' | 'status'>[]
 ): Node {
-  // Gossip drops a node that has been down for days, although it is still a member.
+  // After a restart, gossip does not list the members that are down.
   const unlisted = members
     .filter((member) => !listed.some(({ id }) => id === member.id))
     .map(({ id, peername, status }) => ({ id, name: peername, status }))

@@ -6,16 +6,20 @@
  *
  * A peer that is refused as an older copy first stops sending messages (`stopMessages` of the transport). The quorum that confirms the answer
  * is then one without this peer, so a single member cannot make a majority give up its data.
+ *
+ * The answers also show whether another server has been recovered. It then leads a cluster with a new ID, which this peer must join.
  */
 
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { NodeId, NodeStart, Raft } from '@quorate/raft'
-import { namesIn } from '../consensus/member-names.ts'
+import { namesIn, namesOf } from '../consensus/member-names.ts'
+import { withPeerId } from '../network/address-book.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
+import { inOrder } from './best-address.ts'
 
 /** Why this peer is no longer a member with valid data, as confirmed by a leader. */
 export type MembershipLoss =
@@ -24,11 +28,22 @@ export type MembershipLoss =
   /** The peer is a member, but its data must not be used: entries that it acknowledged are missing, or it has rejoined with newer data. */
   | { readonly type: 'quarantined'; readonly reason: string }
 
+/** A server of this peer's cluster that now runs a recovered cluster. */
+export interface Recovery {
+  readonly peer: PeerIdString
+  /** What has happened, and how to join. */
+  readonly message: string
+}
+
+type Answer = RpcResponse<typeof rpcMethods.cluster.membership>
+
 export interface MembershipWatchComponents {
   readonly raft: Raft<OpResult>
   readonly rpc: PeerRpc
   readonly logger: Logger
   readonly connected: () => ReadonlySet<PeerIdString>
+  /** A recovery keeps the founding ID. Undefined if the cluster has none. */
+  readonly foundingId: () => string | undefined
 }
 
 export interface MembershipWatchInit {
@@ -42,7 +57,7 @@ export interface MembershipWatchInit {
   readonly onLost: (loss: MembershipLoss) => void
 }
 
-function lossIn(answer: RpcResponse<typeof rpcMethods.cluster.membership>, name: NodeId): MembershipLoss | undefined {
+function lossIn(answer: Answer, name: NodeId): MembershipLoss | undefined {
   if (answer.names.length === 0) return { type: 'removed' }
   if (answer.objection !== undefined) return { type: 'quarantined', reason: answer.objection }
   if (answer.names.includes(name)) return undefined
@@ -61,6 +76,7 @@ export class MembershipWatch {
   #told = false
   #asking = false
   #refused = false
+  #recovery: Recovery | undefined
 
   constructor(components: MembershipWatchComponents, init: MembershipWatchInit) {
     this.#components = components
@@ -87,6 +103,35 @@ export class MembershipWatch {
     void this.#ask()
   }
 
+  /** Undefined while this peer has a leader. It stays known while the recovered server is down. */
+  recovery(): Recovery | undefined {
+    if (this.#components.raft.status().leader !== undefined) this.#recovery = undefined
+    return this.#recovery
+  }
+
+  #noteRecovery(peer: PeerIdString, { clusterId, confirmed, founding, peers }: Answer): void {
+    const { raft, foundingId } = this.#components
+    const own = foundingId()
+    // A server that has lost its data and has started a new cluster by mistake has another founding ID.
+    const isUnrelated = own !== undefined && founding !== undefined && founding.id !== own
+    if (clusterId === this.#init.clusterId || isUnrelated) {
+      if (this.#recovery?.peer === peer) this.#recovery = undefined
+      return
+    }
+    if (!confirmed || namesOf(raft.status().config, peer).length === 0) return
+    const [address] = inOrder(peers.find(({ id }) => id === peer)?.addresses ?? [])
+    const name = nameOfPeer(peer)
+    const isCertain = own !== undefined && own === founding?.id
+    const message =
+      (isCertain
+        ? `${name} has been recovered, and is now in the new cluster ${clusterId}. `
+        : `${name} is now in cluster ${clusterId}, probably after a recovery. Check that it has your pins. `) +
+      'A second recovery would split the cluster. Stop each remaining server, and let it join: ' +
+      `quorate-service daemon --bootstrap ${address === undefined ? `<address of ${name}>` : withPeerId(address, peer)}`
+    // Several servers may have joined the recovered cluster already.
+    if (this.#recovery === undefined || this.#recovery.peer === peer) this.#recovery = { peer, message }
+  }
+
   #isMember(): boolean {
     const { raft } = this.#components
     return namesIn(raft.status().config).includes(raft.id)
@@ -108,6 +153,7 @@ export class MembershipWatch {
             { signal: this.#stopping.signal, timeoutMs: 5_000 }
           )
           .catch((error: unknown) => logger.debug({ peer, error: errorMessage(error) }, 'membership check failed'))
+        if (answer !== undefined) this.#noteRecovery(peer, answer)
         if (answer === undefined || !answer.confirmed || answer.clusterId !== clusterId) continue
         // No objection from one member proves nothing: perhaps only another member knows which entries were lost.
         const loss = lossIn(answer, raft.id)

@@ -38,6 +38,7 @@ export interface Problem {
     | 'lost_writes'
     | 'unusable_denylists'
     | 'leader'
+    | 'recovered'
     | 'backup'
     | 'mirror'
   /** The affected peer. */
@@ -55,6 +56,8 @@ export interface AlertsComponents {
   readonly leader: () => PeerIdString | undefined
   /** What keeps the peers from electing one, and what to do. Empty if it is unknown. */
   readonly electionProblem: () => string
+  /** Set if another server has been recovered, so that this one must join its new cluster. */
+  readonly recovery?: () => { readonly peer: PeerIdString; readonly message: string } | undefined
   /** Undefined if no server has a schedule. */
   readonly backups?: () => BackupSchedule | undefined
   /** What the mirrors need from an operator, according to the metric of a peer. Empty if nothing. */
@@ -70,6 +73,8 @@ export function findProblems(components: AlertsComponents): Problem[] {
   const problems: Problem[] = []
   if (leader() === undefined)
     problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
+  const recovery = components.recovery?.()
+  if (recovery !== undefined) problems.push({ name: 'recovered', peer: recovery.peer, reason: recovery.message })
   for (const peer of members.ids()) {
     if (!isAlive(peer)) problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
     else for (const [name, reason] of reportedProblems(peer, monitor)) problems.push({ name, peer, reason })
@@ -164,7 +169,8 @@ export class Alerts {
       const sinceMs = before?.sinceMs ?? this.#clock.now()
       const beganMs = before?.beganMs ?? elapsedMs
       const isUnmet = problem.name === 'ping' && !this.#met.has(problem.peer)
-      const due = elapsedMs - beganMs >= (isUnmet ? RAISE_UNMET_AFTER_MS : RAISE_AFTER_MS)
+      const due =
+        problem.name === 'recovered' || elapsedMs - beganMs >= (isUnmet ? RAISE_UNMET_AFTER_MS : RAISE_AFTER_MS)
       if (due && before?.isRaised !== true)
         this.#parts.logger.warn({ alert: problem.name, peer: problem.peer }, `alert: ${problem.reason}`)
       known.set(key, { problem, sinceMs, beganMs, isRaised: due })

@@ -82,7 +82,7 @@ export class MetricsExchange implements Startable {
           this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
           if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
         }
-        this.#pushToAll(metrics)
+        if (metrics.length > 0) this.#pushToAll(metrics)
       } catch (error) {
         failed = true
         if (!signal.aborted)

@@ -20,7 +20,7 @@ function setUp(context: TestContext, answers: Record<string, object | Error | 'h
   })
   const told: MembershipLoss[] = []
   const watch = new MembershipWatch(
-    { raft, rpc: rpc.asPeerRpc, logger: silent, connected: () => new Set(connected) },
+    { raft, rpc: rpc.asPeerRpc, logger: silent, connected: () => new Set(connected), foundingId: () => 'ours' },
     { id: 'a', clusterId: 'cluster', nodeStart, intervalMs: 1_000, onLost: (loss) => told.push(loss) }
   )
   watch.start()
@@ -47,6 +47,27 @@ describe('a peer without a leader', () => {
       await pass(2)
       assert.equal(removed(), 0)
       assert.deepEqual(rpc.calls.slice(0, 2), ['b Cluster.membership', 'c Cluster.membership'])
+      watch.stop()
+      context.mock.timers.reset()
+    }
+  })
+
+  it('learns that another server was recovered, but does not mistake an unrelated cluster for that', async (context) => {
+    const peers = [{ id: 'b', peername: 'b', addresses: ['/ip4/127.0.0.1/tcp/9096', '/ip4/10.0.0.2/tcp/9096'] }]
+    const recovered = { clusterId: 'new', founding: { id: 'ours' }, member: false, peers }
+    const cases: [Record<string, object>, RegExp | undefined][] = [
+      [{ b: recovered }, /^b has been recovered.* --bootstrap \/ip4\/10\.0\.0\.2\/tcp\/9096\/p2p\/b$/],
+      [{ b: { ...recovered, founding: undefined } }, /probably after a recovery\. Check that it has your pins/],
+      [{ b: { ...recovered, founding: { id: 'another' } } }, undefined],
+      [{ b: { ...recovered, confirmed: false } }, undefined],
+      [{ x: recovered }, undefined]
+    ]
+    for (const [answers, expected] of cases) {
+      const { pass, told, watch } = setUp(context, answers, ['a', 'b', 'x'])
+      await pass()
+      if (expected === undefined) assert.equal(watch.recovery(), undefined)
+      else assert.match(watch.recovery()?.message ?? '', expected)
+      assert.deepEqual(told, [])
       watch.stop()
       context.mock.timers.reset()
     }

@@ -41,6 +41,7 @@ import { openBackups } from './backups.ts'
 import { createOwners } from './owners.ts'
 import { createReplacements } from './replacements.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
+import { createRetirement } from './retirement.ts'
 import { createSeries } from './series.ts'
 
 /** Before the members are known. */
@@ -162,6 +163,8 @@ export async function openServerParts(
       for (const worker of workers) parts.use(peer.workers.run(worker))
       parts.use(peer.workers.run(fetchWorker(peer.api, config.ipfsConnector.pinTimeoutMs)))
       parts.use(peer.workers.run(createReplacements(server, peer, ipfs.connector, logger('cluster'))))
+      const content = { ...peer.calls, lookUp: trash.lookUp }
+      parts.use(peer.workers.run(createRetirement(node, server, { content, monitor, pausedFor })))
       parts.use(series.start(network.rpc, peer))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())
@@ -287,6 +290,7 @@ function createAlerts(
     members: server.members,
     leader: () => server.consensus.leader(),
     electionProblem: () => server.readiness.electionProblem(),
+    recovery: server.recovery,
     mirrorAlertOf: (peer) => mirrorAlertIn(parts.monitor.unexpired(MIRRORS_METRIC, peer)?.value),
     logger: logger('alerts')
   })

@@ -30,6 +30,8 @@ export interface ReadinessComponents {
   readonly connected: () => ReadonlySet<PeerIdString>
   /** Whether other peers refuse the data of this one as an older copy. */
   readonly isOlderCopy: () => boolean
+  /** Says how to join if another server has been recovered. @default none has */
+  readonly recovery?: () => { readonly message: string } | undefined
   readonly logger: Logger
 }
 
@@ -72,7 +74,7 @@ export class Readiness {
 
   /** What keeps the peers from electing a leader, and what to do. Empty if this peer knows nothing of it. */
   electionProblem(): string {
-    return this.#parts.isOlderCopy() ? RESTORED : ''
+    return this.#parts.isOlderCopy() && this.#parts.recovery?.() === undefined ? RESTORED : ''
   }
 
   /**
@@ -130,6 +132,8 @@ export class Readiness {
     const { raft, connected } = this.#parts
     const { config, leader } = raft.status()
     if (leader === undefined) {
+      const recovery = this.#parts.recovery?.()
+      if (recovery !== undefined) return `there is no leader. ${recovery.message}`
       return `there is no leader. ${describeQuorum(config, connected())}${this.electionProblem()}`
     }
     return config.voters.includes(this.#init.name)

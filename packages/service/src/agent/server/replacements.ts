@@ -10,7 +10,7 @@ import type { ReplicatedState } from './replicated-state.ts'
 
 export function createReplacements(
   { stored, consensus, pins, members, raft }: ReplicatedState,
-  { api, pinnedAt }: Peer,
+  { api, calls: { pinnedAt } }: Peer,
   connector: CopyCounters['connector'],
   logger: Logger
 ): BackgroundWorker {

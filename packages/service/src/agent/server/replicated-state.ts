@@ -22,7 +22,7 @@ import { followsSource } from '../../datacenters/mirrors/plan.ts'
 import { sharedSecretProblem } from '../../datacenters/shared-secret.ts'
 import { Admissions, rightsInState } from '../../members/admissions.ts'
 import { answerStrangers } from '../../members/introductions.ts'
-import { MembershipWatch } from '../../members/membership-watch.ts'
+import { MembershipWatch, type Recovery } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
 import { RaftMembers } from '../../members/raft-members.ts'
 import type { LocalNames } from '../../names/own/local-names.ts'
@@ -104,8 +104,11 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly republisher: Republisher
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
+  readonly membership: Membership
   readonly founding: FoundingKeeper
   readonly readiness: Readiness
+  /** See `MembershipWatch`. */
+  readonly recovery: () => Recovery | undefined
   /** Not started yet. */
   readonly expiry: Expiry
   /** Not started yet. */
@@ -143,7 +146,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const isRebuilt = state.appliedIndex() === 0 && raft.status().lastIndex > 0
 
   const { membership, consensus } = startConsensus(init, node, state, parts)
-  const records = startMembership(init, node, { state, changes, membership, consensus }, parts)
+  const { records, recovery } = startMembership(init, node, { state, changes, membership, consensus }, parts)
   const { members, servers } = startMembers(init, raft, { state, consensus }, parts)
   const founding = keepFounding(init, raft, { state, consensus }, parts)
   const { trust } = network
@@ -165,7 +168,13 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   )
   const { ownNames, republisher } = createOwnNames(init, { state, raft, consensus, pins, routing: init.nameRouting })
   const readiness = new Readiness(
-    { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
+    {
+      raft,
+      connected: () => network.answering(),
+      isOlderCopy: () => node.isOlderCopy(),
+      recovery,
+      logger: logger('cluster')
+    },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
   const denials = new LocalDenials({ raft, consensus, state, pins, answers: readiness.answers() })
@@ -188,8 +197,10 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     tokens: tokensIn(state, consensus, pins),
     raft,
     consensus,
+    membership,
     founding,
     readiness,
+    recovery,
     ...sweepers,
     stateComplete: async () => {
       if (isRebuilt) await stateCaughtUp(raft, node.starting)
@@ -409,12 +420,18 @@ function startMembership(
   node: RaftNode,
   { state, membership, consensus }: ConsensusParts,
   parts: AsyncDisposableStack
-): PeerRecordKeeper {
+): { readonly records: PeerRecordKeeper } & Pick<ReplicatedState, 'recovery'> {
   const { config, network, group, logger } = init
   const { id, libp2p, rpc, addressBook } = network
   const { raft, seen } = node
   const watch = new MembershipWatch(
-    { raft, rpc, logger: logger('cluster'), connected: () => network.connected() },
+    {
+      raft,
+      rpc,
+      logger: logger('cluster'),
+      connected: () => network.connected(),
+      foundingId: () => membership.founding()?.id
+    },
     {
       id,
       clusterId: group.clusterId,
@@ -436,5 +453,5 @@ function startMembership(
     { id, peername: config.cluster.peername }
   )
   parts.defer(() => records.stop())
-  return records
+  return { records, recovery: () => watch.recovery() }
 }

@@ -12,6 +12,7 @@ import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { savedServicesOf } from '../../discovery/catalog/saved-services.ts'
 import { EventHub, type EventHubComponents } from '../../events/event-hub.ts'
 import { PeerDirectory } from '../../members/peer-directory.ts'
+import { createPredecessorsInformer } from '../../members/predecessors.ts'
 import { MetricsExchange } from '../../monitor/exchange.ts'
 import { createPeerHealth } from '../../monitor/health.ts'
 import { createCollectionInformer } from '../../monitor/informers/collection.ts'
@@ -79,6 +80,8 @@ export interface PeerComponents {
     readonly trust: Pick<Network['trust'], 'rightsOf'>
   }
   readonly agent?: Agent | undefined
+  /** See `OpenNode`. @default never */
+  readonly isFirstJoin?: () => boolean
   /** `registry` has the services of this node. */
   readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles'>
   readonly version: string
@@ -131,7 +134,7 @@ export interface Peer {
   readonly api: ClusterPeer
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
-  readonly pinnedAt: AllCopyCalls['pinnedAt']
+  readonly calls: AllCopyCalls
   readonly discardAt: DiscardAt
   /** Starts and lists background work. */
   readonly workers: Workers
@@ -164,7 +167,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
     api,
     events,
     tracker,
-    pinnedAt: calls.pinnedAt,
+    calls,
     discardAt: connectDiscards({ id, rpc: node.network.rpc, connector, pins, tracker, lookUp: sources.trash.lookUp }),
     workers,
     refreshMetric: (informer) => exchange.refresh(informer),
@@ -374,7 +377,7 @@ function createApi(
 }
 
 function createExchange(
-  { config, network, endpoints: { registry, denyFiles }, logger }: PeerComponents,
+  { config, network, endpoints: { registry, denyFiles }, logger, isFirstJoin = () => false }: PeerComponents,
   ipfs: IpfsNode,
   sources: PeerSources,
   tracker: LocalPinTracker
@@ -387,6 +390,10 @@ function createExchange(
       informers: [
         ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
         createDenylistsInformer(denyFiles, 2 * config.cluster.monitorPingIntervalMs),
+        createPredecessorsInformer(
+          { id, folder: config.folder, members, connected: () => network.connected(), isFirstJoin },
+          2 * config.cluster.monitorPingIntervalMs
+        ),
         ...(sources.informers ?? [])
       ],
       logger: logger('monitor'),

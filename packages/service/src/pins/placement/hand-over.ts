@@ -61,6 +61,13 @@ interface Removed extends PinRoot {
   readonly keepers: readonly PeerIdString[]
 }
 
+/** The peers whose copies can replace those of `leaving`. Another drained peer may be removed first. */
+export const stayingPeers = (members: Members, leaving: PeerIdString): readonly PeerIdString[] =>
+  holdersIn(members)
+    .filter(({ id, draining, storing }) => id !== leaving && !draining && storing === undefined)
+    .filter(({ status }) => status === 'alive')
+    .map(({ id }) => id)
+
 /** One drain of one peer. */
 export class HandOver {
   readonly #parts: HandOverComponents
@@ -110,12 +117,8 @@ export class HandOver {
     })
   }
 
-  /** The peers whose word counts. Another drained peer may be removed first. */
   #staying(): readonly PeerIdString[] {
-    return holdersIn(this.#parts.members)
-      .filter(({ id, draining, storing }) => id !== this.#peer && !draining && storing === undefined)
-      .filter(({ status }) => status === 'alive')
-      .map(({ id }) => id)
+    return stayingPeers(this.#parts.members, this.#peer)
   }
 
   /** @returns false if the drained peer has the pin, and no other peer gets a checked copy */

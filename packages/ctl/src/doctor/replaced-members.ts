@@ -1,0 +1,21 @@
+/** The check of `doctor` for a lost member whose name a new peer has taken. */
+
+import { hasName, namedMembers } from '../namesakes.ts'
+import type { Facts } from './facts.ts'
+import { type Finding, problem } from './finding.ts'
+
+export function replacedMembers({ peers, members }: Facts): Finding[] {
+  const all = namedMembers(peers, members)
+  return all.flatMap(({ id, name, role, state }) => {
+    // Gossip may have dropped the lost member, and then its role is unknown.
+    const namesake = all.find(
+      (other) => other.state === 'alive' && hasName(other, name) && (role === '' || other.role === role)
+    )
+    if (state !== 'down' || namesake === undefined) return []
+    return problem(
+      'members',
+      `${name} (${id}) is down but still a member, and ${namesake.id} runs under the same name`,
+      `if that peer has replaced it, remove the old ID: quorate-ctl peers rm ${id}`
+    )
+  })
+}

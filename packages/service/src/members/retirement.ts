@@ -1,0 +1,187 @@
+/**
+ * The leader removes a lost member that a new peer has replaced (decision 0078). All of this must hold, and doubt keeps the member:
+ *
+ * - A full member with the same name and role reports that it replaces the lost one (`predecessors.ts`). It runs, is not drained, and votes if it is a server.
+ * - This leader has seen that, and no sign of the lost member, for the whole grace period. A new leader begins the period again.
+ * - All content has a checked copy on the members that stay (`pins/placement/all-copies.ts`).
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import { nameOfPeer } from '../peer-names.ts'
+import { confirmAllCopies, type Insist } from '../pins/placement/all-copies.ts'
+import { type HandOverComponents, stayingPeers } from '../pins/placement/hand-over.ts'
+import type { Members, PinsetReader } from '../ports.ts'
+import { namesakesOf } from './predecessors.ts'
+
+const CHECK_INTERVAL_MS = 1_000
+const FIRST_PAUSE_MS = 250
+/** A step that fails this often in a row is shown in the status. Earlier failures are normal while pins are added or moved. */
+const QUIET_ATTEMPTS = 3
+const LONGEST_PAUSE_MS = 30_000
+
+export interface RetirementComponents {
+  readonly members: Members
+  readonly content: Omit<HandOverComponents, 'members' | 'pins' | 'logger'>
+  readonly pins: Pick<PinsetReader, 'list' | 'get'>
+  readonly isLeader: () => boolean
+  /** Resolves when the state has everything that was committed before. */
+  readonly readBarrier: (options: AbortOptions) => Promise<unknown>
+  /** Why no copy may be moved or removed at the moment. */
+  readonly pausedFor: () => string | undefined
+  /** The members that a peer reports to replace. */
+  readonly replacedBy: (peer: PeerIdString) => readonly PeerIdString[]
+  /** Whether this peer is connected to a member, or gossip lists it as alive. */
+  readonly isHeard: (peer: PeerIdString) => boolean
+  readonly isVoter: (server: PeerIdString) => boolean
+  readonly hasCaughtUp: (server: PeerIdString) => boolean
+  /** Rejects if too few of the other voters answer. */
+  readonly remove: (peer: PeerIdString, options: AbortOptions) => Promise<void>
+  readonly logger: Logger
+  /** Milliseconds of a monotonic clock. @default performance.now */
+  readonly now?: () => number
+}
+
+interface Succession {
+  readonly lost: PeerIdString
+  readonly successor: PeerIdString
+  readonly isServer: boolean
+  /** Since when this leader has seen it without a break. */
+  readonly sinceMs: number
+}
+
+export class Retirement extends LoopWorker {
+  readonly #parts: RetirementComponents
+  readonly #graceMs: number | undefined
+  readonly #intervalMs: number
+  /** An entry stays the same object for as long as its conditions hold. */
+  #successions: readonly Succession[] = []
+
+  /** @param graceMs - undefined: no member is removed */
+  constructor(components: RetirementComponents, graceMs: number | undefined, intervalMs = CHECK_INTERVAL_MS) {
+    super('retirement')
+    this.#parts = components
+    this.#graceMs = graceMs
+    this.#intervalMs = intervalMs
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    const graceMs = this.#graceMs
+    if (graceMs === undefined) return this.activity.wait('off', 'cluster.disable_repinning is set')
+    do {
+      this.#observe()
+      const due = this.#successions.find(({ sinceMs }) => this.#now() - sinceMs >= graceMs)
+      if (due === undefined) this.#showWaiting(graceMs)
+      else await this.#attempt(due, signal)
+    } while (await pause(this.#intervalMs, signal, { ref: false }))
+  }
+
+  #now(): number {
+    return this.#parts.now?.() ?? performance.now()
+  }
+
+  #observe(): void {
+    const { members, isLeader, pausedFor, replacedBy, isHeard, isVoter } = this.#parts
+    const all = isLeader() && pausedFor() === undefined ? members.list() : []
+    this.#successions = all.flatMap((member) => {
+      const { id: successor, role, status, draining, holdsPins } = member
+      const replaced = replacedBy(successor)
+      const isServer = role === 'server'
+      if (replaced.length === 0 || status !== 'alive' || draining || (isServer && !isVoter(successor))) return []
+      const namesakes = namesakesOf(member, all)
+      if (namesakes.some((other) => other.status === 'alive' || isHeard(other.id))) return []
+      return namesakes
+        .filter((other) => replaced.includes(other.id) && (holdsPins || !other.holdsPins))
+        .map(({ id: lost }) => {
+          const known = this.#successions.find((each) => each.lost === lost && each.successor === successor)
+          return known ?? { lost, successor, isServer, sinceMs: this.#now() }
+        })
+    })
+  }
+
+  #showWaiting(graceMs: number): void {
+    const { isLeader, pausedFor } = this.#parts
+    const [next] = this.#successions
+    const reason = pausedFor()
+    if (!isLeader()) this.activity.wait('standby', 'the leader does this')
+    else if (reason !== undefined) this.activity.wait('off', reason)
+    else if (next === undefined) {
+      // The member that could not be removed has returned, or was removed by hand.
+      if (this.status().state === 'failing') this.activity.finish()
+      this.activity.wait('idle', '')
+    } else {
+      const seconds = Math.ceil((next.sinceMs + graceMs - this.#now()) / 1000)
+      this.activity.wait('idle', `${nameOfPeer(next.lost)} has been replaced. Its grace period ends in ${seconds} s`)
+    }
+  }
+
+  /** Ends early, without a removal, when a condition stops holding. */
+  async #attempt(succession: Succession, stopping: AbortSignal): Promise<void> {
+    const { members, logger } = this.#parts
+    const { lost, successor } = succession
+    const name = nameOfPeer(lost)
+    const changed = new AbortController()
+    const signal = AbortSignal.any([stopping, changed.signal])
+    /** The peers whose checked copies were counted. */
+    const witnesses = new Set<PeerIdString>()
+    const watch = (): void => {
+      this.#observe()
+      const staying = new Set(stayingPeers(members, lost))
+      if (!this.#successions.includes(succession) || !witnesses.isSubsetOf(staying)) changed.abort()
+    }
+    const timer = setInterval(watch, this.#intervalMs).unref()
+    try {
+      await this.#retire(succession, witnesses, watch, signal)
+      this.activity.finish(`removed ${name}`)
+      logger.warn({ peer: lost, replacement: successor }, `removed ${name}, which was lost and has been replaced`)
+    } catch (error) {
+      if (signal.aborted) return
+      this.activity.fail(`${name} stays a member: ${errorMessage(error)}`)
+      await pause(LONGEST_PAUSE_MS, signal, { ref: false })
+    } finally {
+      clearInterval(timer)
+    }
+  }
+
+  async #retire(
+    { lost, successor, isServer }: Succession,
+    witnesses: Set<PeerIdString>,
+    watch: () => void,
+    signal: AbortSignal
+  ): Promise<void> {
+    const { members, content, pins, readBarrier, hasCaughtUp, remove, logger } = this.#parts
+    let isLogged = false
+    const insist: Insist = async (step) => {
+      for (let attempt = 0; ; attempt++) {
+        const open = await step().catch((error: unknown) => ({ isPending: false, reason: errorMessage(error) }))
+        if (open === undefined) return
+        signal.throwIfAborted()
+        if (attempt >= QUIET_ATTEMPTS) {
+          const message = `${nameOfPeer(lost)} stays a member: ${open.reason}`
+          if (open.isPending) this.activity.wait('idle', message)
+          else this.activity.fail(message)
+          if (!open.isPending && !isLogged) logger.warn({ peer: lost, replacement: successor }, message)
+          isLogged ||= !open.isPending
+        }
+        await delay(Math.min(FIRST_PAUSE_MS * 2 ** attempt, LONGEST_PAUSE_MS), undefined, { signal, ref: false })
+      }
+    }
+    this.activity.begin('pins checked')
+    await readBarrier({ signal })
+    const onPin = (): void => this.activity.advance()
+    await confirmAllCopies(
+      { ...content, members, pins, logger },
+      { lost, successor, witnesses, insist, onPin },
+      { signal }
+    )
+    await insist(async () => {
+      watch()
+      signal.throwIfAborted()
+      if (isServer && !hasCaughtUp(successor)) return { isPending: true, reason: 'its replacement has not caught up' }
+      // The removal itself ends the succession, which must not abort the call.
+      await remove(lost, { signal: this.tasks.signal })
+      return undefined
+    })
+  }
+}
