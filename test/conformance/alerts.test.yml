@@ -58,3 +58,31 @@ tests:
           - { labels: '{job="quorate-bad",alertname="QuorateBackupOverdue"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateBackupDamaged"}', value: 1 }
           - { labels: '{job="quorate-bad",alertname="QuorateBackupFailing"}', value: 1 }
+
+  # One job for all pods: two releases of the chart, a peer without the chart's labels, and IPFS Cluster.
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_peers{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 3+0x60 }
+      - { series: 'quorate_raft_role{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one",role="leader"}', values: 1+0x60 }
+      - { series: 'ipfscluster_pins_pin_error{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 1+0x60 }
+      - { series: 'ipfscluster_informer_disk{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 0+0x60 }
+      - { series: 'quorate_raft_role{job="kubernetes-pods",instance="b",namespace="n",app_kubernetes_io_instance="two",role="leader"}', values: 0+0x60 }
+      - { series: 'up{job="kubernetes-pods",instance="never-up",app_kubernetes_io_name="quorate"}', values: 0+0x60 }
+      - { series: 'up{job="kubernetes-pods",instance="plain"}', values: 1+0x10 0+0x1600 }
+      - { series: 'quorate_peers{job="kubernetes-pods",instance="plain"}', values: 3+0x10 stale }
+      - { series: 'up{job="kubernetes-pods",instance="other"}', values: 0+0x1600 }
+      - { series: 'ipfscluster_pins_pin_error{job="kubernetes-pods",instance="other"}', values: 1+0x60 }
+      - { series: 'ipfscluster_informer_disk{job="kubernetes-pods",instance="other"}', values: 0+0x60 }
+    promql_expr_test:
+      - expr: count by (instance, app_kubernetes_io_instance, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - { labels: '{instance="a",app_kubernetes_io_instance="one",alertname="QuoratePinErrors"}', value: 1 }
+          - { labels: '{instance="a",app_kubernetes_io_instance="one",alertname="QuorateStorageLow"}', value: 1 }
+          - { labels: '{app_kubernetes_io_instance="two",alertname="QuorateNoLeader"}', value: 1 }
+          - { labels: '{instance="never-up",alertname="QuoratePeerDown"}', value: 1 }
+          - { labels: '{instance="plain",alertname="QuoratePeerDown"}', value: 1 }
+      - expr: count by (instance, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 26h
+        exp_samples:
+          - { labels: '{instance="plain",alertname="QuoratePeerDown"}', value: 1 }
