@@ -19,6 +19,7 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
 import { checkNode } from './newer-node.ts'
 
 /** By Node's name, with Debian's. */
@@ -39,14 +40,14 @@ interface Locked {
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const jsonOf = <T>(path: string): T => JSON.parse(readFileSync(join(root, path), 'utf8')) as T
-const { version, description } = jsonOf<{ version: string; description: string }>('packages/quorate/package.json')
+const { version } = jsonOf<{ version: string }>('packages/quorate/package.json')
 const { packages } = jsonOf<{ packages: Record<string, Locked> }>('package-lock.json')
 const locked = (name: string): Locked => packages[`node_modules/${name}`]!
 
 const run = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] })
 
-function write(path: string, text: string, mode = 0o644): void {
+function write(path: string, text: string | Uint8Array, mode = 0o644): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, text, { mode })
 }
@@ -81,7 +82,7 @@ function copyModule(name: string, modules: string, architecture: string): void {
   const filter = (path: string): boolean =>
     basename(dirname(path)) === 'prebuilds'
       ? path.endsWith(`/linux-${architecture}`)
-      : !/\.(?:cc?|h|map)$|\/testdata$/.test(path)
+      : !/\.(?:cc?|h|map|musl\.node)$|\/testdata$/.test(path)
   cpSync(join(root, 'node_modules', name), join(modules, name), { recursive: true, filter })
   for (const needed of Object.keys(locked(name).dependencies ?? {}))
     if (packages[`node_modules/${name}/node_modules/${needed}`] === undefined) copyModule(needed, modules, architecture)
@@ -129,22 +130,32 @@ function buildDebian(assembled: string, architecture: string, out: string): void
     'usr/lib/systemd/system/quorate@quorate.service.d/first-start.conf'
   )
   for (const script of ['postinst', 'prerm']) copy(join(root, 'config/debian', script), `DEBIAN/${script}`)
-  mkdirSync(join(folder, 'usr/bin'))
-  for (const program of PROGRAMS) symlinkSync(`../lib/quorate/bin/${program}`, join(folder, 'usr/bin', program))
+  copy(join(root, 'config/debian/first-start'), 'usr/lib/quorate/first-start')
+  copy(join(root, 'config/debian/quorate-service'), 'usr/bin/quorate-service')
+  symlinkSync('../lib/quorate/bin/quorate-ctl', join(folder, 'usr/bin/quorate-ctl'))
+  copy(join(root, 'config/debian/lintian-overrides'), 'usr/share/lintian/overrides/quorate')
   write(
     join(folder, 'usr/share/doc/quorate/copyright'),
-    'Quorate is licensed under Apache-2.0 or MIT. These licenses, and those of Node.js and the libraries, are in /usr/lib/quorate/lib.\n'
+    'Quorate is licensed under Apache-2.0 or MIT. These licenses, and those of Node.js and the libraries, are in /usr/lib/quorate/lib.\n' +
+      'The Apache license is also in /usr/share/common-licenses/Apache-2.0.\n'
   )
+  const { DEBEMAIL: email = 'quorate@packages.invalid', DEBFULLNAME: name = 'Quorate' } = process.env
+  const maintainer = email.includes('<') ? email : `${name} <${email}>`
+  const date = new Date().toUTCString().replace('GMT', '+0000')
+  const entry = `quorate (${version}) unstable; urgency=medium\n\n  * Release ${version}. NEWS.gz lists the changes.\n\n -- ${maintainer}  ${date}\n`
+  write(join(folder, 'usr/share/doc/quorate/changelog.gz'), gzipSync(entry, { level: 9 }))
+  write(join(folder, 'usr/share/doc/quorate/NEWS.gz'), gzipSync(readFileSync(join(root, 'CHANGELOG.md')), { level: 9 }))
   const control = {
     Package: 'quorate',
     Version: version,
     Architecture: architecture,
-    Maintainer: process.env.DEBEMAIL ?? 'Quorate',
+    Maintainer: maintainer,
     'Installed-Size': Number.parseInt(run('du', '-sk', folder), 10),
     Depends: 'libc6 (>= 2.28), libstdc++6, passwd',
     Section: 'net',
     Priority: 'optional',
-    Description: description
+    Description:
+      'keeps IPFS content on a group of machines\n Quorate stores each pin on several machines, and replaces lost copies.\n This package contains the daemon, its command line client and Node.js.'
   }
   write(
     join(folder, 'DEBIAN/control'),
