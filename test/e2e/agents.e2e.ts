@@ -151,6 +151,8 @@ describe('a cluster that three servers form together', () => {
       const [first, second, third] = order.map((index) => daemons[index]!) as [Daemon, Daemon, Daemon]
       first.start(options)
       await logged(first, 'waiting for 2 more servers: have 1 of 3')
+      // Its own address is in the list, and must not hide that the others fail.
+      await logged(first, 'join failed, retrying in')
       second.start(options)
       await logged(second, 'waiting for 1 more server: have 2 of 3')
       // With a warning, and without one.

@@ -182,6 +182,16 @@ class Libp2pGossip implements Gossip {
     return { joined: addresses.length - failures.length, failures }
   }
 
+  isOwnAddress(text: string): boolean {
+    const { libp2p } = this.#init
+    const address = multiaddr(text)
+    const own = new Set(libp2p.getMultiaddrs().map((known) => withoutPeerId(known.toString())))
+    const isOwn = own.has(withoutPeerId(address.toString())) || this.#init.isOwnAddress?.(address) === true
+    // Another machine may have the same IP address on a network of its own. Its peer ID tells it from this node.
+    const named = address.getComponents().findLast(({ name }) => name === 'p2p')?.value
+    return isOwn && (named === undefined || named === libp2p.peerId.toString())
+  }
+
   async leave(options: { readonly permanent?: boolean; readonly signal?: AbortSignal } = {}): Promise<void> {
     const { permanent = false, signal } = options
     await this.#publish(() => ({ departure: permanent ? 'permanent' : 'temporary' }))
@@ -456,11 +466,7 @@ class Libp2pGossip implements Gossip {
 
   async #joinThrough(address: Multiaddr, signal: AbortSignal): Promise<void> {
     const { libp2p } = this.#init
-    const own = new Set(libp2p.getMultiaddrs().map((known) => withoutPeerId(known.toString())))
-    const isOwn = own.has(withoutPeerId(address.toString())) || this.#init.isOwnAddress?.(address) === true
-    // Another machine may have the same IP address on a network of its own. Its peer ID tells it from this node.
-    const named = address.getComponents().findLast(({ name }) => name === 'p2p')?.value
-    if (isOwn && (named === undefined || named === libp2p.peerId.toString())) return
+    if (this.isOwnAddress(address.toString())) return
     const connection = await libp2p.dial(address, { signal })
     const peerId = connection.remotePeer.toString()
     const refused = this.#init.refuseLink?.(peerId)

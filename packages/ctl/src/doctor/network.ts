@@ -1,5 +1,6 @@
 /** The checks of `doctor` that concern the network: the ports of the nodes, and whether gossip and consensus know the same members. */
 
+import { isIP } from 'node:net'
 import { describePortCheck, type PortCheck } from '@quorate/client'
 import { disagreement, type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
@@ -39,6 +40,7 @@ function attemptsOf({ checks = [] }: Facts): readonly Attempt[] {
 }
 
 const hasFailed = ({ state }: PortCheck): boolean => state === 'closed' || state === 'unconnected'
+const hostOf = (address: string): string => address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '')
 const portsIn = (addresses: readonly string[]): string => listNames(addresses.map((text) => text.split(':').at(-1)!))
 
 /** The IDs of the nodes whose cluster port some node cannot reach. */
@@ -55,8 +57,21 @@ function failedPorts(facts: Facts, check: string, network: PortCheck['network'])
   }
   return [...groups.values()].map((group) => {
     const from = listNames(group.map((attempt) => attempt.from))
-    return problem(check, describePortCheck(from, group[0]!), adviceFor(group[0]!, from, attempts, facts))
+    const failed = group[0]!
+    const advice = adviceFor(failed, from, attempts, facts)
+    return problem(
+      check,
+      describePortCheck(from, failed),
+      failed.state === 'closed' ? dnsFirst(failed, advice) : advice
+    )
   })
+}
+
+/** A host name that fails may be stale or not published yet, which looks the same as a firewall. */
+function dnsFirst({ name, addresses }: Pick<PortCheck, 'name' | 'addresses'>, otherwise: string): string {
+  const names = addresses.map(hostOf).filter((host) => isIP(host) === 0)
+  if (names.length === 0) return otherwise
+  return `if ${name} has just been restarted or moved, DNS may still have its old address, or none: run doctor again in a minute, and check that ${listNames(names)} resolves to its current address. Otherwise, ${otherwise}`
 }
 
 /** @param attempts - all in the same network. They show on which side the fault is */
@@ -84,7 +99,10 @@ export function clusterPorts(facts: Facts): Finding[] {
       problem(
         'ports',
         `${name} cannot be reached at ${address}: ${reason}`,
-        `start the peer, or open its port in the firewall. If the address is wrong, set ${addressSettings.cluster} on ${name}`
+        dnsFirst(
+          { name, addresses: [address] },
+          `start the peer, or open its port in the firewall. If the address is wrong, set ${addressSettings.cluster} on ${name}`
+        )
       )
     )
   ]
@@ -104,7 +122,7 @@ export function clusterPorts(facts: Facts): Finding[] {
   ]
 }
 
-/** An address of `retry_join` that does not answer. It matters only while the node has found no other one. */
+/** An address of `retry_join` that does not answer. It matters only while the node has no cluster, or has found no other node. */
 const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =>
   (agent.joinErrors ?? [])
     .filter((failure) => failure.wan === wan)
@@ -114,10 +132,11 @@ const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =
         return problem(check, `${agent.name} cannot join by ${address}: ${error}`, advice)
       }
       const hasPort = /^\/|^(?:[^:]+|\[.+\]):\d+$/.test(address)
+      const isName = !address.startsWith('/') && isIP(address) === 0 && isIP(hostOf(address)) === 0
       return problem(
         check,
         `${agent.name} cannot join ${address}${hasPort ? '' : ` on port ${wan ? 9196 : 9096}`}: ${error}`,
-        `start the node there, or open its ${wan ? 'wide-area' : 'cluster'} port in the firewall. Both nodes need the same secret`
+        `${isName ? 'check that the name resolves to the other nodes. Then ' : ''}start the node there, or open its ${wan ? 'wide-area' : 'cluster'} port in the firewall. Both nodes need the same secret`
       )
     })
 

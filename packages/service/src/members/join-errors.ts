@@ -2,6 +2,7 @@
 
 import type { JoinOutcome } from '@quorate/client/api'
 import { lookupLabel } from '../config/addresses/join-lookup.ts'
+import type { JoinReport } from './join-groups.ts'
 
 /** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
 const PATIENCE_MS = 3_000
@@ -9,6 +10,7 @@ const PATIENCE_MS = 3_000
 export class JoinErrors {
   /** By configured address, or by the label of a lookup. Undefined: it has answered. */
   readonly #errors: Map<string, string | undefined>
+  readonly #warnings = new Map<string, string | undefined>()
   readonly #beganMs = performance.now()
 
   /** @param configured - other addresses are ignored, because the caller of `join` gets their errors */
@@ -17,14 +19,18 @@ export class JoinErrors {
   }
 
   /** @returns the same outcome */
-  note(addresses: readonly string[], outcome: JoinOutcome): JoinOutcome {
-    for (const address of addresses.filter((tried) => this.#errors.has(tried)))
+  note(addresses: readonly string[], outcome: JoinReport): JoinReport {
+    for (const address of addresses.filter((tried) => this.#errors.has(tried))) {
       this.#errors.set(address, outcome.errors.find((failure) => failure.address === address)?.error)
+      this.#warnings.set(address, outcome.warnings?.find((failure) => failure.address === address)?.error)
+    }
     return outcome
   }
 
-  list(): JoinOutcome['errors'] {
+  list(withWarnings = false): JoinOutcome['errors'] {
     if (performance.now() - this.#beganMs < PATIENCE_MS) return []
-    return [...this.#errors].flatMap(([address, error]) => (error === undefined ? [] : [{ address, error }]))
+    return [...this.#errors, ...(withWarnings ? this.#warnings : [])].flatMap(([address, error]) =>
+      error === undefined ? [] : [{ address, error }]
+    )
   }
 }

@@ -6,12 +6,10 @@
  */
 
 import { join } from 'node:path'
-import { type AbortOptions, errorMessage, type Logger, Wakeup } from '@quorate/base'
+import { type AbortOptions, type Logger, Wakeup } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { notInvited } from '../access/trust.ts'
-import { resolveJoinAddress } from '../config/addresses/join-address.ts'
-import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/addresses/join-lookup.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
@@ -19,6 +17,7 @@ import { knowNames } from '../peer-names.ts'
 import { hostAndPort, withBestAddressFirst } from './best-address.ts'
 import { ClusterFilter } from './cluster-filter.ts'
 import { JoinErrors } from './join-errors.ts'
+import { type JoinReport, joinGroups } from './join-groups.ts'
 import { type KnownServer, knownServer, serverTags } from './server-tags.ts'
 
 /** Version of the gossip protocol, shown by `members`. */
@@ -179,19 +178,20 @@ export class Pool {
   }
 
   /** Joins the groups of the nodes at these addresses with this one. @param addresses - host names, IP addresses or multiaddresses */
-  async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
+  async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinReport> {
     const outcome = await joinGroups(this.gossip, addresses, { ...options, defaultPort: this.#init.joinPort })
     return this.#joinErrors.note(addresses, outcome)
   }
 
   /** Remembers the outcome of a lookup of `retry_join` for {@link joinErrors}. */
-  noteLookup(label: string, outcome: JoinOutcome): void {
+  noteLookup(label: string, outcome: JoinReport): void {
     this.#joinErrors.note([label], outcome)
   }
 
-  /** Why the addresses of `retry_join` do not answer, while this node is alone. */
+  /** Why the addresses of `retry_join` do not answer, while this node is alone or has no cluster. */
   joinErrors(): JoinOutcome['errors'] {
-    return this.isAlone() ? this.#joinErrors.list() : []
+    const isWaiting = this.clusterId() === undefined
+    return isWaiting || this.isAlone() ? this.#joinErrors.list(isWaiting) : []
   }
 
   /**
@@ -233,30 +233,6 @@ export class Pool {
       else logger.info(`${member.role} ${where} has ${member.status}`)
     })
   }
-}
-
-/** @param options - `defaultPort`: for addresses without one */
-export async function joinGroups(
-  gossip: Pick<Gossip, 'join'>,
-  addresses: readonly string[],
-  { signal, defaultPort }: AbortOptions & { readonly defaultPort?: number | undefined }
-): Promise<JoinOutcome> {
-  const errors: { address: string; error: string }[] = []
-  await Promise.all(
-    addresses.map(async (address) => {
-      // Addresses come here from APIs and peers too. Only `keep-joined.ts` carries out lookups.
-      if (isLookup(address)) return void errors.push({ address: lookupLabel(address), error: ONLY_LOCAL })
-      try {
-        const resolved = await resolveJoinAddress(address, defaultPort)
-        const { joined, failures } = await gossip.join(resolved, signal === undefined ? {} : { signal })
-        if (joined === 0) errors.push({ address, error: failures.map(({ reason }) => reason).join('; ') })
-      } catch (error) {
-        signal?.throwIfAborted()
-        errors.push({ address, error: errorMessage(error) })
-      }
-    })
-  )
-  return { joined: addresses.length - errors.length, errors }
 }
 
 export const asGroupMembers = (members: readonly GossipMember[]): GroupMember[] =>

@@ -127,17 +127,24 @@ export class Checks {
 
   async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {
     const node = { id, name: nameOfPeer(id) }
+    // A member that is alive may only be slow, so it gets the whole time of the run. A call over a dead connection ends when that is replaced.
+    const patienceMs = status === 'alive' ? RUN_TIMEOUT_MS : undefined
+    const beganMs = performance.now()
+    let lateAttempts = 0
     try {
-      const observed = await retry(() => this.#ask(id, peers, true, signal), {
+      const observed = await retry(() => this.#ask(id, peers, true, signal, patienceMs), {
         signal,
         firstPauseMs: 250,
-        timeoutMs: RECONNECT_MS,
-        isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
+        isTemporary: (error) =>
+          performance.now() - beganMs < RECONNECT_MS
+            ? status === 'alive' || errorCode(error) !== 'dial-failed'
+            : // The replacement of a slow member's connection comes later, and deserves one more attempt.
+              status === 'alive' && errorCode(error) !== 'dial-failed' && lateAttempts++ === 0
       })
       if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
       return { ...node, state: 'checked', error: '', ...observed }
     } catch (error) {
-      return unchecked(node, 'silent', errorMessage(error))
+      return unchecked(node, 'silent', signal.aborted ? `no answer in ${RUN_TIMEOUT_MS / 1000} s` : errorMessage(error))
     }
   }
 
@@ -146,12 +153,16 @@ export class Checks {
     peer: PeerIdString,
     peers: PeerIdString[],
     withDatacenters: boolean,
-    signal: AbortSignal
+    signal: AbortSignal,
+    patienceMs?: number
   ): Promise<Observed | undefined> {
     const { rpc } = this.#parts
-    const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, { signal, timeoutMs: LINKS_TIMEOUT_MS })
+    const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, {
+      signal,
+      timeoutMs: patienceMs ?? LINKS_TIMEOUT_MS
+    })
     if (hasChecks !== true) return undefined
-    const options = { signal, timeoutMs: CHECK_TIMEOUT_MS }
+    const options = { signal, timeoutMs: patienceMs ?? CHECK_TIMEOUT_MS }
     const {
       anonymousApis = [],
       pageHosts = [],

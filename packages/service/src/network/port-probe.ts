@@ -21,7 +21,8 @@ const reasons: Readonly<Record<string, string>> = {
   ENETUNREACH: 'no route to the network',
   EACCES: 'a firewall forbids the connection',
   EPERM: 'a firewall forbids the connection',
-  ENOTFOUND: 'the name is unknown'
+  ENOTFOUND: 'the name is unknown',
+  EAI_AGAIN: 'the name cannot be resolved now'
 }
 
 export interface Endpoint {
@@ -97,10 +98,17 @@ export class PortProbe {
 function dial(endpoint: Endpoint): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(endpoint).unref()
+    // DNS may still have the address that a node had before its restart.
+    const resolved = new Set<string>()
+    socket.on('lookup', (error, address) => error ?? resolved.add(address))
     const end = (error: string): void => {
       clearTimeout(timer)
       socket.destroy()
-      resolve(error)
+      resolve(
+        error === '' || resolved.size === 0
+          ? error
+          : `${error} (the name resolves to ${[...resolved].sort().join(', ')})`
+      )
     }
     // A process that was held up runs its timers before it learns that the connection is there.
     const giveUp = (): void => void setImmediate(end, `no answer in ${CONNECT_TIMEOUT_MS / 1000} s`)

@@ -1,10 +1,14 @@
 /** When a daemon tries to join other nodes, and when it gives up. */
 
 import assert from 'node:assert/strict'
+import dns from 'node:dns/promises'
 import { once } from 'node:events'
-import { describe, it } from 'node:test'
+import { syncBuiltinESMExports } from 'node:module'
+import { describe, it, type TestContext } from 'node:test'
 import type { JoinOutcome } from '@quorate/client/api'
-import { keepJoined } from '../../src/members/keep-joined.ts'
+import { JoinErrors } from '../../src/members/join-errors.ts'
+import { joinGroups } from '../../src/members/join-groups.ts'
+import { keepJoined, keepMeeting } from '../../src/members/keep-joined.ts'
 import { silent, until } from '../consensus/fakes.ts'
 
 const none = { startJoin: [], retryJoin: [], retryIntervalMs: 1, retryMax: 0 }
@@ -75,5 +79,129 @@ describe('retry_join', () => {
     joining.setRetryJoin(['b'])
     await until(() => pool.asked.includes('b'))
     await joining.stop()
+  })
+})
+
+/** Replaces the clock that the pauses are measured with. @returns advances it */
+function fakeClock(t: TestContext): (ms: number) => void {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  return (ms) => {
+    nowMs += ms
+  }
+}
+
+describe('one name for all servers, this one included', () => {
+  /** This node is 10.0.0.1. Nothing is dialled. */
+  function setUp(t: TestContext, hosts: string[], reachable: string[] = []) {
+    const lookup = t.mock.method(dns, 'lookup', async () => hosts.map((address) => ({ address, family: 4 })))
+    syncBuiltinESMExports()
+    t.after(() => {
+      lookup.mock.restore()
+      syncBuiltinESMExports()
+    })
+    const isOwnAddress = (address: string): boolean => address.includes('/10.0.0.1/')
+    const join = async (addresses: readonly string[]) => {
+      const failing = addresses.filter((one) => !isOwnAddress(one) && !reachable.includes(one.split('/')[2]!))
+      return {
+        joined: addresses.length - failing.length,
+        failures: failing.map((address) => ({ address, reason: 'no answer' }))
+      }
+    }
+    const advance = fakeClock(t)
+    const errors = new JoinErrors(['servers'])
+    const pool = {
+      ...fakePool(),
+      join: async (entries: readonly string[]) =>
+        errors.note(entries, await joinGroups({ join, isOwnAddress }, entries, {}))
+    }
+    const warnings: unknown[] = []
+    const logger = { ...silent, warn: (text: unknown) => void warnings.push(text) }
+    const attempts = async (): Promise<void> => {
+      const before = lookup.mock.callCount()
+      await until(() => lookup.mock.callCount() > before + 4)
+    }
+    return { pool, errors, logger, warnings, advance, attempts }
+  }
+
+  it('names the addresses that fail, again only when they change or after minutes, and goes on', async (t) => {
+    const reachable: string[] = []
+    const { pool, errors, logger, warnings, advance, attempts } = setUp(
+      t,
+      ['10.0.0.3', '10.0.0.1', '10.0.0.2'],
+      reachable
+    )
+    const joining = keepJoined(pool, { ...none, retryJoin: ['servers'], retryMax: 1 }, logger)
+    t.after(() => joining.stop())
+    await attempts()
+    advance(60_000)
+    await attempts()
+    const error = '10.0.0.2:9096: no answer; 10.0.0.3:9096: no answer'
+    assert.deepEqual(warnings, [`join failed, retrying in 0s: servers: ${error}`])
+    assert.deepEqual(errors.list(), [{ address: 'servers', error }])
+    assert.equal((await pool.join(['servers'])).joined, 0)
+
+    reachable.push('10.0.0.2')
+    await attempts()
+    assert.deepEqual(warnings.slice(1), [
+      'some nodes cannot be joined, retrying in 0s: servers: 10.0.0.3:9096: no answer'
+    ])
+    assert.deepEqual([errors.list(), errors.list(true).length], [[], 1])
+    advance(300_000)
+    await attempts()
+    assert.deepEqual([warnings.length, joining.failed.aborted], [3, false])
+  })
+
+  it('says that the name leads only to this node, unless this node is a cluster by itself', async (t) => {
+    const { pool, logger, warnings, attempts } = setUp(t, ['10.0.0.1'])
+    let clusterId: string | undefined = 'one'
+    const options = { ...none, startJoin: ['servers'], retryJoin: ['servers'] }
+    const joining = keepJoined({ ...pool, clusterId: () => clusterId }, options, logger)
+    t.after(() => joining.stop())
+    await attempts()
+    assert.equal(warnings.length, 0)
+    clusterId = undefined
+    await attempts()
+    assert.deepEqual(warnings, ['join failed, retrying in 0s: servers: it leads only to this node itself'])
+    assert.equal(joining.failed.aborted, false)
+  })
+})
+
+describe('members that are connected, but failed by gossip', () => {
+  it('are joined again within seconds of an overload, although another one hangs', async (t) => {
+    const advance = fakeClock(t)
+    const asked: string[] = []
+    const alive = new Set(['hangs', 'slow'])
+    const hanging = Promise.withResolvers<void>()
+    let looks = 0
+    const stop = keepMeeting({
+      pool: {
+        isAlive: (peer) => alive.has(peer),
+        join: async ([address = '']) => {
+          asked.push(address)
+          if (address === 'hangs') await hanging.promise
+          return { joined: 0, errors: [] }
+        }
+      },
+      members: () => ['hangs', 'slow', 'never-seen'],
+      connected: () => {
+        looks++
+        return new Set(['hangs', 'slow', 'never-seen'])
+      },
+      addressesOf: async (peer) => [peer],
+      logger: silent,
+      intervalMs: 1
+    })
+    t.after(() => {
+      hanging.resolve()
+      return stop()
+    })
+    const settle = (from = looks) => until(() => looks > from + 2)
+    await settle()
+    alive.clear()
+    await settle()
+    advance(5_000)
+    await settle()
+    assert.deepEqual(asked, ['never-seen', 'hangs', 'slow', 'slow'])
   })
 })

@@ -8,6 +8,7 @@ import { Checks } from '../../src/monitor/checks.ts'
 import { PortChecks } from '../../src/monitor/port-checks.ts'
 import { endpointsOf, formatEndpoint, PortProbe } from '../../src/network/port-probe.ts'
 import type { Member, Members } from '../../src/ports.ts'
+import type { PeerRpc } from '../../src/rpc/peer-rpc.ts'
 import { FakeRpc } from '../consensus/fakes.ts'
 import { staticMembers } from '../members/static-members.ts'
 
@@ -49,6 +50,8 @@ describe('the probe of a port', () => {
     await new Promise((resolve) => server.close(resolve))
     const [again, fresh] = await Promise.all([probe, new PortProbe()].map((some) => some.probe(endpoints, [])))
     assert.deepEqual([again!.error, fresh!.error], ['', 'connection refused'])
+    const named = await probe.probe([{ ...endpoints[0]!, host: 'localhost' }], [])
+    assert.match(named.error, /\(the name resolves to .*127\.0\.0\.1/)
   })
 })
 
@@ -95,6 +98,31 @@ describe('the checks of one node', () => {
 })
 
 describe('the checks of a cluster', () => {
+  it('wait for a member that is alive but slow, and not for one that has failed', async () => {
+    // Each answer would take 5 s.
+    const call = async (peer: string, _method: unknown, _request: unknown, { timeoutMs }: { timeoutMs: number }) => {
+      if (peer === 's3') throw Object.assign(new Error('refused'), { code: 'dial-failed' })
+      if (timeoutMs < 5_000) throw new Error('timeout')
+      return { hasChecks: true, ports: [], stalledPins: [] }
+    }
+    const { ids, list } = membersOf(['s1', 's2', 's3'])
+    const nodes = await new Checks({
+      id: 's1',
+      members: {
+        ids,
+        list: () => list().map((member) => ({ ...member, status: member.id === 's3' ? 'failed' : 'alive' }))
+      },
+      rpc: { handle: () => undefined, call } as unknown as PeerRpc,
+      ports: { members: async () => [], datacenters: async () => [], own: async () => [] },
+      datacenters: undefined,
+      stalledPins: () => []
+    }).run({ local: false })
+    assert.deepEqual(
+      nodes.map(({ state }) => state),
+      ['checked', 'checked', 'silent']
+    )
+  })
+
   it('take a sample of a thousand nodes, share a run, and send earlier releases nothing new', async () => {
     const asked = new Map<string, string[]>()
     const rpc = new FakeRpc(async (peer, method, request) => {

@@ -4,6 +4,7 @@ import { errorMessage } from '@quorate/base'
 import type { JoinOutcome } from '@quorate/client/api'
 import { lookupLabel, parseLookup } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
+import { type JoinReport, othersIn } from '../join-groups.ts'
 import type { Pool } from '../pool.ts'
 import { awsAddresses } from './aws-instances.ts'
 import { commandAddresses } from './command.ts'
@@ -17,18 +18,22 @@ export async function joinFound(
   pool: Pick<Pool, 'join'>,
   entry: string,
   { signal, env }: { readonly signal: AbortSignal; readonly env: Environment }
-): Promise<JoinOutcome> {
+): Promise<JoinReport> {
   const failure = (error: string): JoinOutcome => ({ joined: 0, errors: [{ address: lookupLabel(entry), error }] })
   try {
     const lookup = parseLookup(entry)
     const found = await (lookup.kind === 'aws'
       ? awsAddresses(lookup, { env, signal })
       : commandAddresses(lookup, { env, signal }))
-    const { joined, errors } = await pool.join(draw([...new Set(found)], MAX_JOINS), { signal })
-    if (joined > 0) return { joined, errors: [] }
-    const shown = errors.slice(0, MAX_SHOWN_ERRORS).map(({ address, error }) => `${address}: ${error}`)
-    const more = errors.length > shown.length ? [`and ${errors.length - shown.length} more`] : []
-    return failure(`no node answers at the addresses that were found: ${[...shown, ...more].join('; ')}`)
+    const report = await pool.join(draw([...new Set(found)], MAX_JOINS), { signal })
+    const { joined, errors, hasSelf = false, warnings = [] } = report
+    const others = othersIn(report)
+    const texts = [...errors, ...warnings].map(({ address, error }) => `${address}: ${error}`).sort()
+    const more = texts.length > MAX_SHOWN_ERRORS ? [`and ${texts.length - MAX_SHOWN_ERRORS} more`] : []
+    const shown = [...texts.slice(0, MAX_SHOWN_ERRORS), ...more].join('; ')
+    if (others === 0 && (errors.length > 0 || joined === 0))
+      return { ...failure(`no node answers at the addresses that were found: ${shown}`), ...(hasSelf && { hasSelf }) }
+    return { joined, errors: [], others, hasSelf, warnings: shown === '' ? [] : failure(shown).errors }
   } catch (error) {
     signal.throwIfAborted()
     return failure(errorMessage(error))

@@ -8,10 +8,10 @@ import { describe, it } from 'node:test'
 import type { JoinOutcome } from '@quorate/client/api'
 import { parseLookup } from '../../../src/config/addresses/join-lookup.ts'
 import { JoinErrors } from '../../../src/members/join-errors.ts'
+import { joinGroups } from '../../../src/members/join-groups.ts'
 import { keepJoined } from '../../../src/members/keep-joined.ts'
 import { type CommandOptions, commandAddresses } from '../../../src/members/lookup/command.ts'
 import { joinFound } from '../../../src/members/lookup/join-found.ts'
-import { joinGroups } from '../../../src/members/pool.ts'
 import { temporaryFolder } from '../../config/temporary-folder.ts'
 import { silent, until } from '../../consensus/fakes.ts'
 
@@ -104,7 +104,7 @@ describe('a lookup in retry_join', () => {
 
   it('is refused where APIs and peers name addresses', async (t) => {
     const file = join(await temporaryFolder(t), 'made')
-    const gossip = { join: () => assert.fail('nothing is dialled') }
+    const gossip = { join: () => assert.fail('nothing is dialled'), isOwnAddress: () => false }
     const { joined, errors } = await joinGroups(gossip, [`exec=touch ${file}`], {})
     assert.equal(joined, 0)
     assert.equal(errors[0]?.address, 'exec=touch …')
