@@ -64,6 +64,31 @@ const counted = (copies: StatusCounts, error = ''): Partial<Facts> => ({
 const worker = (name: string, detail: string) => ({ name, state: 'failing', detail }) as WorkerStatus
 
 describe('doctor', () => {
+  it('suspects DNS before the firewall if a host name fails', () => {
+    const adviceAt = (address: string): string =>
+      JSON.stringify(
+        diagnose({ ...healthy, ...seen(port('cluster', address, 'closed')) }).find(({ check }) => check === 'ports')
+      )
+    assert.match(
+      adviceAt('beta.svc:9096'),
+      /DNS may still have its old address.*beta\.svc resolves.*Otherwise, .*firewall/
+    )
+    for (const address of ['10.0.0.2:9096', '[fd00::2]:9096']) assert.doesNotMatch(adviceAt(address), /DNS/)
+  })
+
+  it('calls a peer slow that has answered only the checks, and advises neither another secret nor its removal', () => {
+    const late = raft(peerB, 'beta', 'follower')
+    const facts = {
+      ...healthy,
+      peers: [peer(peerA, 'alpha'), { ...peer(peerB, 'beta'), error: 'timeout' }],
+      raft: [healthy.raft[0]!, { ...late, peer: { ...late.peer, error: 'timeout' } }]
+    }
+    assert.match(JSON.stringify(diagnose(facts)), /compare cluster\.secret/)
+    const slow = JSON.stringify(diagnose({ ...facts, checks: [node(peerA, 'alpha'), node(peerB, 'beta')] }))
+    assert.match(slow, /beta has the right secret, but answers slowly/)
+    assert.doesNotMatch(slow, /compare cluster\.secret|peers rm/)
+  })
+
   it('gives the ID in the command that removes a lost member whose name a new peer has', () => {
     const findings = (role: 'server' | 'client') =>
       diagnose({

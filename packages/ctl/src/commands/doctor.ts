@@ -91,6 +91,12 @@ export function diagnose(facts: Facts): readonly Finding[] {
   ]
 }
 
+/** Whether a node has answered the checks, for which it gets more time than for other requests. */
+const hasAnsweredChecks = ({ checks = [] }: Facts, id: string): boolean =>
+  checks.some((node) => node.id === id && node.state === 'checked')
+
+const SLOW_ADVICE = 'it runs, so check the load, the memory and the disk of its machine, and run doctor again'
+
 function secret(facts: Facts): Finding[] {
   const { peers, members, closedPorts } = facts
   const names = new Set([
@@ -107,11 +113,13 @@ function secret(facts: Facts): Finding[] {
   return [...names]
     .filter((name) => !explained.has(name))
     .map((name) =>
-      problem(
-        'secret',
-        `${name} does not answer the other peers`,
-        `see its log. If it runs, compare cluster.secret in its service.json with that of this peer`
-      )
+      peers.some(({ id, error }) => error !== '' && nameOf(facts, id) === name && hasAnsweredChecks(facts, id))
+        ? problem('secret', `${name} has the right secret, but answers slowly`, SLOW_ADVICE)
+        : problem(
+            'secret',
+            `${name} does not answer the other peers`,
+            `see its log. If it runs, compare cluster.secret in its service.json with that of this peer`
+          )
     )
 }
 
@@ -192,9 +200,12 @@ function quorum(facts: Facts): Finding[] {
       )
     ]
   if (sick.length === 0) return []
+  const isSlow = (id: string): boolean =>
+    hasAnsweredChecks(facts, id) && facts.peers.some((peer) => peer.id === id && peer.error !== '')
   // A name may also be that of the server's replacement.
-  const commands = sick.map(({ id }) => `quorate-ctl peers rm ${id}`).join('; ')
-  return [problem('quorum', `a server does not take part. ${list}`, `start it, or remove it: ${commands}`)]
+  const commands = sick.flatMap(({ id }) => (isSlow(id) ? [] : [`quorate-ctl peers rm ${id}`])).join('; ')
+  const advice = commands === '' ? SLOW_ADVICE : `start it, or remove it: ${commands}`
+  return [problem('quorum', `a server does not take part. ${list}`, advice)]
 }
 
 function disk(facts: Facts): Finding[] {

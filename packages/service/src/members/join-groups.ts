@@ -66,13 +66,14 @@ const isOtherFamilyOf = (own: readonly string[], address: string): boolean =>
   !own.some((one) => one.startsWith(address.slice(0, '/ip4'.length))) &&
   endpointsOf([address]).some(isLocal)
 
-/** Puts the address before each reason, unless the entry is that address already. */
+/** Puts the address before each reason, unless the entry or the reason has it already. */
 function describe(entry: string, failures: readonly JoinFailure[]): string {
   const texts = failures.map(({ address, reason }) => {
     const [endpoint] = endpointsOf([address])
     if (address === entry) return reason
     if (endpoint === undefined) return `${address}: ${reason}`
-    return [endpoint.host, formatEndpoint(endpoint)].includes(entry) ? reason : `${formatEndpoint(endpoint)}: ${reason}`
+    const place = formatEndpoint(endpoint)
+    return [endpoint.host, place].includes(entry) || reason.includes(place) ? reason : `${place}: ${reason}`
   })
   const more = texts.length - MAX_SHOWN_FAILURES
   return [...texts.sort().slice(0, MAX_SHOWN_FAILURES), ...(more > 0 ? [`and ${more} more`] : [])].join('; ')
