@@ -120,7 +120,7 @@ class Provider {
     this.#addresses = [peer.address]
   }
 
-  /** Resolves when the servers have a record of each file. The minutes count from then. */
+  /** Resolves when the servers have as many records as there are files. The minutes count from then. */
   static async start(lab: Lab, init: ProviderInit): Promise<Provider> {
     const { name, programs, sizes } = init
     const peer = await lab.peer(name, programs && { programs })

@@ -48,7 +48,8 @@ export class AddressUpkeep {
   async check(signal: AbortSignal): Promise<string> {
     const { dht, startStranger } = this.#components
     const stranger = await startStranger()
-    const { answers, copies } = await dht.checkAddresses(stranger, signal).finally(() => stranger.stop())
+    await using _host = { [Symbol.asyncDispose]: async () => await stranger.stop() }
+    const { answers, copies } = await dht.checkAddresses(stranger, signal)
     // Some servers have only just arrived, and some implementations never name a client.
     if (copies > 0 && copies >= answers / 2) return ''
     this.#dueAtMs = 0
