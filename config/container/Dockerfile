@@ -29,7 +29,7 @@ RUN apt-get update \
 COPY --from=install /usr/local/bin/node /usr/local/bin/
 COPY --from=install /usr/local/LICENSE /usr/local/share/doc/node/
 COPY --from=install /opt/quorate /opt/quorate
-COPY --chmod=755 config/container/entrypoint.sh config/container/health-check.mjs /usr/local/bin/
+COPY --chmod=755 config/container/*.sh config/container/*.mjs config/container/quorate-offline /usr/local/bin/
 
 USER 1000:100
 VOLUME /data/ipfs-cluster

@@ -42,5 +42,8 @@ if [ ! -e "$folder/service.json" ] && [ ! -L "$folder/service.json" ]; then
     printf '%s\n' "warning: IPFS_CLUSTER_CONSENSUS=$IPFS_CLUSTER_CONSENSUS is ignored: Quorate uses raft. New peers form one cluster only with --bootstrap-expect and --retry-join, or with --bootstrap" >&2
   fi
   quorate-service init
+elif env | grep -q '^CLUSTER_[A-Z]*_BASICAUTHCREDENTIALS=.'; then
+  store-passwords.mjs "$folder/service.json"
 fi
+[ "${QUORATE_SUPERVISE:-false}" != true ] || exec supervise.sh "$folder" "$@"
 exec quorate-service "$@"

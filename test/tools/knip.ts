@@ -22,7 +22,8 @@ export default {
     '.': {
       entry: [
         tests,
-        'config/container/health-check.mjs',
+        'config/container/*.mjs',
+        'config/helm/files/*.mjs',
         'test/tools/import-rules.mjs',
         'test/tools/runner/shared-process.ts',
         'test/attacks/support/forge-metric.ts',

@@ -14,7 +14,8 @@ import { quote } from './running.ts'
 
 export const CONTAINER_FILES = fileURLToPath(new URL('../../../config/container', import.meta.url))
 
-export const ENTRY_POINT = 'unshare --user --map-user=1000 --map-group=100 entrypoint.sh'
+export const AS_IMAGE_USER = 'unshare --user --map-user=1000 --map-group=100'
+export const ENTRY_POINT = `${AS_IMAGE_USER} entrypoint.sh`
 
 export interface ContainerSpec {
   readonly hostname: string

@@ -1,6 +1,7 @@
 /** Ends a role: when the node is told to stop or to leave, when the role asks for it, or when another process has the same identity. */
 
 import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, type Logger } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../errors.ts'
@@ -48,12 +49,15 @@ export class RoleSupervisor implements RoleControl {
 
   /** Takes over the role once it runs: `leave` and `force-leave` act through it, and gossip keeps looking for its servers. */
   adopt(running: RunningRole): void {
-    const { agent, network, pool } = this.#node
+    const { agent, config, endpoints, network, pool } = this.#node
     const { peers } = running.api
     const { raft, serverIds, sources } = running.parts
     this.#running = running
     agent.setMemberActions({
       leave: async (call) => {
+        const { leaveDrainTimeMs } = config.cluster
+        using _leaving = leaveDrainTimeMs > 0 ? endpoints.reportLeaving() : undefined
+        await delay(leaveDrainTimeMs, undefined, call)
         // The node may learn of its removal before the leader answers. It then stops, which aborts this call.
         await peers.remove(network.id, call).catch((error: unknown) => {
           if (this.#end?.type !== 'removed') throw error

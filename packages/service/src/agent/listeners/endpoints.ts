@@ -44,6 +44,7 @@ export class Endpoints implements AsyncDisposable {
   /** The APIs for requests of other datacenters. */
   readonly #inside = new Map<'rest' | 'consul', AnswerRequest>()
   #isOpen = false
+  #leavingCount = 0
   #auditLog: AuditLog | undefined
   #apiAddresses: readonly string[] = []
 
@@ -75,7 +76,13 @@ export class Endpoints implements AsyncDisposable {
 
   /** Why the peer cannot read and write pins now; undefined if it can. */
   healthProblem(): string | undefined {
-    return this.#progress.healthProblem()
+    return this.#leavingCount > 0 ? 'it is leaving the cluster' : this.#progress.healthProblem()
+  }
+
+  /** Lets `/health/ready` fail until the result is disposed of. Other requests are still served. */
+  reportLeaving(): Disposable {
+    this.#leavingCount++
+    return { [Symbol.dispose]: () => void this.#leavingCount-- }
   }
 
   /**

@@ -177,6 +177,11 @@ export const clusterShape = {
     'The nodes through which `auto_join` reaches the DHT, each ending in `/p2p/<peer ID>`. `[]`: those of the public IPFS network.',
     { omit: true }
   ),
+  leaveDrainTimeMs: duration(
+    '0s',
+    'After `quorate-ctl leave`, the peer goes on serving for this long before it leaves, while `/health/ready` fails. A load balancer can then stop sending it requests.',
+    { zero: true, omit: true }
+  ),
   leaveOnShutdown: boolean(
     false,
     'Leave the cluster whenever this peer stops cleanly. Its pins move to others first. If that takes more than a minute, it stays a member.'
