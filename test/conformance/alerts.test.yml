@@ -62,11 +62,26 @@ tests:
   # One job for all pods: two releases of the chart, a peer without the chart's labels, and IPFS Cluster.
   - interval: 1m
     input_series:
-      - { series: 'quorate_peers{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 3+0x60 }
-      - { series: 'quorate_raft_role{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one",role="leader"}', values: 1+0x60 }
-      - { series: 'ipfscluster_pins_pin_error{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 1+0x60 }
-      - { series: 'ipfscluster_informer_disk{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}', values: 0+0x60 }
-      - { series: 'quorate_raft_role{job="kubernetes-pods",instance="b",namespace="n",app_kubernetes_io_instance="two",role="leader"}', values: 0+0x60 }
+      - {
+          series: 'quorate_peers{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}',
+          values: 3+0x60,
+        }
+      - {
+          series: 'quorate_raft_role{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one",role="leader"}',
+          values: 1+0x60,
+        }
+      - {
+          series: 'ipfscluster_pins_pin_error{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}',
+          values: 1+0x60,
+        }
+      - {
+          series: 'ipfscluster_informer_disk{job="kubernetes-pods",instance="a",namespace="n",app_kubernetes_io_instance="one"}',
+          values: 0+0x60,
+        }
+      - {
+          series: 'quorate_raft_role{job="kubernetes-pods",instance="b",namespace="n",app_kubernetes_io_instance="two",role="leader"}',
+          values: 0+0x60,
+        }
       - { series: 'up{job="kubernetes-pods",instance="never-up",app_kubernetes_io_name="quorate"}', values: 0+0x60 }
       - { series: 'up{job="kubernetes-pods",instance="plain"}', values: 1+0x10 0+0x1600 }
       - { series: 'quorate_peers{job="kubernetes-pods",instance="plain"}', values: 3+0x10 stale }

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { TIERS } from '../e2e/support/tier.ts'
 import { buildPrograms } from './build-programs.ts'
-import { deleteSettings } from './runner/environment.ts'
+import { deleteSettings, WITHOUT_AWS } from './runner/environment.ts'
 import { GROUPS, type Job, jobsOf, type Selection, shareProcesses } from './runner/plan.ts'
 import { runInPool } from './runner/pool.ts'
 import { type FileResult, mayRepeat, runFile } from './runner/run-file.ts'
@@ -91,6 +91,7 @@ if (command.lists) {
 } else {
   const isCi = !['', '0', 'false'].includes(process.env.CI ?? '')
   deleteSettings(process.env)
+  Object.assign(process.env, WITHOUT_AWS)
   // Most of the time of a small test file or a short command goes into compiling what it imports.
   process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
   if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
