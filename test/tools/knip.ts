@@ -28,6 +28,7 @@ export default {
         'test/tools/runner/shared-process.ts',
         'test/attacks/support/forge-metric.ts',
         'test/conformance/surface/record.ts',
+        'test/containers/{keep,load-process}.ts',
         'test/e2e/folders/make.ts'
       ],
       // A test reads its script as text, and runs it in the browser.

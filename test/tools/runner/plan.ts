@@ -74,6 +74,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
   'test/attacks/events.e2e.ts': ['long', 'release'],
   'test/attacks/readers.e2e.ts': ['long', 'release'],
+  'test/containers/compose.e2e.ts': ['release'],
   'test/e2e/agents.e2e.ts': ['release'],
   'test/e2e/start.e2e.ts': ['release'],
   'test/e2e/damaged-folder.e2e.ts': ['quick', 'release'],
