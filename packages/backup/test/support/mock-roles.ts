@@ -1,6 +1,6 @@
 /** The metadata services and STS on loopback, and a bucket that accepts only the unexpired credentials that they have issued. */
 
-import { createServer, type IncomingMessage } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { devNull } from 'node:os'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
@@ -25,12 +25,13 @@ export class MockRoles {
 
   async start(t: TestContext): Promise<this> {
     const bucket = new MockBucket()
-    const server = createServer(async (request, response) => {
+    const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       const isBucket = request.url?.startsWith('/bucket') === true
       const answer = isBucket ? await this.#refuse(request) : this.#issue(request, await text(request))
       if (answer === undefined) bucket.listener(request, response)
       else response.writeHead(answer[0]).end(answer[1])
-    })
+    }
+    const server = createServer((request, response) => void serve(request, response))
     this.url = `http://127.0.0.1:${await listen(t, server)}`
     this.env = {
       AWS_EC2_METADATA_SERVICE_ENDPOINT: this.url,
