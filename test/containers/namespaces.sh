@@ -30,10 +30,6 @@ create_cgroups() {
     if [ -e "$cgroup/cpuset.cpus" ]; then
       for file in cpuset.cpus cpuset.mems; do cat "$cgroup/../$file" >"$cgroup/$file"; done
     fi
-    # `nice` has no effect across cgroups. So a bed weighs as much as eight processes with the caller's priority, and at most the default.
-    if [ -e "$cgroup/cpu.shares" ]; then
-      awk -v nice="$(nice)" 'BEGIN { shares = 8192 / 1.25 ^ nice; print int(shares < 1024 ? shares : 1024) }' >"$cgroup/cpu.shares"
-    fi
   done </proc/self/cgroup
 }
 
