@@ -251,7 +251,9 @@ export class Lab {
    * @returns the reason for each CID that has failed
    */
   async resolve(host: Host, cids: readonly string[]): Promise<Record<string, string>> {
-    const command = `${quote(this.#program)} -read ${this.bootstrap.join(',')} ${cids.join(' ')}`
+    // Not the bootstrap nodes of the peers, which always know their addresses.
+    const servers = this.multiaddrsOf('good').slice(-3)
+    const command = `${quote(this.#program)} -read ${servers.join(',')} ${cids.join(' ')}`
     return JSON.parse(await host.run(command, { timeoutMs: 60_000 + 5_000 * cids.length })) as Record<string, string>
   }
 

@@ -173,7 +173,9 @@ class Provider {
     })
     const fetched = (await Promise.all(fetches)).filter(Boolean).length
     const resolved = files.size - failures.length
-    const isReached = resolved >= RESOLVED_PART * sizes.resolved && fetched === sizes.fetched
+    // A reader may also meet a server that the peer has happened to ask lately. Only the closest ones make success certain.
+    const isKnown = knowing.length >= live.length / 2
+    const isReached = isKnown && resolved >= RESOLVED_PART * sizes.resolved && fetched === sizes.fetched
     const facts = [
       `${resolved} of ${files.size} resolved${failures.length > 0 ? ` (${failures[0]!.split('\n')[0]})` : ''}`,
       `Kubo fetched ${fetched} of ${sizes.fetched}`,

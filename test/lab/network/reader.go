@@ -66,13 +66,15 @@ func read(bootstrap []string, content cid.Cid) error {
 		time.Sleep(10 * time.Millisecond)
 	}
 
-	err = errors.New("no provider was found")
-	// The search reports a provider again if a later record has addresses. The routed host looks up those that are missing or do not work.
-	for provider := range client.FindProvidersAsync(ctx, content, 0) {
-		if err = routedhost.Wrap(host, client).Connect(ctx, provider); err == nil {
-			return nil
-		}
-		err = fmt.Errorf("the provider was not reached at %v: %w", provider.Addrs, err)
+	// As in Kubo, the first record decides. The routed host looks up the addresses if they are missing or do not work.
+	search, endSearch := context.WithCancel(ctx)
+	provider, isFound := <-client.FindProvidersAsync(search, content, 1)
+	endSearch()
+	if !isFound {
+		return errors.New("no provider was found")
 	}
-	return err
+	if err := routedhost.Wrap(host, client).Connect(ctx, provider); err != nil {
+		return fmt.Errorf("the provider was not reached at %v: %w", provider.Addrs, err)
+	}
+	return nil
 }
