@@ -1,9 +1,10 @@
 /** Joins the nodes at some addresses, and says which of them have failed. Used by `pool.ts`, and by the wide-area pool. */
 
+import { isIP } from 'node:net'
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { JoinOutcome } from '@quorate/client/api'
 import type { Gossip, JoinFailure } from '@quorate/gossip'
-import { resolveJoinAddress } from '../config/addresses/join-address.ts'
+import { parseHostAndPort, resolveJoinAddress } from '../config/addresses/join-address.ts'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/addresses/join-lookup.ts'
 import { endpointsOf, formatEndpoint, isLocal } from '../network/port-probe.ts'
 
@@ -55,10 +56,15 @@ export async function joinGroups(
       }
     })
   )
+  // A name may lack the other nodes by mistake. A node that is given only its own IP address is the one that the others join.
   if (others + errors.length === 0)
-    warnings.push(...addresses.map((address) => ({ address, error: 'it leads only to this node itself' })))
+    warnings.push(
+      ...addresses.filter(isName).map((address) => ({ address, error: 'it leads only to this node itself' }))
+    )
   return { joined: addresses.length - errors.length, errors, others, hasSelf, warnings }
 }
+
+const isName = (entry: string): boolean => !entry.startsWith('/') && isIP(parseHostAndPort(entry).host) === 0
 
 /** The name of this machine may also have an IPv6 address while the node listens only on IPv4, or the reverse. That is no missing node. */
 const isOtherFamilyOf = (own: readonly string[], address: string): boolean =>

@@ -163,6 +163,7 @@ describe('one name for all servers, this one included', () => {
     clusterId = undefined
     await attempts()
     assert.deepEqual(warnings, ['join failed, retrying in 0s: servers: it leads only to this node itself'])
+    assert.deepEqual((await pool.join(['10.0.0.1'])).warnings, [])
     assert.equal(joining.failed.aborted, false)
   })
 })
