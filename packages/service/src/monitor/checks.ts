@@ -23,6 +23,8 @@ const NEIGHBOURS = 4
 const LINKS_TIMEOUT_MS = 3_000
 /** A connection whose packets are dropped is replaced within this time, if the group is small and the peer is not slow (`network/stale-connections.ts`). */
 const RECONNECT_MS = 7_000
+/** A member that is alive may take so long for each answer. A call over a dead connection ends earlier, when that is replaced. */
+const SLOW_MEMBER_MS = 10_000
 const CHECK_TIMEOUT_MS = 9_000
 /** For the whole run. `doctor` must finish within 30 s, and has more to ask. */
 const RUN_TIMEOUT_MS = 16_000
@@ -127,19 +129,15 @@ export class Checks {
 
   async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {
     const node = { id, name: nameOfPeer(id) }
-    // A member that is alive may only be slow, so it gets the whole time of the run. A call over a dead connection ends when that is replaced.
-    const patienceMs = status === 'alive' ? RUN_TIMEOUT_MS : undefined
-    const beganMs = performance.now()
-    let lateAttempts = 0
+    const patienceMs = status === 'alive' ? SLOW_MEMBER_MS : 0
+    const untilMs = performance.now() + patienceMs
+    const ask = () => this.#ask(id, peers, true, signal, Math.ceil(untilMs - performance.now()))
     try {
-      const observed = await retry(() => this.#ask(id, peers, true, signal, patienceMs), {
+      const observed = await retry(ask, {
         signal,
         firstPauseMs: 250,
-        isTemporary: (error) =>
-          performance.now() - beganMs < RECONNECT_MS
-            ? status === 'alive' || errorCode(error) !== 'dial-failed'
-            : // The replacement of a slow member's connection comes later, and deserves one more attempt.
-              status === 'alive' && errorCode(error) !== 'dial-failed' && lateAttempts++ === 0
+        timeoutMs: Math.max(RECONNECT_MS, patienceMs),
+        isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
       })
       if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
       return { ...node, state: 'checked', error: '', ...observed }
@@ -154,15 +152,15 @@ export class Checks {
     peers: PeerIdString[],
     withDatacenters: boolean,
     signal: AbortSignal,
-    patienceMs?: number
+    patienceMs = 0
   ): Promise<Observed | undefined> {
     const { rpc } = this.#parts
     const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, {
       signal,
-      timeoutMs: patienceMs ?? LINKS_TIMEOUT_MS
+      timeoutMs: Math.max(patienceMs, LINKS_TIMEOUT_MS)
     })
     if (hasChecks !== true) return undefined
-    const options = { signal, timeoutMs: patienceMs ?? CHECK_TIMEOUT_MS }
+    const options = { signal, timeoutMs: Math.max(patienceMs, CHECK_TIMEOUT_MS) }
     const {
       anonymousApis = [],
       pageHosts = [],
