@@ -78,9 +78,9 @@ export class Cluster {
   }
 
   /** Starts a new peer. If there is no member, it forms a new cluster. */
-  async join(disks?: readonly string[], isClient = false): Promise<void> {
+  async join(disks?: readonly string[], isClient = false, name?: string): Promise<void> {
     if (this.peers.length === 0) this.generation++
-    const peer = await this.#init(disks, isClient)
+    const peer = await this.#init(disks, isClient, name)
     const servers = this.running.filter((other) => !other.isClient)
     await peer.start(...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
@@ -105,7 +105,7 @@ export class Cluster {
     for (const peer of servers) this.#enter(peer)
   }
 
-  async #init(disks?: readonly string[], isClient = false): Promise<Peer> {
+  async #init(disks?: readonly string[], isClient = false, name?: string): Promise<Peer> {
     const { setup } = this
     const number = ++this.#joins
     const settings = {
@@ -115,7 +115,7 @@ export class Cluster {
       CLUSTER_REPINGRACEPERIOD: setup['quick-repin'] ? '1s' : '5m',
       ...(isClient ? { CLUSTER_ROLE: 'client' } : await this.mirror?.settingsOfSource())
     }
-    const peer = await Peer.init(`peer${number}`, settings, disks ?? Number(setup.disks ?? 0))
+    const peer = await Peer.init(name ?? `peer${number}`, settings, disks ?? Number(setup.disks ?? 0))
     if (setup.clock && (setup.client ? isClient : number % 3 === 0))
       peer.skewMs = setup.clock === 'slow' ? -SKEW_MS : SKEW_MS
     this.#all.push(peer)

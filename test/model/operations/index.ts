@@ -134,6 +134,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     operations: ['move-stalled', 'move-stalled', 'rm'],
     weight: ({ peers, client }) => (peers === '3' || client ? 20 : 0)
   },
+  retirements: {
+    operations: ['replace-peer', 'rm', 'restore'],
+    weight: (setup) => (setup.peers === '3' && setup['quick-repin'] && !setup.clock && !setup.fixed ? 30 : 0)
+  },
   renewals: { operations: ['renew-many'], weight: () => 4 },
   mirrors: {
     operations: ['mirror-stop', 'mirror-start', 'mirror-rule', 'mirror-pin', 'mirror-rm', 'mirror-gc'],

@@ -11,6 +11,8 @@ import { FLAG, ITEM, type Operations, PEER, UNDER_GC } from './operation.ts'
 
 /** A move may be stuck with reason. The user then interrupts the command, and goes on. */
 const MOVE_MS = 8000
+/** The old ID rightly stays if it has the only copy of something. */
+const RETIREMENT_MS = 20_000
 
 export const peerOperations: Operations = {
   gc: {
@@ -154,6 +156,28 @@ export const peerOperations: Operations = {
       if (stderr !== '')
         for (const entry of world.entries) if (entry.owed > Math.max(entry.pin.extent, entry.awaiting)) entry.destroy()
       await cluster.forget(peer)
+      return true
+    }
+  },
+
+  /** A new peer takes the name of a killed one. Unlike `peers-rm`, this excuses no loss: the cluster may retire the old ID only if it needs none of its content. */
+  'replace-peer': {
+    isSlow: true,
+    args: { peer: PEER },
+    async run({ cluster, entries }, args) {
+      const old = cluster.peer(args.peer)
+      if (!cluster.setup['quick-repin'] || cluster.servers.length < 3 || cluster.hasSkewedServer) return false
+      if (!cluster.isWhole || cluster.takers.length < cluster.peers.length) return false
+      await cluster.forget(old)
+      for (const { keepers } of entries) keepers.delete(old.daemon.id)
+      await cluster.join(undefined, old.isClient, old.daemon.name)
+      const isRetired = async (): Promise<boolean> => {
+        const lists = await Promise.all(cluster.peers.map(({ daemon }) => collect(daemon.client.peers())))
+        return lists.flat().every(({ id }) => id !== old.daemon.id)
+      }
+      await until('the old ID is retired', isRetired, RETIREMENT_MS).catch(() => {
+        throw new Undecided('the old ID of a replaced peer stays')
+      })
       return true
     }
   },

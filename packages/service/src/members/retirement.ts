@@ -20,6 +20,8 @@ const FIRST_PAUSE_MS = 250
 /** A step that fails this often in a row is shown in the status. Earlier failures are normal while pins are added or moved. */
 const QUIET_ATTEMPTS = 3
 const LONGEST_PAUSE_MS = 30_000
+/** The longest pause while a peer is still reading or fetching. */
+const PENDING_PAUSE_MS = 2_000
 
 export interface RetirementComponents {
   readonly members: Members
@@ -164,15 +166,21 @@ export class Retirement extends LoopWorker {
           if (!open.isPending && !isLogged) logger.warn({ peer: lost, replacement: successor }, message)
           isLogged ||= !open.isPending
         }
-        await delay(Math.min(FIRST_PAUSE_MS * 2 ** attempt, LONGEST_PAUSE_MS), undefined, { signal, ref: false })
+        const longestMs = open.isPending ? PENDING_PAUSE_MS : LONGEST_PAUSE_MS
+        await delay(Math.min(FIRST_PAUSE_MS * 2 ** attempt, longestMs), undefined, { signal, ref: false })
       }
     }
     this.activity.begin('pins checked')
     await readBarrier({ signal })
     const onPin = (): void => this.activity.advance()
+    const onTrash = (): void =>
+      this.activity.wait(
+        'idle',
+        `${nameOfPeer(lost)} is kept until the others have checked or fetched the content of the trash`
+      )
     await confirmAllCopies(
       { ...content, members, pins, logger },
-      { lost, successor, witnesses, insist, onPin },
+      { lost, successor, witnesses, insist, onPin, onTrash },
       { signal }
     )
     await insist(async () => {

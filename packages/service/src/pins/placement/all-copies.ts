@@ -25,12 +25,14 @@ export interface AllCopiesInit {
   readonly witnesses: Set<PeerIdString>
   readonly insist: Insist
   readonly onPin: () => void
+  /** Called when the pins are done. Content of the trash that no peer has takes long to fail, because each peer tries to fetch it. */
+  readonly onTrash: () => void
 }
 
 /** Resolves only when everything is confirmed, which may be never. */
 export async function confirmAllCopies(
   components: HandOverComponents & { readonly pins: Pick<PinsetReader, 'get'> },
-  { lost, successor, witnesses, insist, onPin }: AllCopiesInit,
+  { lost, successor, witnesses, insist, onPin, onTrash }: AllCopiesInit,
   options: AbortOptions
 ): Promise<void> {
   const { members, pins, statusAt } = components
@@ -63,6 +65,7 @@ export async function confirmAllCopies(
     await insist(() => confirmPin(cid))
     onPin()
   })
+  onTrash()
   // For a peer that is down, a drain checks nothing. So this treats the member as one that runs and may keep every entry.
   const trash = new HandOver({ ...parts, contentAt: async () => [] }, lost, false)
   await insist(async () => {
