@@ -1,5 +1,5 @@
 /**
- * Tells the servers which lost members this peer replaces, so that the leader can remove them (`retirement.ts`, decision 0078).
+ * Tells the servers which lost members this peer replaces, so that the leader can remove them (`pins/placement/retirement.ts`, decision 0078).
  *
  * An equal name alone proves nothing, because all peers of one machine have its host name by default. So a peer replaces only the members with its name and
  * role that were down when it first joined. It withdraws this permanently if it ever sees such a member running. The list is kept in `replaces.json`.
@@ -11,7 +11,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import { readChecked, writeChecked } from '../data-folder/group-file.ts'
-import { measured } from '../monitor/informers/measured.ts'
 import type { Informer, Member, Members } from '../ports.ts'
 
 /** Its value is a list of peer IDs, separated by commas. Only a peer that has replaced a member reports it. */
@@ -76,7 +75,9 @@ export function createPredecessorsInformer(components: PredecessorsComponents, t
         saved = replaced
       }
       isReported ||= replaced.length > 0
-      return isReported ? [measured(REPLACES_METRIC, replaced.join())] : []
+      return isReported
+        ? [{ name: REPLACES_METRIC, value: replaced.join(), weight: 0, partitionable: false, valid: true }]
+        : []
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Confirms that the cluster needs no content of a member that is down. Called by `members/retirement.ts`.
+ * Confirms that the cluster needs no content of a member that is down. Called by `retirement.ts`.
  *
  * Nobody knows what that member has, because its pins are allocated to others once it is lost, even if they cannot fetch them. So this checks one copy of
  * every pin, and of all content that the trash keeps.

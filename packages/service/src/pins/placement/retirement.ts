@@ -1,19 +1,19 @@
 /**
  * The leader removes a lost member that a new peer has replaced (decision 0078). All of this must hold, and doubt keeps the member:
  *
- * - A full member with the same name and role reports that it replaces the lost one (`predecessors.ts`). It runs, is not drained, and votes if it is a server.
+ * - A full member with the same name and role reports that it replaces the lost one (`members/predecessors.ts`). It runs, is not drained, and votes if it is a server.
  * - This leader has seen that, and no sign of the lost member, for the whole grace period. A new leader begins the period again.
- * - All content has a checked copy on the members that stay (`pins/placement/all-copies.ts`).
+ * - All content has a checked copy on the members that stay (`all-copies.ts`).
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { nameOfPeer } from '../peer-names.ts'
-import { confirmAllCopies, type Insist } from '../pins/placement/all-copies.ts'
-import { type HandOverComponents, stayingPeers } from '../pins/placement/hand-over.ts'
-import type { Members, PinsetReader } from '../ports.ts'
-import { namesakesOf } from './predecessors.ts'
+import { namesakesOf } from '../../members/predecessors.ts'
+import { nameOfPeer } from '../../peer-names.ts'
+import type { Members, PinsetReader } from '../../ports.ts'
+import { confirmAllCopies, type Insist } from './all-copies.ts'
+import { type HandOverComponents, stayingPeers } from './hand-over.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 const FIRST_PAUSE_MS = 250
