@@ -60,7 +60,10 @@ describe('the container', { skip: skipWithoutHosts }, () => {
   it('runs the peers of the compose file', async (t) => {
     const given: Record<string, string> = { CLUSTER_SECRET: secret(), CLUSTER_EMBEDDED_NETWORK: 'private' }
     const text = await readFile(join(CONTAINER_FILES, 'compose.yaml'), 'utf8')
-    const filled = text.replace(/\$\{(\w+)[^}]*\}/g, (_, name: string) => `'${given[name]}'`)
+    const filled = text.replace(
+      /\$\{(\w+):[-?]([^}]*)\}/g,
+      (_, name: string, fallback: string) => `'${given[name] ?? fallback}'`
+    )
     const services = Object.values<ComposeService>(parse(filled, { merge: true }).services)
     const bed = await Bed.of(t)
     const peers = await createContainers(

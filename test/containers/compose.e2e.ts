@@ -1,0 +1,236 @@
+/** Takes a cluster through its life with Docker and Compose, under continuous reads and writes. The commands are read from config/container/README.md. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import { until } from '../e2e/support/daemon.ts'
+import { Section } from '../e2e/support/manual.ts'
+import { type Bed, CHECKOUT, createBed, quote, runOutside, skip } from './bed.ts'
+import { buildImages, IMAGES, OLD_COMMIT } from './images.ts'
+import { Load, summarize } from './load.ts'
+
+const PATIENCE_MS = 600_000
+const FIRST_PEERS = [0, 1, 2]
+/** The number of the peer that is added as a client. */
+const CLIENT = 5
+
+const section = (heading: string) => new Section('config/container/README.md', heading)
+
+/** The published ports of these peers. */
+const portsOf = (peers: readonly number[]) => ({
+  apis: peers.map((peer) => `http://127.0.0.1:9${peer}94`),
+  gateways: peers.map((peer) => `http://127.0.0.1:8${peer}80`)
+})
+
+/** A copy of config/container in a bed, and the person who types in it. */
+class Project {
+  readonly #bed: Bed
+
+  constructor(bed: Bed) {
+    this.#bed = bed
+    mkdirSync(join(bed.state, 'config/container'), { recursive: true })
+  }
+
+  write(name: string, text: string): void {
+    writeFileSync(join(this.#bed.state, 'config/container', name), text)
+  }
+
+  type(command: string, input = ''): Promise<string> {
+    return this.#bed.run(`cd /state/config/container\n${command}`, { input, timeoutMs: PATIENCE_MS })
+  }
+
+  /** Writes the README's example once for each of these peers. */
+  describePeers(peers: readonly number[]): void {
+    const [, service] = /```yaml\nservices:\n(.*?)^volumes:/ms.exec(section('Add a peer').text)!
+    const services = peers.map((peer) =>
+      service!
+        .replaceAll('peer3', `peer${peer}`)
+        .replace(/:(\d)3(\d\d):/g, `:$1${peer}$2:`)
+        .replace('[daemon', peer === CLIENT ? '[daemon, --client' : '[daemon')
+    )
+    const volumes = peers.map((peer) => `  peer${peer}:\n`)
+    const text = `services:\n${services.join('')}volumes:\n${volumes.join('')}`
+    this.write('compose.override.yaml', peers.length === 0 ? 'services: {}\n' : text)
+  }
+
+  /** Waits until exactly these peers are members, all servers among them vote, and every copy is pinned. */
+  async settle(peers: readonly number[]): Promise<void> {
+    const expected = {
+      members: peers.map((peer) => `peer${peer}`),
+      voters: peers.filter((peer) => peer !== CLIENT).length,
+      unfinished: []
+    }
+    let seen: unknown
+    const isSettled = async () => {
+      seen = await this.#observe().catch((error: unknown) => error)
+      return isDeepStrictEqual(seen, expected)
+    }
+    await until('the cluster has settled', isSettled, PATIENCE_MS, 1_000).catch(() => assert.deepEqual(seen, expected))
+  }
+
+  async get<Row>(path: string): Promise<Row[]> {
+    const lines = await this.#bed.run(
+      `curl --silent --show-error --fail-with-body ${quote(portsOf([0]).apis[0] + path)}`
+    )
+    return lines.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
+  }
+
+  async #observe() {
+    const members = await this.get<{ peername: string }>('/peers')
+    const servers = await this.get<{ voice: string }>('/peers/raft')
+    return {
+      members: members.map(({ peername }) => peername).sort(),
+      voters: servers.filter(({ voice }) => voice === 'voter').length,
+      unfinished: await this.get('/pins?filter=error,queued,pinning')
+    }
+  }
+}
+
+it('takes a cluster through its life with Compose', { skip }, async (t) => {
+  const bed = await createBed('docker')
+  t.after(() => bed.stop())
+  await buildImages(bed)
+  const project = new Project(bed)
+  const load = await Load.start(bed, portsOf([0]))
+
+  let hasFailed = false
+  /** Each step builds on the one before, so a failure ends the test. */
+  async function step(name: string, action: () => Promise<unknown>): Promise<void> {
+    await t.test(name, async () => {
+      hasFailed = true
+      await action()
+      hasFailed = false
+    })
+    if (hasFailed) assert.fail(`"${name}" failed. The logs:\n${await project.type('docker compose logs --tail 40')}`)
+  }
+  const planned = async (action: () => Promise<unknown>) => t.diagnostic(summarize(await load.withoutFailures(action)))
+
+  /** Types a command, and then lets about ten seconds of requests pass, as a person would need before the next one. */
+  async function typeSlowly(command: string): Promise<string> {
+    const output = await project.type(command)
+    await load.progress({ writes: 20 })
+    return output
+  }
+
+  /** Stops sending requests to the other peers, and lets the running ones end. */
+  async function useOnly(peers: readonly number[]): Promise<void> {
+    await load.use(portsOf(peers))
+    await load.progress({ reads: 1, writes: 1 })
+  }
+
+  async function add(peer: number): Promise<void> {
+    for (const command of section('Add a peer').left) await project.type(command.replaceAll('peer3', `peer${peer}`))
+  }
+
+  async function remove(peer: number): Promise<void> {
+    for (const command of section('Remove a peer').left) await typeSlowly(command.replaceAll('peer3', `peer${peer}`))
+  }
+
+  await step('installs the previous release', async () => {
+    const file = `${OLD_COMMIT}:config/container/compose.yaml`
+    project.write('compose.yaml', await runOutside(`git -C ${quote(CHECKOUT)} show ${file}`))
+    await bed.run(`docker tag ${IMAGES.old} quorate`)
+    const install = section('Three peers')
+    install.take('cd config/container')
+    await project.type(install.take('echo'))
+    await project.type('echo CLUSTER_EMBEDDED_NETWORK=private >> .env')
+    for (const command of install.left) await project.type(command)
+    await planned(() => project.settle(FIRST_PEERS))
+  })
+
+  await step('upgrades, and passes on the variables of .env', async () => {
+    project.write('compose.yaml', readFileSync(join(CHECKOUT, 'config/container/compose.yaml'), 'utf8'))
+    await bed.run(`docker tag ${IMAGES.current} quorate`)
+    // With four copies, one is left when three of five servers are lost.
+    await project.type(`printf 'CLUSTER_REPLICATIONFACTORMIN=2\\nCLUSTER_REPLICATIONFACTORMAX=4\\n' >> .env`)
+    await planned(async () => {
+      for (const command of section('Upgrade').left) {
+        // The previous release publishes only the ports of peer0.
+        await useOnly(command.endsWith('peer0') ? [1, 2] : [0])
+        await typeSlowly(command)
+      }
+      await useOnly(FIRST_PEERS)
+    })
+    const images = await project.type(`docker inspect --format '{{.Image}}' $(docker compose ps --quiet)`)
+    assert.equal(images, (await bed.run(`docker inspect --format '{{.Id}}' ${IMAGES.current}`)).repeat(3))
+    const pins = await project.get<{ replication_factor_max: number }>('/allocations')
+    assert.deepEqual(new Set(pins.map((pin) => pin.replication_factor_max)), new Set([-1, 4]))
+  })
+
+  await step('grows to five servers and a client', async () => {
+    project.describePeers([3, 4, CLIENT])
+    await planned(async () => {
+      for (const peer of [3, 4, CLIENT]) await add(peer)
+      await useOnly([0, 1, 2, 3, 4, CLIENT])
+      await load.progress({ writes: 30 })
+    })
+    await project.settle([0, 1, 2, 3, 4, CLIENT])
+  })
+
+  await step('removes the client', async () => {
+    await planned(async () => {
+      await useOnly([0, 1, 2, 3, 4])
+      await remove(CLIENT)
+    })
+    project.describePeers([3, 4])
+    await project.settle([0, 1, 2, 3, 4])
+  })
+
+  await step('recovers from the loss of three of five servers', async () => {
+    const recovery = section('Recover from a lost majority')
+    await project.type('docker compose kill peer2 peer3 peer4')
+    await load.use(portsOf([0, 1]))
+    const phase = await load.during(async () => {
+      await project.type(recovery.take('docker compose rm'))
+      await project.type(recovery.take('docker volume rm'))
+      const survivors = []
+      for (const name of ['peer0', 'peer1']) {
+        const output = await project.type(
+          recovery.take(`docker compose exec ${name} quorate-offline recover --dry-run`)
+        )
+        const [, id, term, entry] = /Peer (\w+) of.*?term (\d+), entry (\d+)/s.exec(output)!
+        survivors.push({ name, id: id!, term: Number(term), entry: Number(entry) })
+      }
+      const [chosen, other] = survivors.sort((a, b) => b.term - a.term || b.entry - a.entry)
+      const words = { peer0: chosen!.name, peer1: other!.name, ID0: chosen!.id, ID1: other!.id }
+      for (const command of recovery.left) {
+        const typed = command.replace(/\b(peer|ID)[01]\b/g, (word) => words[word as keyof typeof words])
+        await project.type(typed, 'y\n')
+      }
+    })
+    t.diagnostic(summarize(phase))
+    await project.settle([0, 1, 2, 3, 4])
+    await load.verify()
+  })
+
+  await step('shrinks to three servers', async () => {
+    await load.use(portsOf(FIRST_PEERS))
+    await planned(async () => {
+      for (const peer of [4, 3]) await remove(peer)
+    })
+    project.describePeers([])
+    await project.settle(FIRST_PEERS)
+  })
+
+  await step('replaces a lost volume', async () => {
+    const ids = async () => (await project.get<{ id: string }>('/peers')).map(({ id }) => id)
+    const before = await ids()
+    await load.use(portsOf([0, 2]))
+    const phase = await load.during(async () => {
+      await project.type('docker compose kill peer1')
+      for (const command of section('Replace a lost volume').left) await typeSlowly(command)
+    })
+    t.diagnostic(summarize(phase))
+    await project.settle(FIRST_PEERS)
+    assert.equal((await ids()).filter((id) => !before.includes(id)).length, 1)
+  })
+
+  await step('keeps all acknowledged content through a reinstall', async () => {
+    for (const command of section('Reinstall').left) await project.type(command)
+    await load.use(portsOf(FIRST_PEERS))
+    await planned(() => project.settle(FIRST_PEERS))
+    t.diagnostic(`${await load.verify()} acknowledged files were read back`)
+  })
+})
