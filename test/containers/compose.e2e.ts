@@ -220,7 +220,13 @@ it('takes a cluster through its life with Compose', { skip }, async (t) => {
     await load.use(portsOf([0, 2]))
     const phase = await load.during(async () => {
       await project.type('docker compose kill peer1')
-      for (const command of section('Replace a lost volume').left) await typeSlowly(command)
+      const { left } = section('Replace a lost volume')
+      const [doctor, remove] = left.splice(-2)
+      for (const command of left) await typeSlowly(command)
+      // `doctor` ends with an error while it sees a problem.
+      const advised = async () => /peers rm (12D3\w+)/.exec(await project.type(`${doctor} || true`))?.[1]
+      const id = await until('doctor names the lost peer', advised, PATIENCE_MS, 2000)
+      await typeSlowly(remove!.replace('LOST-ID', id))
     })
     t.diagnostic(summarize(phase))
     await project.settle(FIRST_PEERS)

@@ -6,14 +6,21 @@
 {{- $env := dict
   "CLUSTER_EMBEDDED_NETWORK" $.Values.network
   "CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS" (ternary "/ip4/0.0.0.0/tcp/8080" "/ip4/127.0.0.1/tcp/8080" $.Values.gateway)
+  "CLUSTER_LEAVEDRAINTIME" "20s"
   "CLUSTER_MDNSINTERVAL" "0s"
   "CLUSTER_METRICS_ENABLESTATS" $.Values.metrics
   "CLUSTER_METRICS_PROMETHEUSENDPOINT" "/ip4/0.0.0.0/tcp/8888"
   "CLUSTER_REPLICATIONFACTORMAX" $.Values.replication.max
   "CLUSTER_REPLICATIONFACTORMIN" $.Values.replication.min
-  "CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS" "/ip4/0.0.0.0/tcp/9094" }}
-{{- with $peers.storageMax }}{{ $_ := set $env "CLUSTER_EMBEDDED_STORAGEMAX" . }}{{ end }}
+  "CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS" "/ip4/0.0.0.0/tcp/9094"
+  "QUORATE_SUPERVISE" true }}
+{{- /* Kubernetes writes 40GiB as 40Gi. */}}
+{{- with $peers.storageMax }}{{ $_ := set $env "CLUSTER_EMBEDDED_STORAGEMAX" (regexReplaceAll "(?i)([kmgt]i?)$" . "${1}B") }}{{ end }}
 {{- range $key, $value := $.Values.env }}{{ $_ := set $env $key $value }}{{ end }}
+{{- with ($.Values.ingress).gatewayHost }}
+{{- $_ := set $env "CLUSTER_GATEWAY_ALLOWEDHOSTS" (list (get $env "CLUSTER_GATEWAY_ALLOWEDHOSTS") . | compact | join ",") }}
+{{- end }}
+{{- range $.Values.extraEnv }}{{ $_ := unset $env .name }}{{ end }}
 ---
 # Gives each pod a name. Pods need their names before they are ready, because readiness needs a majority.
 apiVersion: v1
@@ -47,23 +54,16 @@ spec:
     matchLabels: {{- $labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- $labels | nindent 8 }}
-      {{- if $.Values.metrics }}
-      annotations: { prometheus.io/scrape: 'true', prometheus.io/port: '8888' }
-      {{- end }}
+      labels: {{ toJson (merge (fromYaml $labels) ($.Values.podLabels | default dict)) }}
+      {{- $scraping := ternary (dict "prometheus.io/scrape" "true" "prometheus.io/port" "8888") dict $.Values.metrics }}
+      annotations: {{ toJson (mergeOverwrite $scraping ($.Values.podAnnotations | default dict)) }}
     spec:
-      automountServiceAccountToken: false
-      # A service named "cluster" would add variables that begin with CLUSTER_.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 90
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 100
-        fsGroup: 100
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
-      imagePullSecrets: {{ toJson $.Values.imagePullSecrets }}
+      {{- include "quorate.pod" $ | nindent 6 }}
+      {{- with $.Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      # The hook preStop takes up to 240 of these seconds.
+      terminationGracePeriodSeconds: 330
       nodeSelector: {{ toJson $peers.nodeSelector }}
       tolerations: {{ toJson $peers.tolerations }}
       {{- if $peers.affinity }}
@@ -80,14 +80,10 @@ spec:
       {{- end }}
       containers:
         - name: quorate
-          image: {{ required "set image to the image that you have built from config/container" $.Values.image | quote }}
-          imagePullPolicy: {{ $.Values.imagePullPolicy }}
+          {{- include "quorate.container" $ | nindent 10 }}
           args:
             - daemon
-            {{- if eq $role "server" }}
-            # New servers are always fewer than this number, so they cannot form a second cluster.
-            - --bootstrap-expect={{ $peers.replicas }}
-            {{- else }}
+            {{- if eq $role "client" }}
             - --client
             {{- end }}
             # The name of a pod stays when its address changes.
@@ -97,6 +93,11 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- if eq $role "server" }}
+            # New servers are always fewer than this number, so they cannot form a second cluster.
+            - name: CLUSTER_RAFT_BOOTSTRAPEXPECT
+              valueFrom: { configMapKeyRef: { name: {{ include "quorate.name" $ }}, key: servers } }
+            {{- end }}
             - name: CLUSTER_SECRET
               valueFrom: { secretKeyRef: { name: {{ include "quorate.secret" $ | quote }}, key: cluster-secret } }
             - name: CLUSTER_RESTAPI_BASICAUTHCREDENTIALS
@@ -109,6 +110,10 @@ spec:
               {{- /* Helm would print a large number with an exponent, and Kubernetes replaces $(NAME) and $$. */}}
               value: {{ ternary $value (toJson $value) (kindIs "string" $value) | replace "$" "$$" | quote }}
             {{- end }}
+            {{- range $.Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          envFrom: {{ toJson ($.Values.envFrom | default list) }}
           ports:
             - { name: api, containerPort: 9094 }
             - { name: cluster, containerPort: 9096 }
@@ -132,15 +137,21 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           resources: {{ toJson $peers.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+          lifecycle:
+            preStop:
+              exec:
+                command: [node, --input-type=module, --eval, {{ $.Files.Get "files/before-stop.mjs" | quote }}]
           volumeMounts:
             - { name: data, mountPath: /data/ipfs-cluster }
             - { name: tmp, mountPath: /tmp }
+            {{- range $.Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
+        {{- range $.Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

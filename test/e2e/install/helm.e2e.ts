@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url'
 import { parseAllDocuments } from 'yaml'
 import { eventually } from '../support/cluster-check.ts'
 import {
+  AS_IMAGE_USER,
+  type Container,
   type ContainerSpec,
   checkCopies,
   createContainers,
@@ -19,14 +21,23 @@ import { quote } from '../support/running.ts'
 
 const [helm, etcd, apiServer] = [outsideProgram('helm'), outsideProgram('etcd'), outsideProgram('kube-apiserver')]
 const CHART = fileURLToPath(new URL('../../../config/helm', import.meta.url))
-const VALUES = ['--namespace=store', '--set=image=quorate:test,network=private,clients.replicas=1,gateway=true']
+const VALUES = [
+  '--namespace=store',
+  '--set=image=quorate:test,network=private,clients.replicas=1,gateway=true,servers.storageMax=40Gi',
+  '--set=ingress.gatewayHost=files.example.org,ingress.apiHost=api.example.org,podLabels.team=a,service.type=NodePort',
+  '--set-json=extraVolumes=[{"name":"lists","configMap":{"name":"lists"}}]',
+  '--set-json=extraVolumeMounts=[{"name":"lists","mountPath":"/lists"}]',
+  '--set-json=envFrom=[{"secretRef":{"name":"backup"}}]'
+]
+
+const CTL = 'quorate-ctl --force-http'
 
 type Probe = { readonly httpGet: { readonly path: string; readonly port: string } }
 
 interface PodContainer extends Readonly<Record<'startupProbe' | 'livenessProbe' | 'readinessProbe', Probe>> {
   readonly args: readonly string[]
   readonly ports: readonly { name: string; containerPort: number }[]
-  readonly env: readonly { name: string; value?: string; valueFrom?: { secretKeyRef?: { key: string } } }[]
+  readonly env: readonly { name: string; value?: string; valueFrom?: Record<string, { key: string }> }[]
 }
 
 /** The fields that the tests read, of all kinds of objects. */
@@ -59,9 +70,12 @@ function podsOf(manifests: readonly Manifest[], role: string): (ContainerSpec & 
     const hostname = `quorate-${role}-${ordinal}`
     const env: Record<string, string> = {}
     for (const { name, value, valueFrom } of container.env) {
-      const key = valueFrom?.secretKeyRef?.key
-      env[name] = value ?? (key === undefined ? hostname : atob(data[key]!))
+      const { secretKeyRef, configMapKeyRef } = valueFrom ?? {}
+      if (secretKeyRef !== undefined) env[name] = atob(data[secretKeyRef.key]!)
+      else if (configMapKeyRef !== undefined) env[name] = find('ConfigMap', 'quorate').data[configMapKeyRef.key]!
+      else env[name] = value ?? hostname
     }
+    env.CLUSTER_LEAVEDRAINTIME = '1s'
     const args = container.args.map((word) => word.replace(/\$\((\w+)\)/g, (_, name: string) => env[name]!))
     const names = find('Service', serviceName).spec.publishNotReadyAddresses ? [`${hostname}.${domain}`, domain] : []
     return { hostname, names, args, env, container }
@@ -74,9 +88,11 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
     assert.equal(lint.code, 0, lint.stdout)
     const { stderr } = await run(helm.command, ['template', CHART, ...VALUES, '--set=servers.replica=5'])
     assert.match(stderr, /replica'? (?:is )?not allowed/)
+    const size = await run(helm.command, ['template', CHART, ...VALUES, '--set=clients.storageMax=40 gigs'])
+    assert.match(size.stderr, /storageMax.*does not match/is)
   })
 
-  it('starts pods that form a cluster, also after all addresses have changed', async (t) => {
+  it('starts pods that form a cluster, also after all addresses have changed and after a recovery', async (t) => {
     const manifests = await render()
     const specs = [...podsOf(manifests, 'server'), ...podsOf(manifests, 'client')]
     const bed = await Bed.of(t)
@@ -98,7 +114,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
     for (const { host } of pods) assert.doesNotMatch((await host.daemon.ready()).log, /is ignored|without a password/)
 
     await restartWithOtherAddresses(bed, pods)
-    await checkCopies(pods, 'quorate-ctl --force-http')
+    await checkCopies(pods, CTL)
     await eventually('the first server is ready', async () => assert.deepEqual(await probes(), [204, 204, 200]))
     assert.equal(await statusAt('api', '/pins'), 401)
     assert.equal(await statusAt('gateway', '/ipfs/bafkqaaa'), 200)
@@ -108,6 +124,34 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
       const { body = '' } = pages.find(({ body }) => body.includes('quorate_raft_role{role="leader"} 1')) ?? {}
       assert.deepEqual(body.match(/^quorate_peers.*/gm), ['quorate_peers 4', 'quorate_peers_connected 4'])
     })
+
+    // One server is down, and another one has lost its volume.
+    const [second, third] = [pods[1]!, pods[2]!]
+    const cid = (await first.host.run(`echo kept > file && ${CTL} add --wait -Q file`)).trim()
+    const { id } = JSON.parse(await first.host.run(`${CTL} --enc json id`)) as { id: string }
+    for (const { host } of [second, third]) await host.daemon.stop()
+    await third.host.run('rm -r volume/*')
+    start(third)
+    const offline = ({ host }: Container, words: string) => host.run(`${AS_IMAGE_USER} quorate-offline ${words}`)
+    assert.match(await offline(first, 'recover --dry-run'), /Log ends at/)
+    assert.match(await offline(first, `recover --yes --peers ${id}`), /this peer is its only voter/)
+    second.host.env.CLUSTER_RESTAPI_BASICAUTHCREDENTIALS = second.host.env.CLUSTER_CREDENTIALS = 'admin:changed'
+    await start(second).logged('listening')
+    for (const pod of [second, client]) await offline(pod, `daemon --bootstrap /dns4/${names![0]}/tcp/9096/p2p/${id}`)
+    await eventually('all four hold the file', async () => {
+      assert.equal((await first.host.run(`${CTL} status ${cid}`)).match(/: PINNED/g)?.length, 4)
+    })
+    const stored = JSON.parse(await second.host.run('cat volume/service.json'))
+    assert.deepEqual(stored.api.restapi.basic_auth_credentials, { admin: 'changed' })
+
+    // A peer that has left stays out, and passes the liveness probe.
+    await client.host.run(`${CTL} leave`)
+    await eventually('the container says that it has left', async () => {
+      assert.match((await client.host.http('http://127.0.0.1:9094/health/ready')).body, /has left the cluster/)
+    })
+    assert.equal((await client.host.http('http://127.0.0.1:9094/health')).status, 204)
+    assert.doesNotMatch(await first.host.run(`${CTL} peers ls`), /quorate-client-0/)
+    assert.equal(await client.host.daemon.stop(), 0)
   })
 
   it('is accepted by Kubernetes, and keeps its secret', { skip: etcd.skip || apiServer.skip }, async (t) => {
@@ -140,7 +184,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
     for (const manifest of (await render()) as (Manifest & { apiVersion: string })[]) {
       const group = manifest.apiVersion === 'v1' ? '/api/v1' : `/apis/${manifest.apiVersion}`
       await create(
-        `${group}/namespaces/store/${manifest.kind.toLowerCase()}s?dryRun=All&fieldValidation=Strict`,
+        `${group}/namespaces/store/${manifest.kind.toLowerCase().replace(/ss$/, 'sse')}s?dryRun=All&fieldValidation=Strict`,
         manifest
       )
     }
@@ -151,8 +195,9 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
       HELM_KUBECAFILE: 'certs/apiserver.crt',
       HELM_KUBETLS_SERVER_NAME: '10.0.0.1'
     }
+    // No controller runs the job of an upgrade here.
     const secretAfter = async (...values: string[]): Promise<unknown> => {
-      const words = [...helm.command, 'upgrade', '--install', 'quorate', CHART, ...VALUES, ...values]
+      const words = [...helm.command, 'upgrade', '--install', '--no-hooks', 'quorate', CHART, ...VALUES, ...values]
       await host.run(words.map(quote).join(' '), { env })
       return (JSON.parse((await ask('/api/v1/namespaces/store/secrets/quorate')).body) as Manifest).data
     }
