@@ -15,8 +15,8 @@ const tests = 'test/**/*.{test,sim,e2e,bench}.ts'
 export default {
   // A type in the signature of an export must be exported too.
   ignoreExportsUsedInFile: true,
-  // Programs of the system, which tests and benchmarks run.
-  ignoreBinaries: ['dig', 'dnsmasq', 'openssl', 'unshare', 'wirefilter'],
+  // Programs of the system, which tests and benchmarks run, and of the image, which the chart runs.
+  ignoreBinaries: ['dig', 'dnsmasq', 'openssl', 'quorate-ctl', 'unshare', 'wirefilter'],
   // The other entries are commands that the manual gives, or files that a test or a build starts by their path.
   workspaces: {
     '.': {
