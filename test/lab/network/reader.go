@@ -49,6 +49,7 @@ func readAll(bootstrap []string, cids []string) {
 
 // read uses a new client for each CID, because one that has met the provider needs no lookup of its address.
 func read(bootstrap []string, content cid.Cid) error {
+	start := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), readLimit)
 	defer cancel()
 	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
@@ -74,7 +75,9 @@ func read(bootstrap []string, content cid.Cid) error {
 		return errors.New("no provider was found")
 	}
 	if err := routedhost.Wrap(host, client).Connect(ctx, provider); err != nil {
-		return fmt.Errorf("the provider was not reached at %v: %w", provider.Addrs, err)
+		// The library also reports "not found" if the time has run out, or if the provider has not accepted the connection.
+		addresses := host.Peerstore().Addrs(provider.ID)
+		return fmt.Errorf("after %.0f s, the provider was not reached at %v: %w", time.Since(start).Seconds(), addresses, err)
 	}
 	return nil
 }
