@@ -1,4 +1,4 @@
-/** Takes a cluster through its life with Docker and Compose, under continuous reads and writes. The commands are read from config/container/README.md. */
+/** Takes a cluster from its installation to a reinstallation with Docker and Compose, under continuous reads and writes. The commands are read from config/container/README.md. */
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -88,7 +88,7 @@ class Project {
   }
 }
 
-it('takes a cluster through its life with Compose', { skip }, async (t) => {
+it('takes a cluster from its installation to a reinstallation with Compose', { skip }, async (t) => {
   const bed = await createBed('docker')
   t.after(() => bed.stop())
   await buildImages(bed)

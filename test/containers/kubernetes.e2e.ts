@@ -1,4 +1,4 @@
-/** Takes a cluster through its life on a real kubelet, with the commands of the chart's README, while a client uploads and reads files. */
+/** Takes a cluster from its installation to a reinstallation on a real kubelet, with the commands of the chart's README, while a client uploads and reads files. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'

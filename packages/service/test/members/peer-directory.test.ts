@@ -36,7 +36,7 @@ describe('the members of a cluster', () => {
       [
         ['a', 'alpha', ''],
         ['b', 'beta', ''],
-        ['c', '', 'no route']
+        ['c', 'c-name', 'no route']
       ]
     )
   })
