@@ -18,6 +18,7 @@ import { run, secret } from '../support/daemon.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
 import { outsideProgram } from '../support/outside-programs.ts'
 import { quote } from '../support/running.ts'
+import { tier } from '../support/tier.ts'
 
 const [helm, etcd, apiServer] = [outsideProgram('helm'), outsideProgram('etcd'), outsideProgram('kube-apiserver')]
 const CHART = fileURLToPath(new URL('../../../config/helm', import.meta.url))
@@ -82,6 +83,28 @@ function podsOf(manifests: readonly Manifest[], role: string): (ContainerSpec & 
   })
 }
 
+/** One server is down and returns with another password, and another one has lost its volume. */
+async function loseMajorityAndRecover(pods: readonly Container[]): Promise<void> {
+  const [first, second, third, client] = pods as [Container, Container, Container, Container]
+  const cid = (await first.host.run(`echo kept > file && ${CTL} add --wait -Q file`)).trim()
+  const { id } = JSON.parse(await first.host.run(`${CTL} --enc json id`)) as { id: string }
+  for (const { host } of [second, third]) await host.daemon.stop()
+  await third.host.run('rm -r volume/*')
+  start(third)
+  const offline = ({ host }: Container, words: string) => host.run(`${AS_IMAGE_USER} quorate-offline ${words}`)
+  assert.match(await offline(first, 'recover --dry-run'), /Log ends at/)
+  assert.match(await offline(first, `recover --yes --peers ${id}`), /this peer is its only voter/)
+  second.host.env.CLUSTER_RESTAPI_BASICAUTHCREDENTIALS = second.host.env.CLUSTER_CREDENTIALS = 'admin:changed'
+  await start(second).logged('listening')
+  for (const pod of [second, client])
+    await offline(pod, `daemon --bootstrap /dns4/${first.names![0]}/tcp/9096/p2p/${id}`)
+  await eventually('all four hold the file', async () => {
+    assert.equal((await first.host.run(`${CTL} status ${cid}`)).match(/: PINNED/g)?.length, 4)
+  })
+  const stored = JSON.parse(await second.host.run('cat volume/service.json'))
+  assert.deepEqual(stored.api.restapi.basic_auth_credentials, { admin: 'changed' })
+}
+
 describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
   it('passes helm lint, and refuses a misspelt value', async () => {
     const lint = await run(helm.command, ['lint', '--strict', CHART, ...VALUES])
@@ -92,7 +115,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
     assert.match(size.stderr, /storageMax.*does not match/is)
   })
 
-  it('starts pods that form a cluster, also after all addresses have changed and after a recovery', async (t) => {
+  it('starts pods that form a cluster, also after all addresses have changed, and keeps a peer out that has left', async (t) => {
     const manifests = await render()
     const specs = [...podsOf(manifests, 'server'), ...podsOf(manifests, 'client')]
     const bed = await Bed.of(t)
@@ -125,24 +148,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
       assert.deepEqual(body.match(/^quorate_peers.*/gm), ['quorate_peers 4', 'quorate_peers_connected 4'])
     })
 
-    // One server is down, and another one has lost its volume.
-    const [second, third] = [pods[1]!, pods[2]!]
-    const cid = (await first.host.run(`echo kept > file && ${CTL} add --wait -Q file`)).trim()
-    const { id } = JSON.parse(await first.host.run(`${CTL} --enc json id`)) as { id: string }
-    for (const { host } of [second, third]) await host.daemon.stop()
-    await third.host.run('rm -r volume/*')
-    start(third)
-    const offline = ({ host }: Container, words: string) => host.run(`${AS_IMAGE_USER} quorate-offline ${words}`)
-    assert.match(await offline(first, 'recover --dry-run'), /Log ends at/)
-    assert.match(await offline(first, `recover --yes --peers ${id}`), /this peer is its only voter/)
-    second.host.env.CLUSTER_RESTAPI_BASICAUTHCREDENTIALS = second.host.env.CLUSTER_CREDENTIALS = 'admin:changed'
-    await start(second).logged('listening')
-    for (const pod of [second, client]) await offline(pod, `daemon --bootstrap /dns4/${names![0]}/tcp/9096/p2p/${id}`)
-    await eventually('all four hold the file', async () => {
-      assert.equal((await first.host.run(`${CTL} status ${cid}`)).match(/: PINNED/g)?.length, 4)
-    })
-    const stored = JSON.parse(await second.host.run('cat volume/service.json'))
-    assert.deepEqual(stored.api.restapi.basic_auth_credentials, { admin: 'changed' })
+    if (tier === 'release') await loseMajorityAndRecover(pods)
 
     // A peer that has left stays out, and passes the liveness probe.
     await client.host.run(`${CTL} leave`)
