@@ -65,6 +65,9 @@ it('continues a download by an inner CID from another holder when the one that s
       (await Array.fromAsync(other.client.members())).every(({ status }) => status === 'alive')
     )
     const answer = await fetch(`http://127.0.0.1:${port}/ipfs/${file}`)
-    assert.ok(Buffer.from(await whileFrozen([frozen], () => answer.arrayBuffer())).equals(content), frozen.name)
+    const body = await whileFrozen([frozen], () => answer.arrayBuffer()).catch((error: unknown) =>
+      assert.fail(`${error} while ${frozen.name} hung:\n${other.log}`)
+    )
+    assert.ok(Buffer.from(body).equals(content), frozen.name)
   }
 })

@@ -71,6 +71,9 @@ export async function isStored(parts: HeldContentComponents, root: CID, signal: 
   return answer === true
 }
 
+/** How often the members are asked for one block of a download, if they do not answer in time. */
+const SEARCHES = 4
+
 /** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */
 function fromMembers(
   parts: HeldContentComponents,
@@ -97,7 +100,10 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    const bytes = sent ?? (await search(near, cid, signal))
+    let bytes = sent ?? (await search(near, cid, signal))
+    // A download that is under way should survive a short stall of the member that has sent its blocks.
+    for (let count = 1; isNear && count < SEARCHES && codeOf(bytes) === 'ipfs-timeout'; count++)
+      bytes = await search(near, cid, signal)
     if (bytes instanceof Error) throw bytes
     isNear = true
     return bytes
