@@ -77,7 +77,16 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
   }
   const bytes = await readBlock(blocks, cid)
   const data = plainLeafData(bytes)
-  if (data !== undefined) return { type: 'file', isSymlink: false, data, links: [], ends: NO_ENDS, size: data.length }
+  if (data !== undefined)
+    return {
+      type: 'file',
+      isSymlink: false,
+      data,
+      links: [],
+      ends: NO_ENDS,
+      size: data.length,
+      mtimeSeconds: undefined
+    }
   // Another request may have decoded the block meanwhile.
   const node = cache?.get(key) ?? decodeNode(bytes)
   if (node === undefined) return bytes
