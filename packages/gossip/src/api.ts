@@ -110,7 +110,7 @@ export interface Gossip {
    * @param addresses - multiaddrs, with or without a peer ID at the end
    */
   join(addresses: readonly string[], options?: { readonly signal?: AbortSignal }): Promise<JoinResult>
-  /** Whether this multiaddr is one of this node, so that `join` contacts nobody there. */
+  /** Whether this multiaddr belongs to this node itself. `join` does not dial such an address. */
   isOwnAddress(address: string): boolean
   /**
    * Announces that this node stops. The others then list it as `left`. Resolves when they have been told, or after two seconds. Call `close` afterwards.

@@ -202,7 +202,7 @@ function quorum(facts: Facts): Finding[] {
   if (sick.length === 0) return []
   const isSlow = (id: string): boolean =>
     hasAnsweredChecks(facts, id) && facts.peers.some((peer) => peer.id === id && peer.error !== '')
-  // A name may also be that of the server's replacement.
+  // A lost server and its replacement can have the same name.
   const commands = sick.flatMap(({ id }) => (isSlow(id) ? [] : [`quorate-ctl peers rm ${id}`])).join('; ')
   const advice = commands === '' ? SLOW_ADVICE : `start it, or remove it: ${commands}`
   return [problem('quorum', `a server does not take part. ${list}`, advice)]

@@ -17,7 +17,7 @@ export const peersRm: Command = {
     const { client, signal } = context
     let member: PeerInfo | undefined
     for await (const info of client.peers({ signal })) if (info.id === peer) member = info
-    // The name may also be that of its replacement.
+    // A lost peer and its replacement can have the same name.
     const label = name === peer ? peer : `${printable(name)} (${peer})`
     // A member that answers gives its pins to others first.
     if (member !== undefined && member.error !== '') {

@@ -35,7 +35,7 @@ export interface OpenFile {
   readonly size: bigint
   /** All of the content, if it is in the first block. */
   readonly bytes?: Uint8Array | undefined
-  /** Since 1970. Whoever made the file has chosen it, so it may be any number. */
+  /** The modification time in seconds since 1970. The author of the file chooses it, so it may be any number. */
   readonly mtimeSeconds?: number | undefined
   content(options?: ExportContentOptions): AsyncGenerator<Uint8Array, void, undefined>
 }

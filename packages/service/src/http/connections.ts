@@ -130,7 +130,7 @@ export class Connections {
     return true
   }
 
-  /** @param socket - that of the session @returns false if there is no room */
+  /** @param socket - the socket of the HTTP/2 session @returns false if the listener has no room for another stream */
   addStream(socket: Socket, request: IncomingMessage, response: ServerResponse & Channel): boolean {
     const session = this.#open.get(socket)
     if (session === undefined) return false
