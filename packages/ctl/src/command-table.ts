@@ -3,28 +3,7 @@
  * of all subjects. So a command that is long, or needs large libraries, has a file of its own, which its entry loads.
  */
 
-import type { Options } from 'yargs'
-import type { Arguments } from './arguments.ts'
-import type { Context } from './context.ts'
-
-export interface Command {
-  readonly options?: Readonly<Record<string, Options>>
-  /** The operands after the options, as shown in the help. @default none */
-  readonly operands?: { readonly usage: string; readonly min: number; readonly max: number }
-  /** Whether `--dc` may name several datacenters. The results are kept in memory until they are printed. */
-  readonly inSeveralDatacenters?: boolean
-  /** Whether the command reads `--owner` itself. Otherwise its requests act as that owner. */
-  readonly readsOwner?: boolean
-  /** Runs the command. `reportFailure` prints the error if it throws. */
-  run(args: Arguments, context: Context): Promise<void>
-}
-
-export type CommandEntry = (Command | { load(): Promise<Command> }) & {
-  /** The words of the command, such as `pin add`. */
-  readonly name: string
-  readonly describe: string
-  readonly hidden?: boolean
-}
+import type { CommandEntry, FoundCommand } from './command.ts'
 
 interface Subject {
   /** The first word of its commands. */
@@ -142,11 +121,6 @@ const entriesOf = async (row: Subject | CommandEntry): Promise<readonly CommandE
 export async function visibleCommands(): Promise<readonly CommandEntry[]> {
   return (await Promise.all(table.map(entriesOf))).flat().filter(({ hidden }) => hidden !== true)
 }
-
-export type FoundCommand = { readonly name: string; readonly describe: string; readonly rest: readonly string[] } & (
-  | { readonly type: 'command'; readonly command: Command }
-  | { readonly type: 'group' }
-)
 
 /** @returns undefined if no command starts with the first word */
 export async function findCommand(words: readonly string[]): Promise<FoundCommand | undefined> {

@@ -3,7 +3,7 @@
  */
 
 import { ApiError, type Codec, TransportError } from '@quorate/client'
-import type { Command } from './command-table.ts'
+import type { Command } from './command.ts'
 import type { Context } from './context.ts'
 import { exitCodes, QuietExit } from './io.ts'
 import { printable } from './layout.ts'

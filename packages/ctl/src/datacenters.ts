@@ -4,7 +4,7 @@
  */
 
 import type { Arguments } from './arguments.ts'
-import type { Command } from './command-table.ts'
+import type { Command } from './command.ts'
 import { createContext, jsonIndentSpaces } from './context.ts'
 import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
 import { printable } from './layout.ts'

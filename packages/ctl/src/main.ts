@@ -6,7 +6,8 @@
 
 import { escapeBidi } from '@quorate/base/escape-bidi'
 import { Arguments } from './arguments.ts'
-import { type Command, type FoundCommand, findCommand, visibleCommands } from './command-table.ts'
+import type { Command, FoundCommand } from './command.ts'
+import { findCommand, visibleCommands } from './command-table.ts'
 import { createContext } from './context.ts'
 import { expandLeadingFlags, globalOptions, programName } from './global-options.ts'
 import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'

@@ -12,7 +12,7 @@ import {
 } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'

@@ -4,7 +4,7 @@ import { type CreateProgress, clusterSource, createBackup } from '@quorate/backu
 import { formatBytes } from '@quorate/base/format-bytes'
 import { backupJson, counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 

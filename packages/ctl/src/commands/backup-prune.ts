@@ -4,7 +4,7 @@ import { pruneBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 

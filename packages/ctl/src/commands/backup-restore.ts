@@ -4,7 +4,7 @@ import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorat
 import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 
 const doing = 'restoring'

@@ -4,7 +4,7 @@ import { type VerifyProgress, verifyBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 
 const doing = 'verifying'

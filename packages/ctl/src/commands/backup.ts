@@ -1,6 +1,6 @@
 /** The commands of `backup`. Each has a file of its own, because `@quorate/backup` is large. */
 
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 
 export const commands: readonly CommandEntry[] = [
   {

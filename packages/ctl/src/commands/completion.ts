@@ -3,7 +3,7 @@
  * with the words so far, so they need no change when commands are added.
  */
 
-import type { Command, CommandEntry, FoundCommand } from '../command-table.ts'
+import type { Command, CommandEntry, FoundCommand } from '../command.ts'
 import { expandLeadingFlags, globalOptions, programName } from '../global-options.ts'
 import { CtlError } from '../io.ts'
 

@@ -2,7 +2,7 @@
 
 import { type Denial, denialCodec, formatTime, parseCid, parseContentAddress, parseHashTimeout } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'

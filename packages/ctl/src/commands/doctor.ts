@@ -2,7 +2,7 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'

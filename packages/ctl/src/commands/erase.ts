@@ -2,7 +2,7 @@
 
 import { ApiError, type ErasureReport, erasureReportCodec, type PinClaims, type Variants } from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'

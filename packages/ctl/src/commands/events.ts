@@ -8,7 +8,7 @@ import {
   encodeJson,
   eventTypes
 } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 

@@ -10,7 +10,7 @@ import {
   type ServerReach,
   serverReachCodec
 } from '@quorate/client'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { printColumns } from '../consul.ts'
 import { drawGraph } from '../graph.ts'
 import { exitCodes, QuietExit } from '../io.ts'

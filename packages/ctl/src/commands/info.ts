@@ -2,7 +2,7 @@
  * `info`: prints the state of the peer in the layout of `consul info`, as sections with `key = value` lines. Not a command of `ipfs-cluster-ctl`.
  */
 
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 
 export type InfoSections = Readonly<Record<string, Readonly<Record<string, string | number>>>>
 

@@ -1,7 +1,7 @@
 /** The commands for the IPFS nodes of the peers. */
 
 import { globalRepoGcCodec } from '@quorate/client'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { layoutRepoGc } from '../layout.ts'
 
 /** This many CIDs, of 70 bytes each, fit the largest answer that the client reads. */

@@ -2,7 +2,7 @@
 
 import { type GroupMember, groupMemberCodec } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { likeConsul, printColumns } from '../consul.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 

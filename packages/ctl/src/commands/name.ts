@@ -12,7 +12,7 @@ import {
   newKeyQuery,
   parseDuration
 } from '@quorate/client'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { CtlError, errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'
 

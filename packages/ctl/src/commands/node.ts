@@ -9,7 +9,7 @@ import {
   peerInfoCodec,
   reloadOutcomeCodec
 } from '@quorate/client'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { likeConsul, printColumns } from '../consul.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPeer, printable } from '../layout.ts'

@@ -3,7 +3,7 @@
 import { formatBytes, parseSize } from '@quorate/base/format-bytes'
 import { type Owner, type OwnerChanges, ownerCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { openToAll } from '../doctor/access.ts'
 import { CtlError } from '../io.ts'
 

@@ -1,7 +1,7 @@
 /** `peers health`: shows whether the servers are healthy, and how many more may fail. Not a command of `ipfs-cluster-ctl`. */
 
 import type { RaftPeer } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { layoutColumns } from '../consul.ts'
 
 /** A server is unhealthy if the leader has not heard from it for this time. The leader contacts each server several times a second. */

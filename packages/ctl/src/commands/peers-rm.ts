@@ -1,7 +1,7 @@
 /** `peers rm`: removes a member from the cluster. As in IPFS Cluster, it prints nothing on stdout, and succeeds if there is no such member. */
 
 import type { PeerInfo } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { findPeer } from '../find-peer.ts'
 import { errorMessage } from '../io.ts'

@@ -14,7 +14,7 @@ import {
   raftPeerCodec,
   rebalanceProgressCodec
 } from '@quorate/client'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
 import { layoutPeer, layoutRaftLeader, layoutRaftPeer } from '../layout.ts'

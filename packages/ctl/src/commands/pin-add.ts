@@ -1,5 +1,5 @@
 import { checkFollowed, readContent } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
 
 export const pinAdd: Command = {

@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'

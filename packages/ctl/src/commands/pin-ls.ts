@@ -2,7 +2,7 @@
 
 import { parseCid, parsePinTypeFilter, pinCodec } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { layoutPin } from '../layout.ts'
 import { listLargest, listSizes } from './pin-sizes.ts'

@@ -2,7 +2,7 @@
 
 import { type PinClaim, type PinClaims, parseContentPath } from '@quorate/client'
 import { readContent } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
 import { finishChange, waitFlags } from '../pin-flags.ts'

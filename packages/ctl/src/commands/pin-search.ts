@@ -2,7 +2,7 @@
 
 import { type PinSearch, pinCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPin } from '../layout.ts'

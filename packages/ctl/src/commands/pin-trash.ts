@@ -13,7 +13,7 @@ import {
   trashOutcomeCodec
 } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'

@@ -2,7 +2,7 @@
 
 import { parseCid } from '@quorate/client'
 import { parseOption, readContent, readExpiry } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
 
 export const pinUpdate: Command = {

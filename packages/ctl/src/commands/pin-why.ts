@@ -1,7 +1,7 @@
 /** `pin why`: shows who needs a CID. Not a command of `ipfs-cluster-ctl`. */
 
 import { formatTime, type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { printable } from '../layout.ts'
 import { cidOf } from './deny.ts'
 

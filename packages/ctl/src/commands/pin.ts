@@ -2,7 +2,7 @@
 
 import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
 import { checkFollowed, parseOption } from '../arguments.ts'
-import type { Command, CommandEntry } from '../command-table.ts'
+import type { Command, CommandEntry } from '../command.ts'
 import { layoutPin, printable } from '../layout.ts'
 
 const protection = (method: 'protect' | 'unprotect'): Command => ({

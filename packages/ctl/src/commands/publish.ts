@@ -2,7 +2,7 @@
 
 import { readdirSync, realpathSync } from 'node:fs'
 import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'

@@ -2,7 +2,7 @@
 
 import { globalPinInfoCodec, parseCid } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { layoutStatus } from '../layout.ts'
 
 export const recover: Command = {

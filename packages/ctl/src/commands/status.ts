@@ -8,7 +8,7 @@ import {
   trackerStatuses
 } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { layoutCount, layoutStatus } from '../layout.ts'
 

@@ -9,7 +9,7 @@ import {
   parseOwnerName
 } from '@quorate/client'
 import { readExpiry } from '../arguments.ts'
-import type { CommandEntry } from '../command-table.ts'
+import type { CommandEntry } from '../command.ts'
 import { printable } from '../layout.ts'
 
 function layoutToken({ id, name, role, createdMs, expireAtMs, owner, names }: AccessToken): string {

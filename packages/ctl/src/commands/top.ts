@@ -11,7 +11,7 @@ import {
   type StatsEvent,
   updateOverview
 } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { layoutOverview } from '../layout-overview.ts'
 

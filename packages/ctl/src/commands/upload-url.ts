@@ -3,7 +3,7 @@
 import { parseSize } from '@quorate/base/format-bytes'
 import { parseOwnerName, uploadUrlCodec } from '@quorate/client'
 import { readExpiry } from '../arguments.ts'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { isOnThisMachine } from '../context.ts'
 import { CtlError } from '../io.ts'
 

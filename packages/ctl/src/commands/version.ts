@@ -1,7 +1,7 @@
 /** `version`: prints the version of the peer that answers. `--version` prints that of this program. */
 
 import { versionCodec } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 
 export const version: Command = {
   run: async (_args, context) => {

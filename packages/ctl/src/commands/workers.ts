@@ -1,7 +1,7 @@
 /** `workers`: lists the background work of the peer. Not a command of `ipfs-cluster-ctl`. */
 
 import { ApiError, type WorkerStatus, workerCodec } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { Command } from '../command.ts'
 import { printColumns } from '../consul.ts'
 import { layoutRelativeTime } from '../layout.ts'
 
