@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
@@ -15,15 +16,20 @@ interface Manifest {
   readonly optionalDependencies?: Versions
   readonly devDependencies?: Versions
   readonly bundleDependencies?: readonly string[]
+  /** For a private package of which the library contains a single entry, that entry. See `packages/link-bundled.mjs`. */
+  readonly bundleOnly?: Readonly<Record<string, string>>
+  readonly exports?: Readonly<Record<string, { readonly 'quorate-source': string }>>
 }
 
 /** What only the tests of a private package use. */
 const FOR_TESTS = ['fast-check', 'ipfs-unixfs-importer']
 
-const manifests = globSync(fileURLToPath(new URL('../../packages/*/package.json', import.meta.url))).map(
+const packages = fileURLToPath(new URL('../../packages', import.meta.url))
+const manifests = globSync(join(packages, '*/package.json')).map(
   (path) => JSON.parse(readFileSync(path, 'utf8')) as Manifest
 )
 const libraries = manifests.filter((manifest) => manifest.private !== true)
+const ctl = libraries.find(({ name }) => name === '@quorate/ctl')!
 const installedWith = (manifest: Manifest): Versions => ({ ...manifest.dependencies, ...manifest.optionalDependencies })
 const privateOnesOf = (library: Manifest): Manifest[] =>
   manifests.filter((other) => other.private === true && other.name in installedWith(library))
@@ -37,17 +43,14 @@ it('bundles every private package that a library depends on', () => {
   }
 })
 
-it('reaches the IPFS package from backups only by its narrow entry', () => {
-  for (const path of globSync(fileURLToPath(new URL('../../packages/backup/src/**/*.ts', import.meta.url))))
-    assert.doesNotMatch(readFileSync(path, 'utf8'), /'@quorate\/ipfs(?!\/blocks')/, path)
-})
-
 it('declares in each library what its bundled packages need, in the same versions', () => {
   for (const library of libraries) {
     for (const bundled of privateOnesOf(library)) {
       assert.deepEqual(installedWith(bundled), {}, `${bundled.name} is bundled, so it may only have devDependencies`)
       for (const [name, version] of Object.entries(bundled.devDependencies ?? {})) {
         if (FOR_TESTS.includes(name)) continue
+        // What `ctl` must declare is found from its imports, below.
+        if (library === ctl && !(name in installedWith(library))) continue
         assert.equal(
           installedWith(library)[name],
           version,
@@ -56,4 +59,55 @@ it('declares in each library what its bundled packages need, in the same version
       }
     }
   }
+})
+
+/** The packages and entries that the files in the tarball of `ctl` import by name, such as `multiformats/cid`. */
+function importsOfCtl(): string[] {
+  const files = new Set(globSync(join(packages, 'ctl/src/**/*.ts')))
+  for (const { name, exports } of privateOnesOf(ctl)) {
+    const [folder, entry] = [join(packages, name.slice('@quorate/'.length)), ctl.bundleOnly?.[name]]
+    const starts = entry === undefined ? 'src/**/*.ts' : exports![entry]!['quorate-source']
+    for (const file of globSync(join(folder, starts))) files.add(file)
+  }
+  const names = new Set<string>()
+  for (const file of files)
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/(?:\bfrom |\bimport\(|^import )'([\w@./-]+)'/gm)) {
+      if (path!.startsWith('.')) files.add(join(dirname(file), path!))
+      else names.add(path!)
+    }
+  return [...names]
+}
+
+it('declares in ctl exactly the packages that the files in its tarball import', () => {
+  const imported = importsOfCtl().map((path) => /^(?:@[^/]+\/)?[^/]+/.exec(path)![0])
+  assert.deepEqual(new Set(Object.keys(installedWith(ctl))), new Set(imported))
+})
+
+it('reaches the IPFS package from ctl and from backups only by its narrow entry', () => {
+  assert.deepEqual(ctl.bundleOnly, { '@quorate/ipfs': './blocks' })
+  assert.deepEqual(
+    importsOfCtl().filter((path) => path.startsWith('@quorate/ipfs')),
+    ['@quorate/ipfs/blocks']
+  )
+})
+
+it('keeps ctl at 13 outside packages, none of which belongs to an IPFS node', () => {
+  assert.deepEqual(
+    Object.keys(installedWith(ctl)).filter((name) => !name.startsWith('@quorate/')),
+    [
+      '@chainsafe/libp2p-noise',
+      '@ipld/dag-cbor',
+      '@ipld/dag-pb',
+      '@libp2p/tcp',
+      '@libp2p/yamux',
+      '@multiformats/multiaddr',
+      '@noble/hashes',
+      'age-encryption',
+      'aws4fetch',
+      'cli-progress',
+      'libp2p',
+      'multiformats',
+      'yargs'
+    ]
+  )
 })
