@@ -1,13 +1,25 @@
-/** Sizes for people. It has an entry of its own, because the web page uses it too. */
+/** Formats and parses sizes in bytes. It has an entry of its own, because the web page uses it too. */
 
-/** SI units as IPFS Cluster prints them, with a decimal only below ten: `1.2 kB`, `59 kB`. Binary units always have one: `59.0 KiB`. */
-export function formatBytes(bytes: number, units: 'si' | 'binary' = 'si'): string {
-  const [step, prefixes, suffix] = units === 'si' ? [1000, 'kMGTPE', 'B'] : [1024, 'KMGTPE', 'iB']
-  let [value, power] = [Math.max(0, bytes), 0]
-  for (; value >= step && power < prefixes.length; power++) value /= step
-  if (power === 0) return `${Math.round(value)} B`
-  const hasDecimal = units === 'binary' || Math.round(value * 10) < 100
-  return `${value.toFixed(hasDecimal ? 1 : 0)} ${prefixes[power - 1]}${suffix}`
+const UNITS = {
+  si: ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'],
+  binary: ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'],
+  config: ['B', 'KB', 'MB', 'GB', 'TB']
+}
+
+/**
+ * Formats a size in one of three styles:
+ *
+ * - `si`, as IPFS Cluster prints sizes, with a decimal only below ten: `1.2 kB`, `59 kB`.
+ * - `binary`, always with a decimal: `59.0 KiB`.
+ * - `config`, as a value of the configuration that {@link parseSize} reads, with three significant digits: `59.4KB`.
+ */
+export function formatBytes(bytes: number, style: keyof typeof UNITS = 'si'): string {
+  const [step, units] = [style === 'binary' ? 1024 : 1000, UNITS[style]]
+  let [value, power] = [Math.max(0, style === 'config' ? Number(bytes.toPrecision(3)) : bytes), 0]
+  for (; value >= step && power < units.length - 1; power++) value /= step
+  if (style === 'config') return `${Number(value.toPrecision(3))}${units[power]}`
+  const hasDecimal = power > 0 && (style === 'binary' || Math.round(value * 10) < 100)
+  return `${value.toFixed(hasDecimal ? 1 : 0)} ${units[power]}`
 }
 
 const sizeUnits: ReadonlyMap<string, number> = new Map([

@@ -22,7 +22,7 @@ export {
   type MachineAddress,
   machineAddresses
 } from './machine.ts'
-export { Backoff, backoffMs, pause } from './pause.ts'
+export { Backoff, backoffMs, pause, pauseOrThrow } from './pause.ts'
 export { readUpTo } from './read-up-to.ts'
 export { type RetryInit, retry } from './retry.ts'
 export { Semaphore } from './semaphore.ts'

@@ -1,7 +1,16 @@
-/** Pauses that a signal ends, and pauses that grow after each failure. */
+/**
+ * Pauses that a signal can end, and pauses that grow after each failure. All packages pause through this file, except
+ * `@quorate/client`, which imports no other package, and Raft's driver, whose clock is injected. The file has an entry
+ * of its own, because the web page uses it too.
+ */
 
-/** Never rejects. @param ref - whether the timer keeps the process alive @returns false if the signal has aborted */
-export function pause(ms: number, signal: AbortSignal | undefined, { ref = true } = {}): Promise<boolean> {
+/**
+ * Waits for `ms` milliseconds, or until the signal aborts. Never rejects.
+ *
+ * @param ref - whether the timer keeps the process alive
+ * @returns false if the signal has aborted
+ */
+export function pause(ms: number, signal?: AbortSignal, { ref = true } = {}): Promise<boolean> {
   if (signal?.aborted === true) return Promise.resolve(false)
   return new Promise((resolve) => {
     const end = (): void => {
@@ -13,6 +22,17 @@ export function pause(ms: number, signal: AbortSignal | undefined, { ref = true 
     if (!ref) timer.unref()
     signal?.addEventListener('abort', end)
   })
+}
+
+/**
+ * A {@link pause} for work that must fail when it is aborted.
+ *
+ * @throws an `AbortError` like that of Node's own functions, with the reason of the signal as its `cause`
+ */
+export async function pauseOrThrow(ms: number, signal: AbortSignal | undefined, { ref = true } = {}): Promise<void> {
+  if (await pause(ms, signal, { ref })) return
+  const error = new Error('The operation was aborted', { cause: signal?.reason })
+  throw Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' })
 }
 
 /** `min(firstMs * 2 ** doublings, longestMs)` */

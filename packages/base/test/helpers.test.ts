@@ -67,6 +67,10 @@ it('formats sizes', () => {
     ['999 B', '1.2 kB', '10 kB', '59 kB', '2000 EB']
   )
   assert.equal(formatBytes(59 * 1024, 'binary'), '59.0 KiB')
+  assert.deepEqual(
+    [0, 999, 999_999, 1_234e6, 8e15].map((bytes) => formatBytes(bytes, 'config')),
+    ['0B', '999B', '1MB', '1.23GB', '8000TB']
+  )
 })
 
 it('takes no further item after a failure, and waits for the running work', async () => {

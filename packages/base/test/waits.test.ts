@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, it } from 'node:test'
-import { Semaphore, untilAborted, Wakeup } from '../src/index.ts'
+import { setTimeout } from 'node:timers/promises'
+import { pauseOrThrow, Semaphore, untilAborted, Wakeup } from '../src/index.ts'
 
 describe('Wakeup', () => {
   it('tells a wake from the time limit and an abort, and leaves no listener', async () => {
@@ -44,4 +45,14 @@ describe('Semaphore', () => {
     await all
     assert.deepEqual(order, ['urgent', 'normal'])
   })
+})
+
+it('ends a pause that may throw with the same error as a timer of Node', async () => {
+  await pauseOrThrow(1, undefined)
+  const stop = new AbortController()
+  const pauses = [pauseOrThrow(60_000, stop.signal), setTimeout(60_000, undefined, { signal: stop.signal })]
+  stop.abort(new Error('stopped'))
+  const [own, { name, code, message, cause }] = await Promise.all(pauses.map((one) => one.catch((error) => error)))
+  await assert.rejects(Promise.reject(own), { name, code, message, cause })
+  await assert.rejects(pauseOrThrow(60_000, stop.signal), { name, code, message, cause })
 })

@@ -2,7 +2,7 @@
  * Options that several commands share: the options of a pin, and how long to wait for its copies.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import {
   type GlobalPinInfo,
   globalPinInfoCodec,
@@ -165,6 +165,6 @@ async function settledStatus(context: Context, cid: string): Promise<GlobalPinIn
     const info = await client.status(cid, { signal })
     const moving = Object.values(info.peerMap).some((copy) => settling.has(copy.status))
     if (!moving || elapsedMs >= settleMs) return info
-    await delay(settleIntervalMs, undefined, { signal })
+    await pauseOrThrow(settleIntervalMs, signal)
   }
 }

@@ -3,6 +3,7 @@
  * bar is drawn.
  */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import type { Io } from './io.ts'
 
 /** Between two lines in a pipe. Short uploads print none. */
@@ -114,17 +115,4 @@ const barWidth = 30
 function drawBar(share: number): string {
   const done = Math.round(Math.min(1, Math.max(0, share)) * barWidth)
   return `[${'='.repeat(done)}${' '.repeat(barWidth - done)}]`
-}
-
-const byteUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB']
-
-/** SI units, with one decimal below ten: `1.2 kB`, `59 kB`. */
-function formatBytes(bytes: number): string {
-  let value = bytes
-  let unit = 0
-  while (value >= 1000 && unit < byteUnits.length - 1) {
-    value /= 1000
-    unit++
-  }
-  return `${unit > 0 && value < 10 ? value.toFixed(1) : Math.round(value)} ${byteUnits[unit]}`
 }

@@ -3,7 +3,7 @@
  * minutes. This finds the blocked port instead. Called by `pin-flags.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import {
   describePortCheck,
   type GlobalPinInfo,
@@ -68,9 +68,9 @@ export async function watchStuckCopies(
 ): Promise<never> {
   const reported = new Set<string>()
   const look = async (): Promise<void> => {
-    await delay(1_000, undefined, { signal })
+    await pauseOrThrow(1_000, signal)
     const before = await client.status(cid, { signal })
-    await delay(STUCK_MS, undefined, { signal })
+    await pauseOrThrow(STUCK_MS, signal)
     if (stuckPeers(before, await client.status(cid, { signal })).length === 0) return
     const checks: NodeCheck[] = []
     try {
@@ -86,7 +86,7 @@ export async function watchStuckCopies(
       reported.add(warning)
       await warn(printable(warning))
     }
-    await delay(CHECK_PAUSE_MS, undefined, { signal })
+    await pauseOrThrow(CHECK_PAUSE_MS, signal)
   }
   for (;;) {
     signal.throwIfAborted()

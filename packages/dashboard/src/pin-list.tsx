@@ -1,5 +1,6 @@
 /** The list of pins. It loads while the user scrolls, and renders only the visible rows. */
 
+import { pause } from '@quorate/base/pause'
 import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
@@ -61,8 +62,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
         reader.current = pages
         show(first, true)
         // Every holder reads all of its sizes for this list, so a busy cluster is not asked again at once.
-        if (filter === 'largest')
-          await new Promise((resolve) => setTimeout(resolve, 20 * (performance.now() - beganMs)))
+        if (filter === 'largest') await pause(20 * (performance.now() - beganMs))
       } catch (failure) {
         if (!signal.aborted) fail(failure)
       }
@@ -269,7 +269,7 @@ function useStatuses(rows: readonly Pin[]): ReadonlyMap<string, GlobalPinInfo> {
     const cids = key.split(',')
     const read = async (signal: AbortSignal): Promise<void> => {
       // While the user scrolls, each position is shown only for a moment.
-      await new Promise((resolve) => setTimeout(resolve, 80))
+      await pause(80)
       if (signal.aborted) return
       // After a failure, the row shows that its state is unknown. The next change of copies tries again.
       const found = await readStatuses(cids, signal).catch(() => undefined)

@@ -1,6 +1,7 @@
 /** The sizes of pins, in the list and in the open pin. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
+import { pause } from '@quorate/base/pause'
 import type { Pin, SizedPin } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
@@ -24,7 +25,7 @@ export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
     const stop = followCopies(async (signal) => {
       clearTimeout(timer)
       // While the user scrolls, each position is shown only for a moment.
-      await new Promise((resolve) => setTimeout(resolve, 80))
+      await pause(80)
       const found = new Map(unknown.map((pin): [string, SizedPin] => [pin.cid, { pin, bytes: undefined }]))
       try {
         for (let at = 0; at < unknown.length; at += CIDS_PER_REQUEST) {

@@ -10,8 +10,7 @@
 
 import { readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { backoffMs, Deadline, errorCode, orUndefined } from '@quorate/base'
+import { backoffMs, Deadline, errorCode, orUndefined, pauseOrThrow } from '@quorate/base'
 import { BackupError, isDamage } from '../errors.ts'
 import type { Target } from '../ports.ts'
 import { parseObject, putFlag, randomName } from './layout.ts'
@@ -67,7 +66,7 @@ export async function lockTarget(
       throw new BackupError(`${target.name} is in use by ${holder}. Try again when it has ended`, 'locked')
     if (attempt === 0) onWait?.(holder)
     // The random part keeps two commands from meeting again and again.
-    await sleep(backoffMs(20, 3000, attempt) * (0.5 + Math.random()), undefined, { signal })
+    await pauseOrThrow(backoffMs(20, 3000, attempt) * (0.5 + Math.random()), signal)
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import {
   type AgentInfo,
   type Alert,
@@ -159,7 +159,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
   ])
   const differs = Object.values(disagreement({ members, peers })).some((nodes) => nodes.length > 0)
   if (differs && agent.clusterId !== '' && peers.length > 0 && performance.now() - beganMs < SETTLE_MS) {
-    await delay(beganMs + SETTLE_MS - performance.now(), undefined, { signal })
+    await pauseOrThrow(beganMs + SETTLE_MS - performance.now(), signal)
     members = await collect(client.members({ signal }))
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
