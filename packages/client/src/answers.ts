@@ -1,9 +1,11 @@
 /** Reads the answers of a peer: one object, a stream of them, or an error. */
 
-import { classifyError, errorCodeHeader, streamErrorTrailer } from './api/error-codes.ts'
+import { classifyError } from './api/classify-error.ts'
+import { type ErrorReason, errorCodeHeader, errorReasonHeader, streamErrorTrailer } from './api/error-codes.ts'
 import { type ApiError, createApiError } from './api/errors.ts'
 import { type Codec, DecodeError, parseJson } from './api/json.ts'
 import { decodeLines } from './api/ndjson.ts'
+import { reasonOf } from './api/older-peers.ts'
 import { errorBodyCodec } from './api/peer-codec.ts'
 import type { TransportResponse } from './transport.ts'
 
@@ -45,7 +47,17 @@ export async function readErrorAnswer(response: TransportResponse): Promise<ApiE
   const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
   const seconds = response.header('Retry-After') ?? ''
   const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
-  return createApiError(code, message, { status: answered.code, retryAfterMs })
+  const reason = (response.header(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
+  return createApiError(code, message, { status: answered.code, retryAfterMs, reason })
+}
+
+/** Call this when the body of a stream has ended. @throws {ApiError} if the trailers say that the stream has failed */
+export function throwStreamError(response: TransportResponse): void {
+  const message = response.trailer(streamErrorTrailer) ?? ''
+  if (message === '') return
+  const code = classifyError(500, message, response.trailer(errorCodeHeader))
+  const reason = (response.trailer(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
+  throw createApiError(code, message, { status: 500, reason })
 }
 
 export async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): Promise<T> {
@@ -59,12 +71,7 @@ export async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): 
 export async function* readStreamAnswer<T>(exchange: Exchange, codec: Codec<T>): AsyncGenerator<T> {
   try {
     yield* decodeLines(codec, exchange.response.body)
-    const { response } = exchange
-    const message = response.trailer(streamErrorTrailer)
-    if (message !== undefined && message !== '') {
-      const code = classifyError(500, message, response.trailer(errorCodeHeader) ?? null)
-      throw createApiError(code, message, { status: 500 })
-    }
+    throwStreamError(exchange.response)
   } finally {
     exchange.close()
   }

@@ -1,6 +1,6 @@
 /** The methods of `QuorateClient.backup`: the routes through which a backup reads and restores a cluster. */
 
-import { type Exchange, readObjectAnswer, readStreamAnswer } from './answers.ts'
+import { type Exchange, readObjectAnswer, readStreamAnswer, throwStreamError } from './answers.ts'
 import {
   type BackupExtra,
   type PinsetHead,
@@ -9,7 +9,7 @@ import {
   type RestoreQuery
 } from './api/backup-codec.ts'
 import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames, textFrame } from './api/block-frames.ts'
-import { classifyError, errorCodeHeader, streamErrorTrailer } from './api/error-codes.ts'
+import { classifyError } from './api/classify-error.ts'
 import { createApiError } from './api/errors.ts'
 import { DecodeError, parseJson } from './api/json.ts'
 import { maxLineBytes, splitLines } from './api/ndjson.ts'
@@ -83,7 +83,7 @@ export class BackupCalls {
         if (failure === undefined) continue
         const json = parseJson(new TextDecoder().decode(failure.bytes), 'the error')
         const { message, code } = object('the error', { message: text, code: text }).decode(json)
-        throw lateError(message, code)
+        throw createApiError(classifyError(500, message, code), message, { status: 500 })
       }
     } finally {
       exchange.close()
@@ -173,14 +173,10 @@ export class BackupCalls {
   }
 }
 
-const lateError = (message: string, code: string | undefined): Error =>
-  createApiError(classifyError(500, message, code ?? null), message, { status: 500 })
-
 async function* linePages({ response, close }: Exchange): AsyncGenerator<readonly string[], undefined> {
   try {
     yield* splitLines(response.body, maxLineBytes)
-    const message = response.trailer(streamErrorTrailer) ?? ''
-    if (message !== '') throw lateError(message, response.trailer(errorCodeHeader))
+    throwStreamError(response)
   } finally {
     close()
   }

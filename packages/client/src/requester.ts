@@ -8,7 +8,6 @@ import {
   readStreamAnswer,
   readText
 } from './answers.ts'
-import { errorCodes } from './api/error-codes.ts'
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
 import { ownerHeader } from './api/owner-codec.ts'
@@ -187,7 +186,7 @@ const START_PAUSE_MS = 1_000
 /** Whether the peer has changed nothing, and expects to answer soon. A peer that waits for other nodes asks for a longer pause. */
 const isStarting = (error: unknown): boolean =>
   error instanceof ApiError &&
-  error.message.startsWith(errorCodes['not-ready'].message) &&
+  error.reason === 'starting' &&
   (error.retryAfterMs ?? Number.POSITIVE_INFINITY) <= START_PAUSE_MS
 
 /** How long to wait after an answer with status 429. Undefined for other errors. */

@@ -19,6 +19,17 @@ it('tries again while the peer is starting', async () => {
   assert.match(JSON.stringify(await clientOfStartingPeer('1').version()), /"1"/)
 })
 
+it('knows by the reason, and not by the message, that a current peer is starting', async () => {
+  const headers = { 'Retry-After': '0', 'X-Quorate-Error': 'not-ready', 'X-Quorate-Reason': 'starting' }
+  const answers = [new Response('other words', { status: 503, headers }), new Response('{"version":"1"}')]
+  const client = createClient({
+    baseUrl: 'http://127.0.0.1:1',
+    fetch: async () => answers.shift()!,
+    startWaitMs: 5_000
+  })
+  assert.match(JSON.stringify(await client.version()), /"1"/)
+})
+
 it('reports at once a peer that waits for longer, a health check, and any refusal if it may not wait', async () => {
   await assert.rejects(clientOfStartingPeer('5').version(), { code: 'not-ready' })
   await assert.rejects(clientOfStartingPeer('1').ready(), { code: 'not-ready' })

@@ -17,7 +17,7 @@ export async function readDenials(client: QuorateClient, signal: AbortSignal): P
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
     if (['route-not-found', 'role-missing', 'forbidden', 'unauthorized'].includes(error.code)) return undefined
-    if (error.code === 'not-ready' && error.message.includes('upgrade all servers')) return undefined
+    if (error.reason === 'feature-off') return undefined
     throw error
   }
 }

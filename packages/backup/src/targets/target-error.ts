@@ -25,3 +25,6 @@ export class TargetError extends Error {
     this.code = code
   }
 }
+
+/** The target is encrypted, and the caller gave no key. Each program adds how its user can give one. */
+export class KeyMissingError extends TargetError {}

@@ -5,7 +5,7 @@ import type { Key } from './key.ts'
 import { ENCRYPTED_SUFFIX, KEYS, readKeyFiles, writeKeyFile } from './key-files.ts'
 import type { Opened } from './key-wrapping.ts'
 import type { TargetOptions } from './options.ts'
-import { TargetError } from './target-error.ts'
+import { KeyMissingError, TargetError } from './target-error.ts'
 
 /** @returns the target itself if it is not encrypted */
 export async function unlock(target: Target, key: Key | undefined, options: TargetOptions): Promise<Target> {
@@ -14,7 +14,7 @@ export async function unlock(target: Target, key: Key | undefined, options: Targ
   const files = await readKeyFiles(target, signal)
   if (files.length === 0) return await withoutKeyFiles(target, key, create, signal)
   if (key === undefined)
-    throw new TargetError('key', `${name} is encrypted, and no password or identity file was given`)
+    throw new KeyMissingError('key', `${name} is encrypted, and no password or identity file was given`)
   const intact = files.flatMap(({ bytes }) => bytes ?? [])
   if (intact.length === 0) {
     const paths = files.flatMap(({ damaged }) => damaged).join(' and ')

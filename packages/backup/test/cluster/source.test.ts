@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { decodeFrames, encodeFrames, QuorateClient, type Transport, TransportError } from '@quorate/client'
+import { ApiError, decodeFrames, encodeFrames, QuorateClient, type Transport, TransportError } from '@quorate/client'
 import { CID } from 'multiformats/cid'
+import { readDenials } from '../../src/cluster/calls.ts'
 import { clusterSource } from '../../src/cluster/source.ts'
 
 const { signal } = new AbortController()
@@ -44,4 +45,13 @@ describe('a cluster as the source of a backup', () => {
   it('says that a peer is too old', async () => {
     await assert.rejects(sourceOf(404, text('{"code":404,"message":"not found"}')).pinset(signal), /older release/)
   })
+})
+
+it('leaves out the denials if the servers cannot have any yet, but not if a peer is unready for another reason', async () => {
+  const failing = (error: ApiError) => ({ denials: { list: () => assert.fail(error) } }) as unknown as QuorateClient
+  assert.equal(
+    await readDenials(failing(new ApiError('not-ready', 'off', { reason: 'feature-off' })), signal),
+    undefined
+  )
+  await assert.rejects(readDenials(failing(new ApiError('not-ready', 'no leader')), signal), /no leader/)
 })

@@ -5,6 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { Decrypter, generateIdentity } from 'age-encryption'
 import { readKey } from '../../src/targets/key.ts'
 import { openTarget } from '../../src/targets/open-target.ts'
+import { KeyMissingError } from '../../src/targets/target-error.ts'
 import { signal, targetSuite, temporaryFolder, textIn } from './target-suite.ts'
 
 async function saved(t: TestContext, content: string | Buffer): Promise<string> {
@@ -108,6 +109,7 @@ describe('an encrypted target', () => {
     ] as const) {
       await assert.rejects(openTarget(folder, { create: true, ...options }), { code: 'key', message })
     }
+    await assert.rejects(openTarget(root, {}), KeyMissingError)
     assert.deepEqual(await files(), before)
   })
 

@@ -25,6 +25,17 @@ export type ErrorCode = keyof typeof table & string
 /** The response header with the {@link ErrorCode}. */
 export const errorCodeHeader = 'X-Quorate-Error'
 
+/**
+ * Tells apart some causes of `not-ready`:
+ *
+ * - `starting`: the peer has not finished its start.
+ * - `feature-off`: the request needs a feature that stays off until every server runs a release that has it.
+ */
+export type ErrorReason = 'starting' | 'feature-off'
+
+/** The response header, or the trailer after a stream, with the {@link ErrorReason} of an error that has one. */
+export const errorReasonHeader = 'X-Quorate-Reason'
+
 /** This response header is `true` if the peer answered from its own data because there was no quorum in time. */
 export const staleHeader = 'X-Quorate-Stale'
 
@@ -333,29 +344,3 @@ const table = {
 }
 
 export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = table
-
-const codes = Object.keys(errorCodes) as ErrorCode[]
-const byStatus: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([
-  [400, 'bad-request'],
-  [401, 'unauthorized'],
-  [403, 'forbidden'],
-  [404, 'route-not-found'],
-  [405, 'method-not-allowed'],
-  [408, 'request-timeout'],
-  [413, 'too-large'],
-  [429, 'rate-limited'],
-  [503, 'shutting-down'],
-  [504, 'ipfs-timeout']
-])
-
-/**
- * The error code of a response: from the header if it has one, otherwise from the message, otherwise from the status, and otherwise `internal`.
- *
- * @param header - the value of {@link errorCodeHeader}, if the response has it
- */
-export function classifyError(status: number, message: string, header?: string | null): ErrorCode {
-  const named = codes.find((code) => code === header)
-  if (named !== undefined) return named
-  const known = codes.find((code) => errorCodes[code].pattern?.test(message))
-  return known ?? byStatus.get(status) ?? 'internal'
-}

@@ -3,13 +3,14 @@
  * Compare `name` or `code`. `instanceof` is not reliable, because two copies of this package may be loaded.
  */
 
-import { type ErrorCode, errorCodes } from './error-codes.ts'
+import { type ErrorCode, type ErrorReason, errorCodes } from './error-codes.ts'
 
 export interface ApiErrorOptions extends ErrorOptions {
   /** The status of the response, if it differs from the table because it came from a different kind of peer. */
   readonly status?: number
   /** How long to wait before the request is repeated. */
   readonly retryAfterMs?: number | undefined
+  readonly reason?: ErrorReason | undefined
 }
 
 export class ApiError extends Error {
@@ -21,6 +22,8 @@ export class ApiError extends Error {
   readonly retryable: boolean
   /** From the header `Retry-After`. Undefined if the answer has none. */
   readonly retryAfterMs?: number | undefined
+  /** The cause, where the code alone does not tell it. */
+  readonly reason?: ErrorReason | undefined
 
   constructor(code: ErrorCode, message: string, options: ApiErrorOptions = {}) {
     super(message, options)
@@ -29,6 +32,7 @@ export class ApiError extends Error {
     this.status = options.status ?? errorCodes[code].status
     this.retryable = errorCodes[code].retryable
     this.retryAfterMs = options.retryAfterMs
+    this.reason = options.reason
   }
 }
 

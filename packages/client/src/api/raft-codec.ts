@@ -74,6 +74,8 @@ const raftPeer = {
   followers: s.list(followerCodec),
   /** Further information as text, such as `level: 2`, in order. */
   notes: s.strings(),
+  /** Its system time, in milliseconds since 1970. Undefined if the peer did not answer or runs an older version. */
+  clockMs: s.optional(s.orUndefined(s.integer)),
   /** Undefined if the peer did not answer or runs an older version. */
   commits: s.optional(s.orUndefined(commitsCodec))
 }

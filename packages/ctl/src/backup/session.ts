@@ -1,6 +1,6 @@
 /** What the `backup` commands share: the options of a target, its opening, and the exit codes of its errors. */
 
-import { BackupError, type ExtraKind, openTarget, type Target, TargetError } from '@quorate/backup'
+import { BackupError, type ExtraKind, KeyMissingError, openTarget, type Target, TargetError } from '@quorate/backup'
 import { parseDuration } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
@@ -75,7 +75,7 @@ export async function withTarget<T>(
     return await work({ target, status, keyDamage, onWait: (holder) => status.say(`waiting for ${holder}`) })
   } catch (error) {
     if (!(error instanceof TargetError || error instanceof BackupError)) throw error
-    const advice = / no password or identity file was given$/.test(error.message) ? KEY_ADVICE : ''
+    const advice = error instanceof KeyMissingError ? KEY_ADVICE : ''
     const exitCode = error.code === 'damaged' ? exitCodes.damaged : exitCodes.failed
     throw new CtlError(printable(error.message) + advice, { doing, exitCode, cause: error })
   }

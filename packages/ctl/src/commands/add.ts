@@ -10,6 +10,7 @@ import {
   describeShortfall,
   usesRawLeaves
 } from '@quorate/client'
+import { olderPeers } from '@quorate/client/api'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
@@ -156,7 +157,7 @@ export const add: Command = {
       })
       root = await printOutputs(args, context, outputs, bar)
     } catch (cause) {
-      if (!(cause instanceof BadRequestError && cause.message.startsWith('format parameter is invalid'))) throw cause
+      if (!(cause instanceof BadRequestError && olderPeers.refusesNewerOptions(cause.message))) throw cause
       const given = Object.keys(newerFlags)
         .filter((name) => args.has(name))
         .map((name) => `--${name}`)

@@ -2,6 +2,7 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
+import { olderPeers } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
@@ -134,8 +135,8 @@ function versions({ peers }: Facts): Finding[] {
 
 function clocks({ raft }: Facts): Finding[] {
   const offsets = raft.flatMap(({ peer, arrivedAtMs }) => {
-    const text = peer.notes.find((note) => note.startsWith('clock: '))?.slice(7)
-    return text === undefined ? [] : [{ name: peer.peername, ms: Date.parse(text) - arrivedAtMs }]
+    const clockMs = olderPeers.clockOf(peer)
+    return clockMs === undefined ? [] : [{ name: peer.peername, ms: clockMs - arrivedAtMs }]
   })
   const sorted = offsets.toSorted((a, b) => a.ms - b.ms)
   const [first, last] = [sorted[0], sorted.at(-1)]
