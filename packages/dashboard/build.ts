@@ -1,6 +1,6 @@
 /**
  * Builds the web page. `quorate/build.ts` calls this for the package, and a peer that runs from a checkout calls it for the first request of the page
- * (`service/src/endpoints/dashboard/`).
+ * (`service/src/api/dashboard/`).
  */
 
 import { readFile } from 'node:fs/promises'

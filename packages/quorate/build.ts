@@ -69,7 +69,7 @@ const { metafile } = await build({
     worker: 'packages/ipfs/src/embedded/thread/worker.ts',
     // The same for the thread of `quorate-ctl backup`, and the process of a scheduled backup.
     'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
-    'backup-process': 'packages/service/src/backups/backup-process.ts'
+    'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'
   },
   outdir,
   bundle: true,

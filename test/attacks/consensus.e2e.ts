@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { loadIdentity } from '../../packages/service/src/data-folder/identity.ts'
-import { rpcMethods } from '../../packages/service/src/rpc/methods.ts'
+import { rpcMethods } from '../../packages/service/src/cluster/rpc/methods.ts'
+import { loadIdentity } from '../../packages/service/src/node/data-folder/identity.ts'
 import { encodeOperation } from '../../packages/service/src/state/ops.ts'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, initPeers, secret, until } from '../e2e/support/daemon.ts'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
-import { rpcMethods } from '../../packages/service/src/rpc/methods.ts'
+import { rpcMethods } from '../../packages/service/src/cluster/rpc/methods.ts'
 import { cleanUp, type Daemon, initPeers, secret, until } from '../e2e/support/daemon.ts'
 import { Attacker } from './support/attacker.ts'
 

@@ -13,7 +13,7 @@ import { BULK_PROTOCOL } from '../../packages/raft/src/transport/libp2p-transpor
 import { encodeChunkRequest } from '../../packages/raft/src/transport/manifest-codec.ts'
 import { encodeEntriesRequest, encodeOfferRequest } from '../../packages/raft/src/transport/repair-codec.ts'
 import { ForgedMessages } from '../../packages/raft/test/support/forged-messages.ts'
-import { rpcMethods } from '../../packages/service/src/rpc/methods.ts'
+import { rpcMethods } from '../../packages/service/src/cluster/rpc/methods.ts'
 import { creditFrame, frameHead, requestHead } from '../../packages/wire/src/rpc/rpc-frames.ts'
 import { cleanUp, Daemon, secret } from '../e2e/support/daemon.ts'
 import { Random } from '../nemesis/random.ts'

@@ -2,7 +2,7 @@
 
 import { after, before, describe, it } from 'node:test'
 import { DIGEST_EVERY_ENTRIES } from '../../packages/raft/src/driver/applier.ts'
-import { loadIdentity } from '../../packages/service/src/data-folder/identity.ts'
+import { loadIdentity } from '../../packages/service/src/node/data-folder/identity.ts'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, secret, until } from '../e2e/support/daemon.ts'
 import { leaderOf, statusOf } from '../e2e/support/leader.ts'

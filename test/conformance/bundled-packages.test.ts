@@ -22,7 +22,7 @@ interface Manifest {
 }
 
 /** What only the tests of a private package use. */
-const FOR_TESTS = ['fast-check', 'ipfs-unixfs-importer']
+const FOR_TESTS = ['@types/dns-packet', 'consul', 'fast-check', 'ipfs-unixfs-importer']
 
 const packages = fileURLToPath(new URL('../../packages', import.meta.url))
 const manifests = globSync(join(packages, '*/package.json')).map(

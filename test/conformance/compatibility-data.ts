@@ -7,46 +7,37 @@ export type Verdict = 'same' | 'better' | 'offered' | 'ignored' | 'refused'
 
 /** The tests that the page names: a file, and the title of a test in it. */
 export const shownBy = {
-  routes: [
-    'packages/service/test/endpoints/rest/routes.test.ts',
-    'answer the client, and pass its parameters to the peer'
-  ],
-  paths: ['packages/service/test/endpoints/rest/routes.test.ts', 'accept both forms of the path of a pin'],
-  mistakes: ['packages/service/test/endpoints/rest/routes.test.ts', 'has status 400 and no side effects'],
-  uploads: ['packages/service/test/endpoints/rest/add.test.ts', 'has one line for each output, or is one array'],
-  tokens: ['packages/service/test/http/access.test.ts', 'is possible with a JSON Web Token, as in IPFS Cluster'],
+  routes: ['packages/service/test/api/rest/routes.test.ts', 'answer the client, and pass its parameters to the peer'],
+  paths: ['packages/service/test/api/rest/routes.test.ts', 'accept both forms of the path of a pin'],
+  mistakes: ['packages/service/test/api/rest/routes.test.ts', 'has status 400 and no side effects'],
+  uploads: ['packages/service/test/api/rest/add.test.ts', 'has one line for each output, or is one array'],
+  tokens: ['packages/http/test/access.test.ts', 'is possible with a JSON Web Token, as in IPFS Cluster'],
   pinningTokens: [
-    'packages/service/test/endpoints/pinning-service/pinning-api.test.ts',
+    'packages/service/test/api/pinning-service/pinning-api.test.ts',
     'returns a JSON Web Token for a user, which ipfs pin remote can send'
   ],
   health: [
-    'packages/service/test/http/http-listener.test.ts',
+    'packages/http/test/http-listener.test.ts',
     'requires credentials except for /health and preflight requests'
   ],
-  pinning: [
-    'packages/service/test/endpoints/pinning-service/pinning-api.test.ts',
-    'pins, tells the status, and removes'
-  ],
+  pinning: ['packages/service/test/api/pinning-service/pinning-api.test.ts', 'pins, tells the status, and removes'],
   pages: [
-    'packages/service/test/endpoints/pinning-service/pinning-api.test.ts',
+    'packages/service/test/api/pinning-service/pinning-api.test.ts',
     'lists all pins page by page, although all were created in the same millisecond'
   ],
   replaced: [
-    'packages/service/test/endpoints/pinning-service/pinning-api.test.ts',
+    'packages/service/test/api/pinning-service/pinning-api.test.ts',
     'replaces a pin, and removes the old one'
   ],
-  proxyPins: ['packages/service/test/endpoints/ipfs-proxy/ipfs-proxy.test.ts', 'pins, lists and unpins in the cluster'],
-  proxyAdd: ['packages/service/test/endpoints/ipfs-proxy/ipfs-proxy.test.ts', 'adds files, and answers as Kubo does'],
-  proxyPut: [
-    'packages/service/test/endpoints/ipfs-proxy/ipfs-proxy.test.ts',
-    'pins in the cluster what Kubo stores and is asked to pin'
-  ],
+  proxyPins: ['packages/kubo-api/test/ipfs-proxy.test.ts', 'pins, lists and unpins in the cluster'],
+  proxyAdd: ['packages/kubo-api/test/ipfs-proxy.test.ts', 'adds files, and answers as Kubo does'],
+  proxyPut: ['packages/kubo-api/test/ipfs-proxy.test.ts', 'pins in the cluster what Kubo stores and is asked to pin'],
   proxyRest: [
-    'packages/service/test/endpoints/ipfs-proxy/ipfs-proxy.test.ts',
+    'packages/kubo-api/test/ipfs-proxy.test.ts',
     'sends other commands on, with their bodies, and the answers back'
   ],
   metrics: [
-    'packages/service/test/endpoints/metrics/metrics-server.test.ts',
+    'packages/service/test/api/metrics/metrics-server.test.ts',
     'serves the values of all components, and counts the pins regularly'
   ],
   npm: ['test/e2e/clients.e2e.ts', 'works with every method'],
@@ -60,8 +51,8 @@ export const shownBy = {
   initFlags: ['packages/service/test/cli/main.test.ts', 'takes peers, ports and the IPFS node'],
   state: ['test/e2e/state.e2e.ts', 'gives its pins away by export, cleanup and import'],
   flags: ['test/conformance/compatibility-page.test.ts', 'has the flags of ipfs-cluster-ctl and ipfs-cluster-service'],
-  keys: ['packages/service/test/config/schema.test.ts', 'contain every key that IPFS Cluster writes'],
-  folder: ['packages/service/test/config/load.test.ts', 'works unchanged']
+  keys: ['packages/config/test/schema.test.ts', 'contain every key that IPFS Cluster writes'],
+  folder: ['packages/config/test/load.test.ts', 'works unchanged']
 } as const satisfies Readonly<Record<string, readonly [file: string, title: string]>>
 
 export type Shown = keyof typeof shownBy

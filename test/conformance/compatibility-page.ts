@@ -1,10 +1,10 @@
 /** Generates the tables of `docs/reference/compatibility.md`. Called by `compatibility-page.test.ts`. */
 
 import { table } from '../../packages/client/test/api/printed-page.ts'
-import type { JsonObject } from '../../packages/service/src/config/field.ts'
-import { jsonKey, type Shape } from '../../packages/service/src/config/field.ts'
-import { type SectionSpec, sections } from '../../packages/service/src/config/schema.ts'
-import { ipfsClusterDocument } from '../../packages/service/test/config/ipfs-cluster-folder.ts'
+import type { JsonObject } from '../../packages/config/src/field.ts'
+import { jsonKey, type Shape } from '../../packages/config/src/field.ts'
+import { type SectionSpec, sections } from '../../packages/config/src/schema.ts'
+import { ipfsClusterDocument } from '../../packages/config/test/ipfs-cluster-folder.ts'
 import * as data from './compatibility-data.ts'
 import { ctlHelp, serviceHelp } from './help-text.ts'
 import { testsTable } from './named-tests.ts'

@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { temporaryFolder } from '../../packages/service/test/config/temporary-folder.ts'
+import { temporaryFolder } from '../../packages/config/test/temporary-folder.ts'
 
 const read = (path: string): string => readFileSync(new URL(`../../config/${path}`, import.meta.url), 'utf8')
 

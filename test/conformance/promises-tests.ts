@@ -12,7 +12,7 @@ const agents = 'test/e2e/agents.e2e.ts'
 const start = 'test/e2e/start.e2e.ts'
 const firstStart = 'test/e2e/first-start.e2e.ts'
 const unit = (name: string): string => `packages/service/test/${name}.test.ts`
-const simulation = 'packages/service/test/bootstrap/starts.sim.ts'
+const simulation = 'packages/service/test/cluster/bootstrap/starts.sim.ts'
 
 export const shownBy = {
   leads: [manual, 'is led by that server, while another one waits'],
@@ -99,13 +99,13 @@ export const shownBy = {
 
   faults: [simulation, 'form one cluster, whatever partitions, restarts and losses there are meanwhile'],
   oneMissing: [simulation, 'form no cluster while one is missing, and one when it comes'],
-  noNumber: [unit('bootstrap/bootstrap-expect-plan'), 'forms none without a number'],
-  oneNumber: [unit('bootstrap/bootstrap-expect-plan'), 'counts servers without a number'],
-  serverCount: [unit('bootstrap/server-count'), 'warns about 1, 2 and another even number of servers'],
+  noNumber: [unit('cluster/bootstrap/bootstrap-expect-plan'), 'forms none without a number'],
+  oneNumber: [unit('cluster/bootstrap/bootstrap-expect-plan'), 'counts servers without a number'],
+  serverCount: [unit('cluster/bootstrap/server-count'), 'warns about 1, 2 and another even number of servers'],
   helpTable: [unit('cli/consul-options'), 'shows in its help how many failures each number of servers tolerates'],
   devAlone: [unit('cli/consul-options'), '-dev is refused with -bootstrap-expect'],
   atlas: [unit('cli/consul-options'), '-atlas-join explains that --auto-join replaces it'],
   ready: [unit('agent/ready'), 'is ready once a leader confirmed its state and it votes'],
-  onlyIds: [unit('config/load'), 'may have an invalid first member, which IPFS Cluster would silently ignore'],
+  onlyIds: ['packages/config/test/load.test.ts', 'may have an invalid first member, which IPFS Cluster would silently ignore'],
   badOptions: [unit('cli/main'), 'refuses commands, options and values that it does not know, on stderr']
 } as const satisfies NamedTests

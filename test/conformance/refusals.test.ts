@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const page = readFileSync(join(root, 'docs/troubleshoot.md'), 'utf8')
 
 /** All sources as one text, in which strings that span several lines are joined. */
-const sources = globSync('packages/{service,raft}/src/**/*.ts', { cwd: root })
+const sources = globSync('packages/{service,config,raft}/src/**/*.ts', { cwd: root })
   .map((file) => readFileSync(join(root, file), 'utf8'))
   .join('\n')
   .replaceAll(/['`]\s*\+\s*['`]/g, '')

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { readCar } from '../../packages/service/test/endpoints/gateway/gateway-server.ts'
+import { readCar } from '../../packages/gateway/test/gateway-server.ts'
 import { Daemon, freePort, run } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 

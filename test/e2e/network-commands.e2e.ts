@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { it } from 'node:test'
-import { newName } from '../../packages/service/test/names/fixtures.ts'
+import { newName } from '../../packages/service/test/features/names/fixtures.ts'
 import { Bed, skipWithoutHosts } from './support/hosts.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 import { outsideProgram } from './support/outside-programs.ts'

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { backupScheduleIn, backupsMetric } from '@quorate/client'
-import { serveDns } from '../../packages/service/test/names/fixtures.ts'
+import { serveDns } from '../../packages/service/test/features/names/fixtures.ts'
 import { cleanUp, Daemon, defaultPrograms, freePort, run, secret, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
 

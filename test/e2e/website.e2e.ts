@@ -22,7 +22,7 @@ const caddy = outsideProgram('caddy')
 const example = (heading: string, language: string): string =>
   new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(new Section(PAGE, heading).text)![1]!
 
-const DNS_SERVER = `const { serveDns } = await import('${import.meta.resolve('../../packages/service/test/names/fixtures.ts')}')
+const DNS_SERVER = `const { serveDns } = await import('${import.meta.resolve('../../packages/service/test/features/names/fixtures.ts')}')
 console.log('DNS on', (await serveDns(JSON.parse(process.argv[1]))).address)`
 
 /** Its root stays in its home folder. */

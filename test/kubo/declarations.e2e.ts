@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { commandsOf } from '../../packages/service/src/endpoints/ipfs-proxy/ipfs-proxy.ts'
-import { GLOBAL_OPTIONS } from '../../packages/service/src/endpoints/ipfs-proxy/read-call.ts'
+import { commandsOf } from '../../packages/kubo-api/src/ipfs-proxy.ts'
+import { GLOBAL_OPTIONS } from '../../packages/kubo-api/src/read-call.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 
 /** Only the `ipfs` command reads these. */

@@ -10,14 +10,14 @@ const pathOf = (relative: string): string => fileURLToPath(new URL(relative, imp
 
 /** Files below `packages/`, with their text and the rules that they break. */
 const files: Record<string, [text: string, ...rules: string[]]> = {
-  'service/src/ports.ts': ['export type Port = 1'],
+  'ports/src/index.ts': ['export type Port = 1'],
   'service/src/agent/top.ts': ["import '../state/store.ts'; export type Top = 1"],
   'service/src/state/store.ts': ["import type { Port } from '../ports.ts'; export class Store {}"],
   'service/src/state/value.ts': ["import '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/type.ts': ["import type { Top } from '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/late.ts': ["await import('../agent/top.ts')", 'order-of-folders'],
   'service/src/endpoints/route.ts': ["import '../state/store.ts'", 'endpoints-use-interfaces'],
-  'service/src/errors.ts': ["import './state/store.ts'", 'order-of-folders'],
+  'service/src/cluster/identity-in-use.ts': ["import './state/store.ts'", 'order-of-folders'],
   'service/src/new-folder/file.ts': ['', 'unlisted'],
   'service/src/new-file.ts': ['', 'unlisted'],
   'new-package/src/index.ts': ['', 'unlisted'],

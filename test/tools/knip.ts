@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import type { KnipConfig } from 'knip'
 
 /** The private packages that `service` and `ctl` contain, and what they import. */
-const bundled = ['backup', 'ipfs'].flatMap((name) => {
+const bundled = ['backup', 'ipfs', 'ports', 'config', 'http', 'gateway', 'kubo-api', 'discovery'].flatMap((name) => {
   const manifest = JSON.parse(readFileSync(new URL(`../../packages/${name}/package.json`, import.meta.url), 'utf8'))
   return [manifest.name, ...Object.keys(manifest.devDependencies)]
 })
@@ -44,7 +44,10 @@ export default {
     // The bundle cannot contain this native module, and loads it at run time.
     'packages/quorate': { entry: ['native-cipher.ts'], ignoreDependencies: ['classic-level'] },
     // The tarballs of these packages must declare what their bundled packages import.
-    'packages/service': { entry: [tests, 'src/backups/backup-process.ts'], ignoreDependencies: bundled },
+    'packages/service': {
+      entry: [tests, 'src/features/backups/scheduled/backup-process.ts'],
+      ignoreDependencies: bundled
+    },
     'packages/ctl': { entry: [tests, 'src/backup/backup-thread.ts'], ignoreDependencies: bundled }
   }
 } satisfies KnipConfig

@@ -5,13 +5,12 @@
  * @packageDocumentation
  */
 
+import { withAllOptions } from './agent/deprecated.ts'
 import { runDaemon as run } from './agent/run.ts'
-import { withAllOptions } from './deprecated.ts'
 
-export { loadConfig } from './config/load.ts'
-export type { ServiceConfig } from './config/schema.ts'
-export { initFolder } from './data-folder/init.ts'
-export type { RunDaemonOptions } from './deprecated.ts'
+export { loadConfig, type ServiceConfig } from '@quorate/config'
+export type { RunDaemonOptions } from './agent/deprecated.ts'
+export { initFolder } from './node/data-folder/init.ts'
 
 /** Runs a peer until it is stopped. @returns the exit code */
 export const runDaemon = withAllOptions(run)

@@ -5,9 +5,9 @@
 
 import { createHost, type HostInit } from '../../../packages/raft/test/support/libp2p-node.ts'
 import { RawStream } from '../../../packages/raft/test/support/raw-stream.ts'
-import type { RpcMethod } from '../../../packages/service/src/rpc/method.ts'
-import type { RpcRequest, RpcResponse } from '../../../packages/service/src/rpc/methods.ts'
-import { readPayload, writePayload } from '../../../packages/service/src/rpc/payloads.ts'
+import type { RpcMethod } from '../../../packages/service/src/cluster/rpc/method.ts'
+import type { RpcRequest, RpcResponse } from '../../../packages/service/src/cluster/rpc/methods.ts'
+import { readPayload, writePayload } from '../../../packages/service/src/cluster/rpc/payloads.ts'
 import { createRpc, type RpcEndpoint } from '../../../packages/wire/src/index.ts'
 import type { Daemon } from '../../e2e/support/daemon.ts'
 

@@ -2,11 +2,11 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { loadConfig } from '../../../packages/service/src/config/load.ts'
-import { loadIdentity } from '../../../packages/service/src/data-folder/identity.ts'
-import { rpcMethods } from '../../../packages/service/src/rpc/methods.ts'
-import { writePayload } from '../../../packages/service/src/rpc/payloads.ts'
-import { RPC_PROTOCOL } from '../../../packages/service/src/rpc/peer-rpc.ts'
+import { loadConfig } from '../../../packages/config/src/load.ts'
+import { rpcMethods } from '../../../packages/service/src/cluster/rpc/methods.ts'
+import { writePayload } from '../../../packages/service/src/cluster/rpc/payloads.ts'
+import { RPC_PROTOCOL } from '../../../packages/service/src/cluster/rpc/peer-rpc.ts'
+import { loadIdentity } from '../../../packages/service/src/node/data-folder/identity.ts'
 import { errorMessage } from '../../../packages/wire/src/index.ts'
 import { Attacker } from './attacker.ts'
 

@@ -15,7 +15,7 @@ import {
   encodeEntriesRequest
 } from '../../../packages/raft/src/transport/repair-codec.ts'
 import type { RawStream } from '../../../packages/raft/test/support/raw-stream.ts'
-import { rpcMethods } from '../../../packages/service/src/rpc/methods.ts'
+import { rpcMethods } from '../../../packages/service/src/cluster/rpc/methods.ts'
 import { type Daemon, until } from '../../e2e/support/daemon.ts'
 import type { Attacker } from './attacker.ts'
 

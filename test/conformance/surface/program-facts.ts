@@ -3,11 +3,11 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { routes } from '../../../packages/client/src/api/routes.ts'
-import { variablesOf } from '../../../packages/service/src/config/environment.ts'
-import { jsonKey, type Shape } from '../../../packages/service/src/config/field.ts'
-import { type SectionSpec, sections } from '../../../packages/service/src/config/schema.ts'
-import { pinningRoutes } from '../../../packages/service/src/endpoints/pinning-service/pinning-api.ts'
-import { metricTable } from '../../../packages/service/src/telemetry/metrics/table.ts'
+import { variablesOf } from '../../../packages/config/src/environment.ts'
+import { jsonKey, type Shape } from '../../../packages/config/src/field.ts'
+import { type SectionSpec, sections } from '../../../packages/config/src/schema.ts'
+import { pinningRoutes } from '../../../packages/service/src/api/pinning-service/pinning-api.ts'
+import { metricTable } from '../../../packages/service/src/node/telemetry/metrics/table.ts'
 import { ctlHelp, serviceHelp } from '../help-text.ts'
 import type { Facts } from './type-facts.ts'
 
@@ -26,24 +26,23 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
     globSync(files, { cwd: join(root, 'packages') }).flatMap((file) =>
       [...readFileSync(join(root, 'packages', file), 'utf8').matchAll(pattern)].map(([, text = '']) => text)
     )
-  const endpoints = 'service/src/endpoints'
   const specs = Object.values<SectionSpec>(sections)
   return new Map([
     ['quorate-service', factsOf(await commandFacts(serviceHelp))],
     ['quorate-ctl', factsOf(await commandFacts(ctlHelp))],
     ['REST API', factsOf(Object.values(routes).map(({ method, path, query }) => [`${method} ${path}`, asked(query)]))],
     ['Pinning Service API', names(Object.values(pinningRoutes).map(({ method, url }) => `${method} ${url}`))],
-    ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*.ts`, PROXY_COMMAND))],
-    [
-      "Consul's HTTP API",
-      names(find(`${endpoints}/../discovery/consul/routes/*.ts`, /'((?:GET|PUT|DELETE) \/v1\/[^']+)':/g))
-    ],
+    ['IPFS proxy', names(find('kubo-api/src/*.ts', PROXY_COMMAND))],
+    ["Consul's HTTP API", names(find('discovery/src/consul/routes/*.ts', /'((?:GET|PUT|DELETE) \/v1\/[^']+)':/g))],
     ['service.json', names(specs.flatMap(({ path, shape }) => keysOf(shape, path.join('.'))))],
     [
       'Environment',
       names([
         ...specs.flatMap((section) => variablesOf(section).map(({ name }) => name)),
-        ...find('{service,ctl}/src/**/*.ts', /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g)
+        ...find(
+          '{service,config,http,discovery,ctl}/src/**/*.ts',
+          /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g
+        )
       ])
     ],
     [

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
-import { endpointsAt } from '../../../packages/service/test/members/lookup/fake-aws.ts'
+import { endpointsAt } from '../../../packages/service/test/cluster/members/lookup/fake-aws.ts'
 import { eventually } from '../support/cluster-check.ts'
 import { fourHosts, untilMembers } from '../support/guide-steps.ts'
 import { Bed, type Host, skipWithoutHosts } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
-const FAKE_AWS = new URL('../../../packages/service/test/members/lookup/fake-aws.ts', import.meta.url)
+const FAKE_AWS = new URL('../../../packages/service/test/cluster/members/lookup/fake-aws.ts', import.meta.url)
 const AWS_PORT = 4566
 /** Replaces the public bootstrap nodes. No node listens there. */
 const NO_BOOTSTRAP_NODE = '/ip4/127.0.0.1/tcp/1/p2p/12D3KooWQuEk5Tca3uc9sd6kQEESD4CuK9vGBh6PecipVsd2KzsL'

@@ -5,7 +5,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
-import { ipfsClusterDocument } from '../../../packages/service/test/config/ipfs-cluster-folder.ts'
+import { ipfsClusterDocument } from '../../../packages/config/test/ipfs-cluster-folder.ts'
 import {
   CONTAINER_FILES,
   checkCopies,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
-import type { pinningRoutes } from '../../../packages/service/src/endpoints/pinning-service/pinning-api.ts'
+import type { pinningRoutes } from '../../../packages/service/src/api/pinning-service/pinning-api.ts'
 import { type Call, type Json, linesOf } from '../../kubo/support/rpc.ts'
 import { absentCid } from '../support/content.ts'
 import { until } from '../support/daemon.ts'

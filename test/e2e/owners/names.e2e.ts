@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
-import { serveDns } from '../../../packages/service/test/names/fixtures.ts'
+import { serveDns } from '../../../packages/service/test/features/names/fixtures.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 
 const zone: Parameters<typeof serveDns>[0] = {}

@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ipfsClusterDocument } from '../../../packages/service/test/config/ipfs-cluster-folder.ts'
+import { ipfsClusterDocument } from '../../../packages/config/test/ipfs-cluster-folder.ts'
 import { Daemon, freePort, secret } from './daemon.ts'
 
 /** A JSON object whose sections a test can change. */

@@ -26,7 +26,7 @@ const race = (...parts: Parameters<typeof bug>): Bug => ({ ...bug(...parts), isR
 const GATE = 'ipfs/embedded/store/deletion-gate.ts'
 const PIN_WRITES = 'service/state/pin-writes.ts'
 const REPLACEMENTS = 'service/pins/placement/replacements.ts'
-const MIRROR_PLAN = 'service/datacenters/mirrors/plan.ts'
+const MIRROR_PLAN = 'service/features/datacenters/mirrors/plan.ts'
 const COPIES_CONFIRMED = 'service/pins/placement/copies-confirmed.ts'
 
 /** By name. The comments describe the wrong behaviour. */
@@ -55,7 +55,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** Of two versions that are published at the same time, the one that loses the conflict is acknowledged without a claim. */
   'conflict-counts-as-published': race(
     'claims',
-    'service/names/versions/series-writer.ts',
+    'service/features/names/versions/series-writer.ts',
     'if (result.ok) return write.pin',
     "if (result.ok || result.code === 'SERIES_CHANGED') return write.pin"
   ),
@@ -91,14 +91,14 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** A comparison of both pinsets skips what the source has removed, so those copies stay for ever. */
   'comparison-skips-removals': bug(
     'mirrors',
-    'service/datacenters/mirrors/mirror.ts',
+    'service/features/datacenters/mirrors/mirror.ts',
     'if (this.#steps(source, cid, their, our).length === 0) continue',
     'if (their === undefined || this.#steps(source, cid, their, our).length === 0) continue'
   ),
   /** Changes that arrive while the mirror commits earlier ones are forgotten. */
   'mirror-forgets-changes': race(
     'mirrors',
-    'service/datacenters/mirrors/mirror.ts',
+    'service/features/datacenters/mirrors/mirror.ts',
     'await this.#copy(source, changes, signal)',
     'await this.#copy(source, changes, signal).then(() => this.#waiting.clear())'
   ),

@@ -26,8 +26,8 @@ const RELEASE_TIMEOUT_MS = 2 * 3_600_000
 /** The files with other tiers than that of their group. A file with several tiers takes its counts from `QUORATE_TESTS`. */
 export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/raft/test/damage/damage.sim.ts': ['quick', 'release'],
-  'packages/service/test/consensus/group-commit.sim.ts': TIERS,
-  'packages/service/test/bootstrap/starts.sim.ts': TIERS,
+  'packages/service/test/cluster/consensus/group-commit.sim.ts': TIERS,
+  'packages/service/test/cluster/bootstrap/starts.sim.ts': TIERS,
   'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'release'],
   'packages/simulator/test/simulation/full-seeds.sim.ts': ['long', 'release'],
   // The slowest unit tests, which would take `npm test` past its four minutes.
@@ -47,8 +47,8 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/raft/test/transport/libp2p-transport.test.ts': ['long'],
   'packages/service/test/cli/consul-options.test.ts': ['long'],
   'packages/service/test/cli/main.test.ts': ['long'],
-  'packages/service/test/migrations/migrate-repository.test.ts': ['long'],
-  'packages/service/test/endpoints/rest/upload.test.ts': ['long'],
+  'packages/service/test/agent/migrations/migrate-repository.test.ts': ['long'],
+  'packages/service/test/api/rest/upload.test.ts': ['long'],
   'packages/ipfs/test/embedded/thread/embedded-connector.test.ts': ['long'],
   'packages/ipfs/test/embedded/routing/announcer.test.ts': ['long'],
   'packages/ipfs/test/embedded/exchange/block-client.test.ts': ['long'],
@@ -56,12 +56,12 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/ipfs/test/embedded/store/garbage.test.ts': ['long'],
   'packages/ipfs/test/embedded/exchange/strangers.test.ts': ['long'],
   'packages/ipfs/test/dag/file-content.test.ts': ['long'],
-  'packages/service/test/bootstrap/recover.test.ts': ['long'],
-  'packages/service/test/members/rendezvous.test.ts': ['long'],
-  'packages/service/test/datacenters/mirrors/mirror.test.ts': ['long'],
+  'packages/service/test/cluster/bootstrap/recover.test.ts': ['long'],
+  'packages/service/test/cluster/members/rendezvous.test.ts': ['long'],
+  'packages/service/test/features/datacenters/mirrors/mirror.test.ts': ['long'],
   'packages/ipfs/test/import/import-files.test.ts': ['long'],
   'packages/ipfs/test/import/leaves.test.ts': ['long'],
-  'packages/service/test/rpc/payloads.test.ts': ['long'],
+  'packages/service/test/cluster/rpc/payloads.test.ts': ['long'],
   'packages/simulator/test/gossip/group.test.ts': ['long'],
   'packages/simulator/test/simulation/determinism.test.ts': ['long'],
   'packages/wire/test/links/links.test.ts': ['long'],
@@ -134,8 +134,8 @@ export function jobsOf(root: string, group: Group, { tier, words }: Selection): 
   })
 }
 
-/** The folder whose unit tests share a process: `test` of a package, or a folder in it. `embedded` is too large for one. */
-const SHARED_FOLDER = /^packages\/[^/]+\/test\/(embedded\/)?([^/]+\/)?(?=.*\.test\.ts$)/
+/** The folder whose unit tests share a process: `test` of a package, or a folder in it. The named ones are too large for one. */
+const SHARED_FOLDER = /^packages\/[^/]+\/test\/((?:embedded|cluster|features)\/)?([^/]+\/)?(?=.*\.test\.ts$)/
 /** Signs that a file changes or measures its whole process. `t.mock` is not one, because it ends with its test. */
 const NEEDS_OWN_PROCESS =
   /(?<!\.)\bmock\.|syncBuiltinESMExports|node:v8|process\.(on\(|memoryUsage|cpuUsage|getActiveResourcesInfo)|self\/fd/

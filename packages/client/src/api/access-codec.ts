@@ -1,6 +1,6 @@
 /**
  * The JSON of access tokens, with which programs and people use the APIs of a cluster. IPFS Cluster's API does not have these routes. `token` of the
- * command line reads it, and `service/src/access/` creates it.
+ * command line reads it, and `service/src/cluster/access/` creates it.
  */
 
 import { BadRequestError } from './errors.ts'

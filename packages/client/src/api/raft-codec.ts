@@ -1,6 +1,6 @@
 /**
  * The JSON of the Raft state of the cluster: the leader, the voters, and the log position of each peer. IPFS Cluster's API does not have these
- * routes. `peers raft` and `peers transfer` of the command line read it, and `service/src/consensus/leadership.ts` creates it.
+ * routes. `peers raft` and `peers transfer` of the command line read it, and `service/src/cluster/consensus/leadership.ts` creates it.
  */
 
 import type { Codec } from './json.ts'

@@ -1,4 +1,4 @@
-/** How the readers of DAGs report their memory and work to the request that they serve. `service/src/http/read-budget.ts` implements it. */
+/** How the readers of DAGs report their memory and work to the request that they serve. `http/src/read-budget.ts` implements it. */
 
 import { threadTurns } from '@quorate/base'
 

@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { KUBO_VARIABLE } from '@quorate/config'
 import { prepareThread } from '@quorate/ipfs/thread'
-import { KUBO_VARIABLE } from '../config/kubo-variable.ts'
 
 /** The configuration is not read yet, so this guesses whether the peer uses Kubo. A wrong guess only costs time. */
 export async function prepareThreadFor(folder: string): Promise<void> {

@@ -1,8 +1,8 @@
 /** Step 2 of a start: the node finds its cluster, or forms one. `bootstrap/` does the work. */
 
-import { bootstrapClient } from '../bootstrap/client.ts'
-import type { BootstrapContext } from '../bootstrap/context.ts'
-import { bootstrapServer } from '../bootstrap/server.ts'
+import { bootstrapClient } from '../cluster/bootstrap/client.ts'
+import type { BootstrapContext } from '../cluster/bootstrap/context.ts'
+import { bootstrapServer } from '../cluster/bootstrap/server.ts'
 import { clientRole } from './client/role.ts'
 import type { OpenNode } from './open-node.ts'
 import type { Outcome, Role } from './role.ts'

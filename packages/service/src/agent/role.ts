@@ -2,11 +2,11 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import type { MembershipLoss } from '../members/membership-watch.ts'
-import type { OwnRecords } from '../names/resolve/name-resolver.ts'
+import type { MembershipLoss } from '../cluster/members/membership-watch.ts'
+import type { OwnRecords } from '../features/names/resolve/name-resolver.ts'
+import type { ResolvingIpfsNode } from '../features/names/resolve/resolving-connector.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
-import type { ResolvingIpfsNode } from './shared/names.ts'
 import type { Peer, PeerSources } from './shared/peer.ts'
 
 /** The exit code, or the reason why the node has to start again without its current data. */

@@ -1,7 +1,7 @@
 /** The life cycle of a node, which is the same for a server and a client: four steps to start, and a shutdown in the reverse order. */
 
 import { Tasks } from '@quorate/base'
-import { addKuboNames } from '../move-in/leave-kubo/kubo-names.ts'
+import { addKuboNames } from '../features/move-in/leave-kubo/kubo-names.ts'
 import { becomeReady } from './become-ready.ts'
 import { joinMembers } from './join-members.ts'
 import { type Daemon, type OpenNode, openNode } from './open-node.ts'

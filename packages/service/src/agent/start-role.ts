@@ -1,15 +1,15 @@
 /** Step 3 of a start: creates what every node has (IPFS node, tracker, API, metrics) around the parts of its role, and starts it all. */
 
-import type { RunDaemonOptions } from '../config/daemon-options.ts'
-import type { Pool } from '../members/pool.ts'
-import type { ClusterPeer } from '../ports.ts'
-import { refusingConnector } from '../takedown/refusing-connector.ts'
+import type { RunDaemonOptions } from '@quorate/config'
+import type { ClusterPeer } from '@quorate/ports'
+import type { Pool } from '../cluster/members/pool.ts'
+import { createNames, type ResolvingIpfsNode, resolvingNames } from '../features/names/resolve/resolving-connector.ts'
+import { refusingConnector } from '../features/takedown/deny/refusing-connector.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
 import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
-import { createNames, type ResolvingIpfsNode, resolvingNames } from './shared/names.ts'
 import { createPeer, type PeerComponents } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 

@@ -1,8 +1,7 @@
 /** Reads the options of a node that take addresses and ports, and fills in their templates. Called by `daemon-command.ts` and `config-flags.ts`. */
 
 import { errorMessage } from '@quorate/base'
-import { fillTemplate } from '../config/addresses/address-template.ts'
-import { clientHosts, tcpAddress, toAdvertise } from '../config/addresses/bind-address.ts'
+import { clientHosts, fillTemplate, tcpAddress, toAdvertise } from '@quorate/config'
 import type { GivenOptions } from './given-options.ts'
 
 /** Applies `read` to the value of an option. Its error gets the name and the value as the user wrote them. */

@@ -1,8 +1,8 @@
 /** `quorate-service admin-token`: prints a new admin token of the server that runs in the folder. Called by `main.ts`. */
 
 import { errorMessage } from '@quorate/base'
-import { askForToken } from '../access/local-token.ts'
-import { requireConfig } from '../config/load.ts'
+import { requireConfig } from '@quorate/config'
+import { askForToken } from '../cluster/access/local-token.ts'
 import { lockUnlessRunning } from './command-config.ts'
 import type { CommandIo } from './io.ts'
 

@@ -1,13 +1,13 @@
 /** Reads the configuration for a command that works on the folder of a stopped peer. */
 
-import { ConfigFolderError } from '../config/errors.ts'
-import { type ServiceConfig, warningsOf } from '../config/schema.ts'
-import type { FolderLock } from '../data-folder/folder-lock.ts'
+import { type ServiceConfig, warningsOf } from '@quorate/config'
+import { ConfigFolderError } from '@quorate/config/errors'
+import type { FolderLock } from '../node/data-folder/folder-lock.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 /** Warns of variables without an effect, because one of them may have been meant to name the data. The daemon reports the other warnings. */
 export async function loadCommandConfig(folder: string, io: CommandIo): Promise<ServiceConfig> {
-  const { loadConfig } = await import('../config/load.ts')
+  const { loadConfig } = await import('@quorate/config')
   const config = await loadConfig(folder, io.env)
   for (const warning of warningsOf(config))
     if (warning.startsWith('the environment variable ')) io.err(`warning: ${warning}\n`)
@@ -16,7 +16,7 @@ export async function loadCommandConfig(folder: string, io: CommandIo): Promise<
 
 /** Returns undefined if a daemon is using the folder. */
 export async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  const { lockDataFolder } = await import('../node/data-folder/markers.ts')
   try {
     return await lockDataFolder(folder)
   } catch (error) {
@@ -31,9 +31,9 @@ export async function withLockedFolder(
   io: CommandIo,
   command: (config: ServiceConfig, questions: Questions) => Promise<number>
 ): Promise<number> {
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { requireConfig } = await import('../config/load.ts')
+  const { lockDataFolder } = await import('../node/data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../agent/migrations/stored-versions.ts')
+  const { requireConfig } = await import('@quorate/config')
   await requireConfig(folder)
   const lock = await lockDataFolder(folder)
   try {

@@ -1,9 +1,7 @@
 /** Turns the options of a node that set a key of the configuration into values of that key's variable. Called by `daemon-command.ts`. */
 
 import { hkdfSync } from 'node:crypto'
-import type { Environment } from '../config/environment.ts'
-import type { ConfigFlag } from '../config/load.ts'
-import { defaultDomains } from '../config/sections/api.ts'
+import { type ConfigFlag, defaultDomains, type Environment } from '@quorate/config'
 import { portOf, wideAreaAddress } from './address-options.ts'
 import type { GivenOptions } from './given-options.ts'
 import { autoJoinFlags, joinListValue } from './join-flags.ts'

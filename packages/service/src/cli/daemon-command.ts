@@ -3,12 +3,9 @@
  * `main.ts` loads this file only for these commands.
  */
 
-import { peerIdOf } from '../config/addresses/peer-address.ts'
-import type { RunDaemonOptions } from '../config/daemon-options.ts'
-import type { Environment } from '../config/environment.ts'
-import type { ConfigFlag } from '../config/load.ts'
-import { configFolder } from '../data-folder/paths.ts'
-import { parseLogLevels } from '../telemetry/levels.ts'
+import { type ConfigFlag, type Environment, peerIdOf, type RunDaemonOptions } from '@quorate/config'
+import { configFolder } from '../node/data-folder/paths.ts'
+import { parseLogLevels } from '../node/telemetry/levels.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
 import { configFlags } from './config-flags.ts'
 import type { CommandLine } from './daemon-words.ts'

@@ -1,6 +1,6 @@
-/** `quorate-service init [source-url]`. Called by `main.ts`. `data-folder/init.ts` creates the folder. */
+/** `quorate-service init [source-url]`. Called by `main.ts`. `node/data-folder/init.ts` creates the folder. */
 
-import type { InitOptions } from '../data-folder/init.ts'
+import type { InitOptions } from '../node/data-folder/init.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 export interface InitArguments {
@@ -30,7 +30,7 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     return 1
   }
   // Loaded only here, because the key functions of libp2p would slow down commands such as `version`.
-  const { initFolder } = await import('../data-folder/init.ts')
+  const { initFolder } = await import('../node/data-folder/init.ts')
   using questions = new Questions(io)
   const options: InitOptions = {
     folder: init.folder,

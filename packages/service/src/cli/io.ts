@@ -5,7 +5,7 @@
 
 import { createInterface, type Interface } from 'node:readline'
 import { Writable } from 'node:stream'
-import type { Environment } from '../config/environment.ts'
+import type { Environment } from '@quorate/config'
 
 export interface CommandIo {
   readonly env: Environment

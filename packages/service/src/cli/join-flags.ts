@@ -1,7 +1,6 @@
 /** Reads the options for joining whose values are not plain texts. Called by `config-flags.ts`. */
 
-import { joinListText } from '../config/addresses/join-lookup.ts'
-import type { ConfigFlag } from '../config/load.ts'
+import { type ConfigFlag, joinListText } from '@quorate/config'
 
 /** The value of the variable for a repeated `--join` or `--retry-join`. Empty if the option has no value. */
 export const joinListValue = (value: unknown): string =>

@@ -7,10 +7,10 @@
  */
 
 import { escapeBidi } from '@quorate/base/escape-bidi'
+import type { RunDaemonOptions } from '@quorate/config'
 import yargs, { type Argv } from 'yargs'
-import type { RunDaemonOptions } from '../config/daemon-options.ts'
-import { configFolder } from '../data-folder/paths.ts'
-import { packageVersion } from '../version.ts'
+import { configFolder } from '../node/data-folder/paths.ts'
+import { packageVersion } from '../node/version.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import type { CommandIo } from './io.ts'

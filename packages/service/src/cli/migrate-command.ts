@@ -6,19 +6,25 @@ import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import type { QuorateClient } from '@quorate/client'
 import type { Pin } from '@quorate/client/api'
+import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from '../features/move-in/ipfs-cluster/new-folder.ts'
+import { type OldFolder, peerIds, readOldFolder } from '../features/move-in/ipfs-cluster/old-folder.ts'
+import {
+  comparePinsets,
+  connectToOldPeer,
+  listPeers,
+  listPins,
+  PinSurvey
+} from '../features/move-in/ipfs-cluster/old-peer.ts'
+import { describeNextSteps, describePlan, type Plan } from '../features/move-in/ipfs-cluster/plan-text.ts'
+import { chooseRoles } from '../features/move-in/ipfs-cluster/roles.ts'
 import {
   awaitedPeers,
   labelOf,
   type MigrationRecord,
   migrationLayout,
   readMigration
-} from '../data-folder/migration-file.ts'
-import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../data-folder/paths.ts'
-import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from '../move-in/ipfs-cluster/new-folder.ts'
-import { type OldFolder, peerIds, readOldFolder } from '../move-in/ipfs-cluster/old-folder.ts'
-import { comparePinsets, connectToOldPeer, listPeers, listPins, PinSurvey } from '../move-in/ipfs-cluster/old-peer.ts'
-import { describeNextSteps, describePlan, type Plan } from '../move-in/ipfs-cluster/plan-text.ts'
-import { chooseRoles } from '../move-in/ipfs-cluster/roles.ts'
+} from '../node/data-folder/migration-file.ts'
+import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../node/data-folder/paths.ts'
 import { readPins } from '../state/pin-json.ts'
 import { type CommandIo, Questions } from './io.ts'
 

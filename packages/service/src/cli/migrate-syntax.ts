@@ -1,7 +1,7 @@
 /** The commands and options of `quorate-service migrate`. Called by `main.ts`. */
 
 import type { Argv } from 'yargs'
-import { configFolder, namedFolder } from '../data-folder/paths.ts'
+import { configFolder, namedFolder } from '../node/data-folder/paths.ts'
 import type { CommandIo } from './io.ts'
 import { flagOption as flag, last, list, textOption as text } from './values.ts'
 

@@ -1,11 +1,11 @@
 /**
  * `quorate-service recover`: prints what a recovery from this peer keeps and loses, asks for confirmation, and runs it
- * (`bootstrap/recover.ts`). With `--dry-run` it only prints the log position, so that the operator can choose the peer with the latest data.
+ * (`cluster/bootstrap/recover.ts`). With `--dry-run` it only prints the log position, so that the operator can choose the peer with the latest data.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { FolderPosition, RecoverFolder } from '../bootstrap/recover.ts'
-import { StartError } from '../errors.ts'
+import { StartError } from '@quorate/config/errors'
+import type { FolderPosition, RecoverFolder } from '../cluster/bootstrap/recover.ts'
 import { withLockedFolder } from './command-config.ts'
 import type { CommandIo } from './io.ts'
 
@@ -20,8 +20,8 @@ export interface RecoverArguments {
 
 /** @returns the exit code: 0 after a recovery or a dry run, 1 if the user declined */
 export async function runRecover(init: RecoverArguments, io: CommandIo): Promise<number> {
-  const { loadIdentity } = await import('../data-folder/identity.ts')
-  const { examine, finish, isCutShort, recover } = await import('../bootstrap/recover.ts')
+  const { loadIdentity } = await import('../node/data-folder/identity.ts')
+  const { examine, finish, isCutShort, recover } = await import('../cluster/bootstrap/recover.ts')
   return await withLockedFolder(init.folder, io, async (config, questions) => {
     const id = (await loadIdentity(init.folder, io.env)).peerId.toString()
     const { dataFolder, backupsRotate } = config.consensus.raft

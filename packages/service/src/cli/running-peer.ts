@@ -7,10 +7,9 @@
 
 import { errorMessage } from '@quorate/base'
 import { ApiError, type ClientOptions, createClient } from '@quorate/client'
-import type { Environment } from '../config/environment.ts'
-import type { ServiceConfig } from '../config/schema.ts'
-import { loadIdentity } from '../data-folder/identity.ts'
-import { readLastStart, restApiOf } from '../data-folder/last-start.ts'
+import type { Environment, ServiceConfig } from '@quorate/config'
+import { loadIdentity } from '../node/data-folder/identity.ts'
+import { readLastStart, restApiOf } from '../node/data-folder/last-start.ts'
 
 const ID_TIMEOUT_MS = 30_000
 

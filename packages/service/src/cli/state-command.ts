@@ -7,9 +7,9 @@ import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
-import type { ServiceConfig } from '../config/schema.ts'
-import { folderLayout } from '../data-folder/paths.ts'
-import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
+import type { ServiceConfig } from '@quorate/config'
+import { folderLayout } from '../node/data-folder/paths.ts'
+import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
 import { loadCommandConfig, lockUnlessRunning, withLockedFolder } from './command-config.ts'
 import type { CommandIo } from './io.ts'
 
@@ -68,7 +68,7 @@ async function exportRunning(
   const replaced = await ifKnown(Array.fromAsync(client.replacements()))
   if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
-  const { readLine } = await import('../api/backup/saved-pins.ts')
+  const { readLine } = await import('../features/backups/saved-pins.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
     const pinset = await client.backup.pinset()
     await using _open = { [Symbol.asyncDispose]: () => pinset.close() }
@@ -109,7 +109,7 @@ async function exportStopped(
   withoutOwners: boolean
 ): Promise<number> {
   const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
-  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
+  const { refuseNewerStores } = await import('../agent/migrations/stored-versions.ts')
   await refuseNewerStores(config)
   const { dataFolder, backupsRotate } = config.consensus.raft
   const { imports } = folderLayout(config.folder)
@@ -118,8 +118,8 @@ async function exportStopped(
     return await write(stagedPins(imports))
   }
   if (await isIpfsClusterRaft(dataFolder)) return await exportIpfsCluster(dataFolder, io, write)
-  const { loadIdentity } = await import('../data-folder/identity.ts')
-  const { isCutShort, openStoredPinset } = await import('../bootstrap/recover.ts')
+  const { loadIdentity } = await import('../node/data-folder/identity.ts')
+  const { isCutShort, openStoredPinset } = await import('../cluster/bootstrap/recover.ts')
   if (await isCutShort(config.folder))
     throw new Error('Cannot export the pins: an earlier `recover` was cut short. Run it again to finish it')
   const id = (await loadIdentity(config.folder, io.env)).peerId.toString()
@@ -238,8 +238,8 @@ export interface ImportArguments {
 export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
-  const { refuseForeignRaft } = await import('../data-folder/raft-folder.ts')
-  const { readClientFile } = await import('../data-folder/client-file.ts')
+  const { refuseForeignRaft } = await import('../node/data-folder/raft-folder.ts')
+  const { readClientFile } = await import('../node/data-folder/client-file.ts')
   const { stagePins } = await import('../state/imported-pins.ts')
   const { readPins } = await import('../state/pin-json.ts')
   return await withLockedFolder(init.folder, io, async (config, questions) => {
@@ -296,8 +296,8 @@ async function* changed(
 
 /** @returns the exit code: always 0, also if the user declined */
 export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<number> {
-  const { backUpData } = await import('../bootstrap/back-up-data.ts')
-  const { removeMembership } = await import('../data-folder/group-file.ts')
+  const { backUpData } = await import('../cluster/bootstrap/back-up-data.ts')
+  const { removeMembership } = await import('../node/data-folder/group-file.ts')
   return await withLockedFolder(folder, io, async (config, questions) => {
     const what =
       'This peer will forget the pins, the names, the denied content and the members of its cluster. A backup is kept.'
@@ -311,7 +311,7 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
         'The peer begins with an empty pinset: alone, or with --bootstrap in the cluster of another peer. ' +
         'If it is still a member of its old cluster, it returns there.\n'
     )
-    const { saveKeysOfBackup } = await import('../bootstrap/old-names.ts')
+    const { saveKeysOfBackup } = await import('../cluster/bootstrap/old-names.ts')
     const aboutKeys = backup === undefined ? undefined : await saveKeysOfBackup(backup)
     if (aboutKeys !== undefined) io.err(`${aboutKeys}\n`)
     return 0
@@ -320,5 +320,5 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
 
 /** The version of the format in which this release stores the pinset. */
 export async function stateVersion(): Promise<number> {
-  return (await import('../data-folder/formats.ts')).storeFormats.state.version
+  return (await import('../node/data-folder/formats.ts')).storeFormats.state.version
 }

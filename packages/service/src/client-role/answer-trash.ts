@@ -1,9 +1,9 @@
 /** The server's side of `remote-trash.ts`. Registered by `answer-clients.ts`. */
 
+import type { Trash, TrashEntry } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
-import type { Trash, TrashEntry } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
 import { encodePin } from '../state/pin-codec.ts'
 import { encodeEntry } from '../state/removed-pin.ts'

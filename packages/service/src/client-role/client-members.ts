@@ -4,8 +4,8 @@
  */
 
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
-import type { Rights, RightsSource } from '../access/trust.ts'
-import type { Member, Members } from '../ports.ts'
+import type { Member, Members } from '@quorate/ports'
+import type { Rights, RightsSource } from '../cluster/access/trust.ts'
 
 /** A member, and the addresses of its IPFS node. */
 export interface FollowedMember extends Member {

@@ -1,11 +1,11 @@
 /**
  * Follows all changes of the pinset on a client, through a stream from its server. If the server fails, the next one continues after the last log
- * index. Used by `events/event-hub.ts` while somebody reads the events of this client.
+ * index. Used by `api/events/event-hub.ts` while somebody reads the events of this client.
  */
 
 import { pause } from '@quorate/base'
-import type { FollowPins } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
+import type { FollowPins } from '@quorate/ports'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
 import { publishChange } from './follower.ts'
 import type { ServerLink } from './server-link.ts'
 

@@ -6,8 +6,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, type Logger, type Startable, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { SERVICES_METRIC } from '../monitor/informers/services.ts'
-import type { ClusterHealth } from '../ports.ts'
+import type { ClusterHealth } from '@quorate/ports'
+import { SERVICES_METRIC } from '../cluster/monitor/informers/services.ts'
 
 const INTERVAL_MS = 30_000
 /** While services are looked up. */

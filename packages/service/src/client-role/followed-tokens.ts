@@ -4,10 +4,10 @@
  */
 
 import { type AbortOptions, pause } from '@quorate/base'
-import { clusterTokens } from '../access/cluster-tokens.ts'
-import type { AccessTokens, StoredToken } from '../ports.ts'
-import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
-import { decodeTokenRecord, encodeTokenRecord, isLimited } from '../state/access-token.ts'
+import { type AccessTokens, isLimited, type StoredToken } from '@quorate/ports'
+import { clusterTokens } from '../cluster/access/cluster-tokens.ts'
+import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { type TokenChange, TokenTable } from '../state/token-table.ts'
 import type { ServerLink } from './server-link.ts'
 

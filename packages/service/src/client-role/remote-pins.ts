@@ -18,23 +18,23 @@ import {
   pinClaimsCodec,
   type Replacement
 } from '@quorate/client/api'
+import {
+  type ClaimOptions,
+  clusterClock,
+  type PinCall,
+  type PinRecord,
+  type PinRecordReader,
+  type Pins,
+  type PinsetListener,
+  type PinsetRequest,
+  type ReadConsistency,
+  type RemovalOptions
+} from '@quorate/ports'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
-import { clusterClock } from '../cluster-clock.ts'
-import type { WriteSession } from '../consensus/write-session.ts'
-import type {
-  ClaimOptions,
-  PinCall,
-  PinRecord,
-  PinRecordReader,
-  Pins,
-  PinsetListener,
-  PinsetRequest,
-  ReadConsistency,
-  RemovalOptions
-} from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
+import type { WriteSession } from '../cluster/consensus/write-session.ts'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
+import { MAX_PINS_AT_ONCE } from '../cluster/rpc/schemas.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { UPLOAD } from '../state/claims.ts'
 import { decodePin, readPinKey } from '../state/pin-codec.ts'

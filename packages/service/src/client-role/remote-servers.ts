@@ -1,6 +1,6 @@
 import type { PeerIdString } from '@quorate/client/api'
-import type { PeersApi, Servers } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
+import type { PeersApi, Servers } from '@quorate/ports'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { ServerLink, Terms } from './server-link.ts'
 
 /** Garbage is collected first, and the IPFS nodes read every pin before that. */

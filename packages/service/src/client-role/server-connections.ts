@@ -1,8 +1,8 @@
 /** Keeps a client connected to all servers, and tells when they or their addresses change. Used by `agent/client/parts.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServerAddresses } from '../members/pool.ts'
-import type { AddressBook } from '../network/address-book.ts'
+import type { ServerAddresses } from '../cluster/members/pool.ts'
+import type { AddressBook } from '../cluster/network/address-book.ts'
 
 export class ServerConnections {
   readonly #addressBook: Pick<AddressBook, 'keepConnected'>

@@ -12,9 +12,9 @@ import {
   errorCodes,
   type PeerIdString
 } from '@quorate/client/api'
-import { nameOfPeer } from '../peer-names.ts'
-import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { nameOfPeer } from '../cluster/peer-names.ts'
+import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 
 /** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
 const FIND_SERVER_MS = 10_000

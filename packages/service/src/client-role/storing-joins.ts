@@ -1,8 +1,8 @@
 /** Decides what the join of a member that only stores writes into the log. It chooses neither the size nor the rate of these entries. Used by `answer-clients.ts`. */
 
 import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
-import { withPeerId } from '../network/address-book.ts'
-import { nameOfPeer } from '../peer-names.ts'
+import { withPeerId } from '../cluster/network/address-book.ts'
+import { nameOfPeer } from '../cluster/peer-names.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 
 const MAX_ADDRESSES = 16

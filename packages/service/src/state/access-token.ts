@@ -1,6 +1,6 @@
 /**
  * Access tokens: their text, and the record that the cluster stores. The record has a hash of the text and not the text, so nobody can use what a peer or
- * a backup contains. `ops.ts` puts records into the log, and `http/authenticate.ts` checks tokens.
+ * a backup contains. `ops.ts` puts records into the log, and `http/src/authenticate.ts` checks tokens.
  *
  * A text is `quorate_<id>_<secret>`. The secret has 256 random bits, so a fast hash is enough, and guesses are hopeless. The secret of an upload URL has the
  * same form, so whatever hides tokens also hides it.
@@ -9,40 +9,28 @@
  * matches no text.
  */
 
-import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
 import { accessRoles, BadRequestError, parseOwnerName } from '@quorate/client/api'
-import type { StoredToken, TokenRequest } from '../ports.ts'
-import { MAX_LABEL_CHARACTERS } from './stored-name.ts'
+import {
+  hashToken,
+  isLimited,
+  MAX_LABEL_CHARACTERS,
+  type StoredToken,
+  type TokenLimits,
+  type TokenRequest
+} from '@quorate/ports'
 
-/** Far above what a cluster needs. Limits the memory that tokens use on all peers. */
+/** Far above what a cluster needs. TokenLimits the memory that tokens use on all peers. */
 export const MAX_TOKENS = 1000
 /** Of tokens without limits, of those with an owner or names, and of upload URLs. Part of the rules of the log. */
 export const tokenLimits = { plain: MAX_TOKENS, limited: 30_000, uploads: 50_000 } as const
 const MAX_LABELS = 32
 const MAX_NAME_CHARACTERS = 128
 const HASH_BYTES = 32
-const TEXT = /^quorate_([0-9a-f]{12})_[A-Za-z0-9_-]{43}$/
-
-/** The ID of a token; undefined if the text has not the form of one. */
-export const idOfToken = (text: string): string | undefined => TEXT.exec(text)?.[1]
-
-type Limits = Pick<StoredToken, 'owner' | 'names' | 'upload'>
-
-export const isLimited = ({ owner, names, upload }: Limits): boolean => (owner ?? names ?? upload) !== undefined
-
-function hashOf(text: string, limits: Limits): Buffer {
-  const hash = createHash('sha256')
-  if (isLimited(limits)) hash.update(JSON.stringify([limits.owner, limits.names, limits.upload !== undefined]))
-  return hash.update(text).digest()
-}
-
-/** Whether the record is that of the token. The duration reveals nothing about the secret. */
-export const isTokenOf = (text: string, record: StoredToken): boolean =>
-  timingSafeEqual(hashOf(text, record), record.hash)
 
 /** @throws {BadRequestError} */
-function checkLimits({ role, owner, names, upload }: Limits & Pick<StoredToken, 'role'>): void {
+function checkLimits({ role, owner, names, upload }: TokenLimits & Pick<StoredToken, 'role'>): void {
   if (role === 'admin' && (owner ?? names ?? upload) !== undefined)
     throw new BadRequestError('a token for an owner or for some names cannot have the role admin')
   if (owner !== undefined) parseOwnerName(owner)
@@ -65,7 +53,7 @@ export function createToken(request: TokenRequest, nowMs: number): { text: strin
     throw new BadRequestError(`a token cannot expire in the past, at ${new Date(expireAtMs).toISOString()}`)
   const id = randomBytes(6).toString('hex')
   const text = `quorate_${id}_${randomBytes(32).toString('base64url')}`
-  return { text, record: { id, name, role, createdMs: nowMs, expireAtMs, ...limits, hash: hashOf(text, limits) } }
+  return { text, record: { id, name, role, createdMs: nowMs, expireAtMs, ...limits, hash: hashToken(text, limits) } }
 }
 
 export function encodeTokenRecord(record: StoredToken): Uint8Array {
@@ -109,7 +97,7 @@ export function decodeTokenRecord(bytes: Uint8Array): StoredToken {
   return record
 }
 
-function readLimits(reader: ByteReader): Limits {
+function readLimits(reader: ByteReader): TokenLimits {
   const owner = reader.string()
   const names = Array.from({ length: reader.count(1) }, () => reader.string())
   const upload = reader.remaining > 0 && { maxBytes: reader.varint(), issuer: reader.string() || undefined }

@@ -3,7 +3,7 @@
  * publishes after each written batch. The tracker and remote readers follow.
  */
 
-import type { PinsetChange, PinsetListener } from '../ports.ts'
+import type { PinsetChange, PinsetListener } from '@quorate/ports'
 import { approximateBytes, RecentList, type Sized } from './recent-list.ts'
 
 /** Limits of the changes that are kept in memory. One of an ordinary pin has 500 to 1,000 bytes. */

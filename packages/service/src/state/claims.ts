@@ -6,7 +6,7 @@
  */
 
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
-import type { Claim, Holder } from '../ports.ts'
+import type { Claim, Holder } from '@quorate/ports'
 import { withoutMarks } from './marks.ts'
 import { isPart, keepsAllOf } from './removed-pin.ts'
 

@@ -8,7 +8,7 @@ import { checkFactors } from './replication-factors.ts'
 
 type Members = Readonly<Record<string, unknown>>
 
-/** The `type` in the line of an owner's pin (`api/backup/saved-pins.ts`). */
+/** The `type` in the line of an owner's pin (`features/backups/saved-pins.ts`). */
 export const OWNER_PIN = 'owner-pin'
 
 /** @throws {Error} that names the invalid fields and their values */

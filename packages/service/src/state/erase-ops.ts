@@ -7,7 +7,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { Holder } from '../ports.ts'
+import type { Holder } from '@quorate/ports'
 import { cidFromBytes, cidToBytes } from './pin-codec.ts'
 import { ERASED_PREFIX } from './state-store.ts'
 import { readHolder } from './stored-claims.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { Pin } from '@quorate/client/api'
-import { clusterClock } from '../cluster-clock.ts'
+import { clusterClock } from '@quorate/ports'
 
 /** On a version or a follow. */
 export const MANAGED_BY = 'managed-by-quorate'

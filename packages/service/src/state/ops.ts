@@ -9,8 +9,8 @@
 
 import { ByteWriter } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
+import type { Holder, Removal, StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
-import type { Holder, Removal, StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
 import { type EraseOperation, writeEraseOperation } from './erase-ops.ts'
 import type { Refused } from './op-results.ts'
@@ -119,7 +119,7 @@ export type Operation =
   | { readonly kind: 'session-open' }
 
 /**
- * Every peer begins a new digest at this command (`consensus/digest-reset.ts`). It changes nothing else, because no peer has this ID. It needs no feature
+ * Every peer begins a new digest at this command (`cluster/consensus/digest-reset.ts`). It changes nothing else, because no peer has this ID. It needs no feature
  * level, because every release can read it.
  */
 export const DIGEST_RESET = { kind: 'peer-forget', peerId: 'digest-reset' } as const satisfies Operation

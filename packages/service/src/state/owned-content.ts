@@ -6,7 +6,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, Pin, PinMode } from '@quorate/client/api'
-import type { Claim, Holder, OwnedPin, TrashEntry } from '../ports.ts'
+import type { Claim, Holder, OwnedPin, TrashEntry } from '@quorate/ports'
 import { merge, ownerHolder, ownerOf, successorOf } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder, OwnedPin, Removal } from '../ports.ts'
+import { type Claim, type Holder, type OwnedPin, ownerIn, type Removal } from '@quorate/ports'
 import { merge, ownerHolder, successorOf, supersededHolder } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { unmanaged } from './marks.ts'
@@ -33,7 +33,6 @@ import { cidFromBytes, encodePin } from './pin-codec.ts'
 import type { BatchAccess } from './pin-writes.ts'
 import { keepsAllOf } from './removed-pin.ts'
 import { OWNER_PREFIX, type StoreWrite } from './state-store.ts'
-import { ownerIn } from './stored-name.ts'
 import {
   encodeOwner,
   excessOf,

@@ -2,7 +2,7 @@
 
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { OwnedChange, OwnedPin, PageOptions, PinsetChange } from '../ports.ts'
+import type { OwnedChange, OwnedPin, PageOptions, PinsetChange } from '@quorate/ports'
 import { scanPages } from './level-store.ts'
 import {
   decodeOwned,

@@ -8,8 +8,8 @@
 
 import { crc32 } from 'node:zlib'
 import type { PeerIdString } from '@quorate/client/api'
+import { ownerIn, type StoredToken } from '@quorate/ports'
 import type { SessionTable } from '@quorate/raft'
-import type { StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
 import { DenialWrites } from './denial-writes.ts'
 import { performErase } from './erase-writes.ts'
@@ -31,7 +31,7 @@ import {
   type Totals
 } from './state-store.ts'
 import type { StoredDenials } from './stored-denial.ts'
-import { encodeName, type NameOperation, nextName, ownerIn, type StoredNames, withoutKey } from './stored-name.ts'
+import { encodeName, type NameOperation, nextName, type StoredNames, withoutKey } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
 import { addToken, spendUpload, type TokenTable } from './token-table.ts'
 

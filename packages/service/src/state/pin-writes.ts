@@ -6,7 +6,7 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder, PinsetChange, Removal } from '../ports.ts'
+import type { Claim, Holder, PinsetChange, Removal } from '@quorate/ports'
 import {
   type ClaimedPin,
   claimOf,

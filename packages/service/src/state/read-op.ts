@@ -2,8 +2,8 @@
 
 import { ByteReader, MalformedError } from '@quorate/base'
 import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin } from '@quorate/client/api'
+import type { StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
-import type { StoredToken } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import { isOfOwner, ownerOf } from './claims.ts'
 import { type EraseOperation, readEraseOperation } from './erase-ops.ts'

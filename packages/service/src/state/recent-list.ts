@@ -1,5 +1,5 @@
 /**
- * The latest items of a list, up to a number and a total size. `change-feed.ts` and `events/event-log.ts` keep pins in it, whose names and metadata
+ * The latest items of a list, up to a number and a total size. `change-feed.ts` and `api/events/event-log.ts` keep pins in it, whose names and metadata
  * can be large.
  */
 

@@ -7,7 +7,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import type { Removal, TrashEntry } from '../ports.ts'
+import type { Removal, TrashEntry } from '@quorate/ports'
 import { decodePin } from './pin-codec.ts'
 
 const ENTRY_VERSION = 1

@@ -1,7 +1,7 @@
 /** Applies the commands that change the versions of a name or a follow (`series.ts`), and the claims that follow from them. `pin-writes.ts` calls it. */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder } from '../ports.ts'
+import type { Claim, Holder } from '@quorate/ports'
 import { type ClaimedPin, claimOf, handedOver, isOfOperators, isOfOwner } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { isManaged } from './marks.ts'

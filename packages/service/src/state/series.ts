@@ -8,11 +8,11 @@
 import { hash } from 'node:crypto'
 import { type ByteReader, type ByteWriter, errorMessage, MalformedError } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
+import { type Holder, ownerIn } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
-import type { Holder } from '../ports.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
-import { decodeName, encodeName, ownerIn, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
+import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
 
 export interface Series {
   /** The key of a name of the cluster, or the canonical `/ipns/…` path that is followed. That of an owner begins with `<owner>/`. */

@@ -15,13 +15,13 @@
 
 import { setImmediate as turn } from 'node:timers/promises'
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import { storeFormats } from '../data-folder/formats.ts'
+import { storeFormats } from '../node/data-folder/formats.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import type { Totals } from './state-store.ts'
 
 const MAGIC = Buffer.from('QSNP')
 const SNAPSHOT_VERSION = storeFormats.snapshots.version
-/** The same layout, but the digest cannot be used (`consensus/digest-reset.ts`). */
+/** The same layout, but the digest cannot be used (`cluster/consensus/digest-reset.ts`). */
 const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
 const RECORD = {
   end: 0,

@@ -29,7 +29,7 @@ import { readdir } from 'node:fs/promises'
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
-import { refuseNewerVersion, storeFormats } from '../data-folder/formats.ts'
+import { refuseNewerVersion, storeFormats } from '../node/data-folder/formats.ts'
 import {
   beginBatch,
   type LevelSnapshot,
@@ -61,7 +61,7 @@ const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'
 /** The version of the databases and records in this folder. */
 const FORMAT_VERSION = storeFormats.state.version
-/** The version of a state whose digest cannot be used. It stays until the digest begins again (`consensus/digest-reset.ts`). */
+/** The version of a state whose digest cannot be used. It stays until the digest begins again (`cluster/consensus/digest-reset.ts`). */
 const VERSION_WITHOUT_DIGEST = storeFormats.state.predecessors[0].version
 
 /** After this many batches, the state is synced automatically, so that the check at the next start is short. */

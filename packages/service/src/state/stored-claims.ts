@@ -15,7 +15,7 @@
 
 import { ByteReader, ByteWriter, MalformedError, orUndefined } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import type { Claim, Holder } from '../ports.ts'
+import { type Claim, type Holder, ownerIn } from '@quorate/ports'
 import {
   bare,
   type ClaimedPin,
@@ -35,7 +35,6 @@ import {
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'
-import { ownerIn } from './stored-name.ts'
 
 const WITH_CLAIMS = 2
 const WITH_SUPERSEDED = 3

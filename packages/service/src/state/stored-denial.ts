@@ -2,7 +2,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
-import type { DenialRequest, DeniedBlock } from '../ports.ts'
+import type { DenialRequest, DeniedBlock } from '@quorate/ports'
 import { cidFromBytes, cidToBytes } from './pin-codec.ts'
 import { MAX_BY_LENGTH } from './removed-pin.ts'
 

@@ -5,17 +5,12 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { NameValue, PeerIdString } from '@quorate/client/api'
-import type { KeyType } from '../ports.ts'
+import { type KeyType, MAX_LABEL_CHARACTERS, MAX_RECORD_BYTES, ownerIn } from '@quorate/ports'
 
 /** Limits the memory that names use on all peers. */
 export const MAX_NAMES = 1000
 /** Of these, for one owner and for all owners together. The rest is kept for the operators. */
 export const MAX_OWNER_NAMES = { each: 20, all: 800 } as const
-export const MAX_LABEL_CHARACTERS = 128
-/** The limit of the IPNS specification. */
-export const MAX_RECORD_BYTES = 10 * 1024
-/** The limits for all but admins. A record cannot be recalled. With longer times, its value would stay in the caches of others after an admin has replaced it. */
-export const LONGEST_MS = { ttl: 3_600_000, lifetime: 7 * 24 * 3_600_000 } as const
 /** An RSA key of 8192 bits has about 4,700. */
 const MAX_KEY_BYTES = 8 * 1024
 const RECORD_VERSION = 1
@@ -53,17 +48,6 @@ export type NameOperation =
   | { readonly kind: 'name-remove'; readonly id: PeerIdString }
 
 export type NameErrorCode = 'NAME_EXISTS' | 'NAME_NOT_FOUND' | 'NAME_CHANGED' | 'TOO_MANY_NAMES'
-
-/** The owner in a label, or in the ID of a series. Both begin with `<owner>/`, unless they are the operators'. */
-export function ownerIn(text: string): string | undefined {
-  const end = text.indexOf('/')
-  return end > 0 ? text.slice(0, end) : undefined
-}
-
-export const withOwner = (owner: string | undefined, text: string): string =>
-  owner === undefined ? text : `${owner}/${text}`
-
-export const withoutOwner = (text: string): string => text.slice((ownerIn(text)?.length ?? -1) + 1)
 
 export const withoutKey = (name: StoredName): StoredName => ({ ...name, key: new Uint8Array(0) })
 

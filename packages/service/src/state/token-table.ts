@@ -6,8 +6,8 @@
  */
 
 import { crc32 } from 'node:zlib'
-import type { StoredToken } from '../ports.ts'
-import { isLimited, tokenLimits } from './access-token.ts'
+import { isLimited, type StoredToken } from '@quorate/ports'
+import { tokenLimits } from './access-token.ts'
 import type { OpErrorCode } from './ops.ts'
 
 const PARTS = 256

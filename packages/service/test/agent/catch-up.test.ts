@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { stateCaughtUp } from '../../src/agent/server/catch-up.ts'
-import { hang, named } from '../consensus/fakes.ts'
+import { hang, named } from '../cluster/consensus/fakes.ts'
 
 describe('a state that is being rebuilt', () => {
   it('is waited for while no leader answers', async () => {

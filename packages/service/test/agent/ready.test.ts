@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Readiness } from '../../src/agent/server/readiness.ts'
-import { FakeRaft, hang, named, silent, turn } from '../consensus/fakes.ts'
+import { FakeRaft, hang, named, silent, turn } from '../cluster/consensus/fakes.ts'
 
 function setUp(timeoutMs?: number, logger = silent, isOlderCopy = false) {
   const raft = new FakeRaft('a', { voters: ['a', 'b', 'c'] })

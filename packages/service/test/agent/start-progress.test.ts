@@ -5,10 +5,10 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { describe, it } from 'node:test'
 import type { PeerInfo } from '@quorate/client/api'
+import type { HttpAgent } from '@quorate/ports'
 import { currentParts } from '../../src/agent/listeners/current-parts.ts'
 import { type ServedRole, StartProgress } from '../../src/agent/listeners/start-progress.ts'
-import type { HttpAgent } from '../../src/datacenters/http-datacenters.ts'
-import { CurrentList } from '../../src/takedown/current-list.ts'
+import { CurrentList } from '../../src/features/takedown/deny/current-list.ts'
 
 function setUp(waitingFor = '') {
   const closing = new AbortController()

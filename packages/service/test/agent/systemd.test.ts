@@ -3,8 +3,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
+import { temporaryFolder } from '../../../config/test/temporary-folder.ts'
 import { notifySystemd } from '../../src/agent/process/systemd.ts'
-import { temporaryFolder } from '../config/temporary-folder.ts'
 
 describe('the messages to systemd', { timeout: 20_000 }, () => {
   it('are not sent without its socket', () => {

@@ -4,13 +4,6 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { defaultPinOptions, type Pin, type PinOptions } from '@quorate/client/api'
-import { clusterTokens } from '../../src/access/cluster-tokens.ts'
-import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
-import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
-import { defaultDocument } from '../../src/config/document.ts'
-import { readDocument } from '../../src/config/load.ts'
-import { objectAt } from '../../src/config/schema.ts'
-import { createMetricStore } from '../../src/monitor/metric-store.ts'
 import type {
   BackupState,
   ClusterPeer,
@@ -22,13 +15,20 @@ import type {
   ServerSearch,
   Servers,
   Trash
-} from '../../src/ports.ts'
-import { SwarmKeeper } from '../../src/swarm/swarm-keeper.ts'
-import { ipfsClusterSecret } from '../config/ipfs-cluster-folder.ts'
-import { temporaryFolder } from '../config/temporary-folder.ts'
-import { FakeRpc, silent } from '../consensus/fakes.ts'
-import { staticMembers } from '../members/static-members.ts'
-import { FakeIpfs, FakePinset } from '../tracker/fakes.ts'
+} from '@quorate/ports'
+import { defaultDocument } from '../../../config/src/document.ts'
+import { readDocument } from '../../../config/src/load.ts'
+import { objectAt } from '../../../config/src/schema.ts'
+import { ipfsClusterSecret } from '../../../config/test/ipfs-cluster-folder.ts'
+import { temporaryFolder } from '../../../config/test/temporary-folder.ts'
+import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
+import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
+import { clusterTokens } from '../../src/cluster/access/cluster-tokens.ts'
+import { createMetricStore } from '../../src/cluster/monitor/metric-store.ts'
+import { SwarmKeeper } from '../../src/cluster/swarm/swarm-keeper.ts'
+import { FakeRpc, silent } from '../cluster/consensus/fakes.ts'
+import { staticMembers } from '../cluster/members/static-members.ts'
+import { FakeIpfs, FakePinset } from '../pins/tracker/fakes.ts'
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it } from 'node:test'
+import type { RunDaemonOptions } from '../../../config/src/daemon-options.ts'
 import { main } from '../../src/cli/main.ts'
-import type { RunDaemonOptions } from '../../src/config/daemon-options.ts'
 
 async function run(args: readonly string[]): Promise<{ text: string; options: RunDaemonOptions | undefined }> {
   let text = ''

@@ -7,9 +7,9 @@ import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import type { RunDaemonOptions } from '../../../config/src/daemon-options.ts'
 import { main } from '../../src/cli/main.ts'
-import type { RunDaemonOptions } from '../../src/config/daemon-options.ts'
-import { writeClientFile } from '../../src/data-folder/client-file.ts'
+import { writeClientFile } from '../../src/node/data-folder/client-file.ts'
 
 const id = '12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust'
 
@@ -405,7 +405,7 @@ describe('recover', () => {
   it('does not work in the folder of a daemon that runs', async (context) => {
     const folder = await temporaryFolder(context)
     await run(['-c', folder, 'init'])
-    const { lockFolder } = await import('../../src/data-folder/folder-lock.ts')
+    const { lockFolder } = await import('../../src/node/data-folder/folder-lock.ts')
     const lock = lockFolder(folder)
     try {
       const { code, err } = await run(['-c', folder, 'recover', '--dry-run'])

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import type { ClusterHealth } from '@quorate/ports'
 import { FollowedServices } from '../../src/client-role/followed-services.ts'
-import type { ClusterHealth } from '../../src/ports.ts'
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 const reportOf = (value: string) =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Logger } from '@quorate/base'
 import { ServerLink } from '../../src/client-role/server-link.ts'
-import { FakeRpc, silent } from '../consensus/fakes.ts'
+import { FakeRpc, silent } from '../cluster/consensus/fakes.ts'
 
 it('the log names a server that does not answer once, and again when it fails after an answer', async () => {
   const logged: unknown[] = []

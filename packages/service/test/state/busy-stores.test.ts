@@ -5,8 +5,8 @@ import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { OperationStore } from '../../src/pins/tracker/operation-store.ts'
 import { PIN_PREFIX, StateStore } from '../../src/state/state-store.ts'
-import { OperationStore } from '../../src/tracker/operation-store.ts'
 
 interface Store {
   has(ids: readonly string[]): Promise<boolean[]>

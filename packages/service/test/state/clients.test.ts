@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
+import { concerns } from '../../src/pins/tracker/decide.ts'
 import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { encodePin, readPinHead } from '../../src/state/pin-codec.ts'
 import { openPinsetState } from '../../src/state/pinset-state.ts'
-import { concerns } from '../../src/tracker/decide.ts'
 import { temporaryFolder, testPin } from './fixtures.ts'
 
 const record = { peerId: 'client', peername: 'c', addresses: ['/ip4/127.0.0.1/tcp/1'] }

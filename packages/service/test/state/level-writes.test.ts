@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { Logger } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
-import { readRegistered } from '../../src/discovery/catalog/registered-file.ts'
+import { readRegistered } from '../../../discovery/src/catalog/registered-file.ts'
 import { openLevelStore, readKey } from '../../src/state/level-store.ts'
 
 const silent = { error: () => undefined } as unknown as Logger
@@ -68,7 +68,7 @@ describe('too few file descriptors', () => {
     const file = join(folder, 'services.json')
     await writeFile(file, '{"services":[],"checks":[]}')
     const errors = sweepDescriptors(
-      `import { readRegistered } from ${sourceOf('discovery/catalog/registered-file.ts')}`,
+      `import { readRegistered } from ${sourceOf('../../discovery/src/catalog/registered-file.ts')}`,
       `await readRegistered(${JSON.stringify(file)}, console)`
     )
     assert.match(errors, /cannot read .*services\.json: EMFILE/)

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import type { Pin } from '@quorate/client/api'
+import { type Holder, ownerIn, withOwner } from '@quorate/ports'
 import fc from 'fast-check'
-import type { Holder } from '../../src/ports.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -20,7 +20,6 @@ import type { NewClaim } from '../../src/state/owner-ops.ts'
 import { cidToBytes, encodePin } from '../../src/state/pin-codec.ts'
 import type { PinsetState } from '../../src/state/pinset-state.ts'
 import { cidsOf, holderOf, type Series } from '../../src/state/series.ts'
-import { ownerIn, withOwner } from '../../src/state/stored-name.ts'
 import { PEERS } from '../pins/single-server.ts'
 import { testCid, testPin } from './fixtures.ts'
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { isTokenOf, type TokenRequest } from '@quorate/ports'
 import { TokenReceiver, TokenSender } from '../../src/client-role/followed-tokens.ts'
-import type { TokenRequest } from '../../src/ports.ts'
-import { createToken, decodeTokenRecord, encodeTokenRecord, isTokenOf } from '../../src/state/access-token.ts'
+import { createToken, decodeTokenRecord, encodeTokenRecord } from '../../src/state/access-token.ts'
 import { addToken, MAX_UPLOADS_OF_OWNER, TokenTable } from '../../src/state/token-table.ts'
 
 const create = (request: Partial<TokenRequest>, nowMs = 1) =>

@@ -254,7 +254,7 @@ const membership: readonly Rule[] = [
   ),
   rule(
     'A node that has lost its data gets a new name. If a removed node joins again, nothing from its earlier membership is used',
-    ['transport/node-name.ts', 'core/membership.ts trackPeers', 'packages/service/src/bootstrap/plan.ts'],
+    ['transport/node-name.ts', 'core/membership.ts trackPeers', 'packages/service/src/cluster/bootstrap/plan.ts'],
     [
       'member-returns-empty.txt',
       'transport/identity.test.ts',
@@ -280,14 +280,18 @@ const membership: readonly Rule[] = [
   ),
   rule(
     'A node accepts messages only from members. After an absence, it also accepts peers that members have admitted in the meantime',
-    ['transport/admission.ts isAdmitted', 'packages/service/src/consensus/grants.ts'],
-    ['transport/admission.test.ts', 'packages/service/test/consensus/grants.test.ts', 'test/attacks/consensus.e2e.ts'],
+    ['transport/admission.ts isAdmitted', 'packages/service/src/cluster/consensus/grants.ts'],
+    [
+      'transport/admission.test.ts',
+      'packages/service/test/cluster/consensus/grants.test.ts',
+      'test/attacks/consensus.e2e.ts'
+    ],
     ['newcomers-refused']
   ),
   rule(
     'A forced recovery creates a new cluster with one voter, and does not change the old one',
-    ['driver/recovery.ts foundFromLog', 'packages/service/src/bootstrap/recover.ts'],
-    ['driver/recovery.test.ts', 'packages/service/test/bootstrap/recover.test.ts', 'test/e2e/identity.e2e.ts'],
+    ['driver/recovery.ts foundFromLog', 'packages/service/src/cluster/bootstrap/recover.ts'],
+    ['driver/recovery.test.ts', 'packages/service/test/cluster/bootstrap/recover.test.ts', 'test/e2e/identity.e2e.ts'],
     'the simulator does not recover a group by force'
   )
 ]

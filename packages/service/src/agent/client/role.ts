@@ -1,10 +1,10 @@
 /** The role of a client: how it starts, and what it records when it ends. */
 
 import { errorMessage } from '@quorate/base'
-import type { ClientBootstrap } from '../../bootstrap/client.ts'
-import { readClientFile, writeClientFile } from '../../data-folder/client-file.ts'
-import { StartError } from '../../errors.ts'
-import type { ServerAddresses } from '../../members/pool.ts'
+import { StartError } from '@quorate/config/errors'
+import type { ClientBootstrap } from '../../cluster/bootstrap/client.ts'
+import type { ServerAddresses } from '../../cluster/members/pool.ts'
+import { readClientFile, writeClientFile } from '../../node/data-folder/client-file.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { Role } from '../role.ts'
 import { openClientParts } from './parts.ts'

@@ -2,10 +2,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
-import { unknownPeer } from '../../consensus/leadership.ts'
-import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
-import { forwardTo } from '../../ports/forward-to.ts'
-import type { ClusterPeer, CurrentDenyList, PeersApi } from '../../ports.ts'
+import { type ClusterPeer, type CurrentDenyList, forwardTo, type HttpAgent, type PeersApi } from '@quorate/ports'
+import { unknownPeer } from '../../cluster/consensus/leadership.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */

@@ -2,14 +2,11 @@
 
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '../../config/schema.ts'
-import type { HttpApiSection } from '../../config/sections/api.ts'
-import type { AnswerRequest, HttpAgent } from '../../datacenters/http-datacenters.ts'
-import { Catalog } from '../../discovery/catalog/catalog.ts'
-import { OtherCatalogs } from '../../discovery/catalog/other-catalogs.ts'
-import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
-import type { HttpListener } from '../../http/http-listener.ts'
-import { createServicesReader } from '../../monitor/informers/services.ts'
+import type { HttpApiSection, ServiceConfig } from '@quorate/config'
+import { Catalog, OtherCatalogs, type ServiceRegistry } from '@quorate/discovery'
+import type { HttpListener } from '@quorate/http'
+import type { AnswerRequest, HttpAgent } from '@quorate/ports'
+import { createServicesReader } from '../../cluster/monitor/informers/services.ts'
 import type { CurrentParts } from './current-parts.ts'
 
 export interface DiscoveryInit extends CurrentParts {
@@ -39,13 +36,13 @@ export async function openDiscovery(
   const catalog = new Catalog({ agent, own: () => registry.current(), published, refresh: refreshServices }, id)
   const others = new OtherCatalogs(agent.datacenters, logger('dns'))
   if (dns !== undefined && dns.listenMultiaddress.length > 0) {
-    const { DnsServer } = await import('../../discovery/dns/dns-server.ts')
+    const { DnsServer } = await import('@quorate/discovery/dns')
     const server = new DnsServer({ catalog, others, logger: logger('dns') }, dns)
     await server.start()
     parts.defer(() => server.stop())
   }
   if (consul === undefined || consul.httpListenMultiaddress.length === 0) return undefined
-  const { createConsulApi } = await import('../../discovery/consul/consul-api.ts')
+  const { createConsulApi } = await import('@quorate/discovery/consul')
   const log = logger('consul')
   const api = createConsulApi({ ...init, catalog, logger: log }, consul)
   await serveOptional(api, 'api.consul', log, parts)

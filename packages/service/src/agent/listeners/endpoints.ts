@@ -6,21 +6,15 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { serveLocalTokens } from '../../access/local-token.ts'
-import { listenOptions } from '../../config/addresses/listen-options.ts'
-import { parseSection } from '../../config/parse.ts'
-import { publicGateway } from '../../config/public-urls.ts'
-import { type ServiceConfig, sections } from '../../config/schema.ts'
-import { folderLayout } from '../../data-folder/paths.ts'
-import type { AnswerRequest } from '../../datacenters/http-datacenters.ts'
-import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
-import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
-import { createRestApi } from '../../endpoints/rest/rest-api.ts'
-import type { AuditLog } from '../../http/audit-log.ts'
-import { readBudget } from '../../http/read-budget.ts'
-import { requestBudget } from '../../http/request-budget.ts'
-import { CurrentList } from '../../takedown/current-list.ts'
-import { DenyFiles } from '../../takedown/deny-files.ts'
+import { listenOptions, parseSection, publicGateway, type ServiceConfig, sections } from '@quorate/config'
+import { registerBuiltIn, ServiceRegistry } from '@quorate/discovery'
+import { type AuditLog, readBudget, requestBudget } from '@quorate/http'
+import type { AnswerRequest } from '@quorate/ports'
+import { createRestApi } from '../../api/rest/rest-api.ts'
+import { serveLocalTokens } from '../../cluster/access/local-token.ts'
+import { CurrentList } from '../../features/takedown/deny/current-list.ts'
+import { DenyFiles } from '../../features/takedown/deny/deny-files.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
@@ -193,12 +187,12 @@ async function openForIpfsClients(
 ): Promise<readonly string[]> {
   const { pinsvcapi, ipfsproxy, gateway } = init.config.api
   if (pinsvcapi !== undefined && pinsvcapi.httpListenMultiaddress.length > 0) {
-    const { createPinningApi } = await import('../../endpoints/pinning-service/pinning-api.ts')
+    const { createPinningApi } = await import('../../api/pinning-service/pinning-api.ts')
     const logger = init.logger('pinsvcapi')
     await serveOptional(createPinningApi({ ...current, logger }, pinsvcapi), 'api.pinsvcapi', logger, parts)
   }
   if (ipfsproxy !== undefined && ipfsproxy.listenMultiaddress.length > 0) {
-    const { createIpfsProxy } = await import('../../endpoints/ipfs-proxy/ipfs-proxy.ts')
+    const { createIpfsProxy } = await import('@quorate/kubo-api')
     const logger = init.logger('ipfsproxy')
     const node = init.config.ipfsConnector
     const hasKubo = node.kind === 'ipfshttp'
@@ -212,7 +206,7 @@ async function openForIpfsClients(
     )
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []
-  const { createGateway } = await import('../../endpoints/gateway/gateway.ts')
+  const { createGateway } = await import('@quorate/gateway')
   const logger = init.logger('gateway')
   return serveOptional(createGateway({ ...current, logger }, gateway), 'api.gateway', logger, parts)
 }

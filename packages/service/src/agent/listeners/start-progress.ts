@@ -6,10 +6,18 @@
 import type { IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
+import type { Need, StartGate } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
-import type { Need, StartGate } from '../../http/start-gate.ts'
-import type { AccessTokens, ClusterEvents, ClusterPeer, Names, OwnRaftState, Pins, PublicNode } from '../../ports.ts'
+import type {
+  AccessTokens,
+  ClusterEvents,
+  ClusterPeer,
+  HttpAgent,
+  Names,
+  OwnRaftState,
+  Pins,
+  PublicNode
+} from '@quorate/ports'
 
 /** How long a request waits for the start. An election is much shorter. */
 const HOLD_MS = 5_000

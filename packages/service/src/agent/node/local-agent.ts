@@ -14,14 +14,13 @@ import {
   type ReloadOutcome,
   type StoringCopies
 } from '@quorate/client/api'
-import type { InvitationTerms } from '../../access/invitations.ts'
-import type { StartMode } from '../../bootstrap/start-mode.ts'
-import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
-import { findFailedNode } from '../../members/failed-node.ts'
-import type { Pool } from '../../members/pool.ts'
-import { withStoringMembers } from '../../members/storing-members.ts'
-import type { AdmissionRequest, Member } from '../../ports.ts'
-import type { LogFollowers } from '../../telemetry/log-followers.ts'
+import type { AdmissionRequest, HttpAgent, HttpDatacenters, Member } from '@quorate/ports'
+import type { InvitationTerms } from '../../cluster/access/invitations.ts'
+import type { StartMode } from '../../cluster/bootstrap/start-mode.ts'
+import { findFailedNode } from '../../cluster/members/failed-node.ts'
+import type { Pool } from '../../cluster/members/pool.ts'
+import { withStoringMembers } from '../../cluster/members/storing-members.ts'
+import type { LogFollowers } from '../../node/telemetry/log-followers.ts'
 
 export interface LocalAgentComponents {
   readonly pool: Pool

@@ -2,9 +2,8 @@
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
-import { changedKeys } from '../../config/compare.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
-import type { Network } from '../../network/network.ts'
+import { changedKeys, type ServiceConfig } from '@quorate/config'
+import type { Network } from '../../cluster/network/network.ts'
 import type { Daemon } from '../open-node.ts'
 import { readConfig } from '../process/read-config.ts'
 

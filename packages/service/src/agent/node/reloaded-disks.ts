@@ -1,7 +1,7 @@
 /** Passes the disks of a reloaded configuration to the embedded IPFS node, which may start only later. Used by `reload.ts` and `start-role.ts`. */
 
+import type { ServiceConfig } from '@quorate/config'
 import type { DiskInit, IpfsConnector } from '@quorate/ipfs'
-import type { ServiceConfig } from '../../config/schema.ts'
 
 export class ReloadedDisks {
   #disks: readonly DiskInit[] | undefined

@@ -8,15 +8,18 @@
 
 import { resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
-import { type ConsulFiles, type OptionValue, readConsulKeys, type Setting } from '../../config/consul/consul-files.ts'
-import { addressKeys } from '../../config/consul/consul-keys.ts'
-import type { Environment } from '../../config/environment.ts'
-import { ConfigError, type ConfigProblem } from '../../config/errors.ts'
-import { placeOf, readConfigFiles } from '../../config/files/config-files.ts'
-import { loadConfig } from '../../config/load.ts'
-import { objectAt } from '../../config/schema.ts'
-import { isSame, KEPT_OPTIONS, keptValues, readLastStart, roleIn, toleratedIn } from '../../data-folder/last-start.ts'
-import { configFolder, folderLayout } from '../../data-folder/paths.ts'
+import { type Environment, loadConfig, objectAt, placeOf, readConfigFiles } from '@quorate/config'
+import { addressKeys, type ConsulFiles, type OptionValue, readConsulKeys, type Setting } from '@quorate/config/consul'
+import { ConfigError, type ConfigProblem } from '@quorate/config/errors'
+import {
+  isSame,
+  KEPT_OPTIONS,
+  keptValues,
+  readLastStart,
+  roleIn,
+  toleratedIn
+} from '../../node/data-folder/last-start.ts'
+import { configFolder, folderLayout } from '../../node/data-folder/paths.ts'
 
 export interface ConsulSettings {
   /** By long name. It lacks the options that the command line has, except for `node-meta`. */

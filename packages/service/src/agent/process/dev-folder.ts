@@ -5,9 +5,9 @@ import { lstat, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { exists } from '@quorate/base/disk'
-import { fileFault } from '../../config/files/file-fault.ts'
-import { lockFolder } from '../../data-folder/folder-lock.ts'
-import { StartError } from '../../errors.ts'
+import { fileFault } from '@quorate/config'
+import { StartError } from '@quorate/config/errors'
+import { lockFolder } from '../../node/data-folder/folder-lock.ts'
 
 const PREFIX = 'quorate-dev-'
 /** A node locks its new folder within this time. */

@@ -1,8 +1,8 @@
 /** The file of `-pid-file`, which contains the process ID while the node runs. Called by `run.ts`. */
 
 import { readFile, rm, writeFile } from 'node:fs/promises'
-import { fileFault } from '../../config/files/file-fault.ts'
-import { StartError } from '../../errors.ts'
+import { fileFault } from '@quorate/config'
+import { StartError } from '@quorate/config/errors'
 
 /**
  * @param option - as the user typed it

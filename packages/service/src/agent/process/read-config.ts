@@ -1,13 +1,15 @@
 /** Reads the configuration of a daemon, and applies the options that choose its addresses. Called by `run.ts` at the start and at each reload. */
 
-import { chooseAddresses, listenForClients } from '../../config/addresses/bind-address.ts'
-import { withConsulAddresses } from '../../config/consul/consul-addresses.ts'
-import { readConsulKeys } from '../../config/consul/consul-files.ts'
-import type { RunDaemonOptions } from '../../config/daemon-options.ts'
-import { loadAndObserve } from '../../config/load.ts'
-import { withOwnHostNames } from '../../config/own-host-names.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
-import { StartError } from '../../errors.ts'
+import {
+  chooseAddresses,
+  listenForClients,
+  loadAndObserve,
+  type RunDaemonOptions,
+  type ServiceConfig,
+  withOwnHostNames
+} from '@quorate/config'
+import { readConsulKeys, withConsulAddresses } from '@quorate/config/consul'
+import { StartError } from '@quorate/config/errors'
 import { checkConsulKeys } from './consul-settings.ts'
 
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {

@@ -1,8 +1,8 @@
 /** Decides what a server does with a state that does not match its checksums, and what it tells the operator. */
 
+import { StartError } from '@quorate/config/errors'
 import { inspectGroup } from '@quorate/raft'
-import { seedOf } from '../../data-folder/group-file.ts'
-import { StartError } from '../../errors.ts'
+import { seedOf } from '../../node/data-folder/group-file.ts'
 import type { RaftNodeInit } from './raft-node.ts'
 
 export const RESTORE_ADVICE =

@@ -2,7 +2,7 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { commitStagedPins, type ImportTarget, isStaged } from '../../state/imported-pins.ts'
 import { decodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'

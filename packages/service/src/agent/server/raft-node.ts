@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { raftTiming, type ServiceConfig } from '@quorate/config'
 import {
   createLibp2pTransport,
   type Libp2pTransport,
@@ -17,13 +18,11 @@ import {
   type Raft,
   type SeenFile
 } from '@quorate/raft'
-import type { JoinedServer } from '../../bootstrap/server.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
-import { raftTiming } from '../../config/sections/consensus.ts'
-import { SUPPORTED_LEVEL } from '../../consensus/feature-levels.ts'
-import { Grants } from '../../consensus/grants.ts'
-import { nameIn, seedOf } from '../../data-folder/group-file.ts'
-import type { Network } from '../../network/network.ts'
+import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
+import { SUPPORTED_LEVEL } from '../../cluster/consensus/feature-levels.ts'
+import { Grants } from '../../cluster/consensus/grants.ts'
+import type { Network } from '../../cluster/network/network.ts'
+import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
 import { blankKeys } from '../../state/blank-keys.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'

@@ -6,10 +6,10 @@
 
 import { type AbortOptions, type Logger, pause, Wakeup } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { StartError } from '@quorate/config/errors'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
-import { describeQuorum } from '../../consensus/quorum-report.ts'
-import { StartError } from '../../errors.ts'
-import { nameOfPeer } from '../../peer-names.ts'
+import { describeQuorum } from '../../cluster/consensus/quorum-report.ts'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { OpResult } from '../../state/ops.ts'
 
 const CHECK_TIMEOUT_MS = 1_000

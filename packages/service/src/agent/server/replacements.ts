@@ -1,10 +1,10 @@
 /** Creates the worker that releases replaced pins. Called by `parts.ts`. */
 
 import type { BackgroundWorker, Logger } from '@quorate/base'
-import { ownerCounters } from '../../api/owner/view-series.ts'
-import { type CopyCounters, copiesOf } from '../../api/versions.ts'
+import { type CopyCounters, copiesOf } from '../../features/names/versions/operations.ts'
+import { ownerCounters } from '../../features/owners/view/view-series.ts'
 import { Replacements } from '../../pins/placement/replacements.ts'
-import { concerns } from '../../tracker/decide.ts'
+import { concerns } from '../../pins/tracker/decide.ts'
 import type { Peer } from '../shared/peer.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 

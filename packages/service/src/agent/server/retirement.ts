@@ -1,12 +1,12 @@
 /** Creates the worker that removes lost members once they have been replaced. Called by `parts.ts`. */
 
 import type { BackgroundWorker } from '@quorate/base'
+import type { PeerMonitor } from '@quorate/ports'
 import { peerOf } from '@quorate/raft'
-import { namesOf } from '../../consensus/member-names.ts'
-import { hasCaughtUp } from '../../consensus/voter-choice.ts'
-import { REPLACES_METRIC } from '../../members/predecessors.ts'
+import { namesOf } from '../../cluster/consensus/member-names.ts'
+import { hasCaughtUp } from '../../cluster/consensus/voter-choice.ts'
+import { REPLACES_METRIC } from '../../cluster/members/predecessors.ts'
 import { Retirement, type RetirementComponents } from '../../pins/placement/retirement.ts'
-import type { PeerMonitor } from '../../ports.ts'
 import type { OpenNode } from '../open-node.ts'
 import { repinGraceMs } from '../shared/peer.ts'
 import type { ReplicatedState } from './replicated-state.ts'

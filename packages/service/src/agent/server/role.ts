@@ -1,9 +1,9 @@
 /** The role of a server: how it starts, and what it does with its data when it ends. */
 
-import { backUpData } from '../../bootstrap/back-up-data.ts'
-import type { JoinedServer } from '../../bootstrap/server.ts'
-import { writeGroup, writeMembership } from '../../data-folder/group-file.ts'
-import { StartError } from '../../errors.ts'
+import { StartError } from '@quorate/config/errors'
+import { backUpData } from '../../cluster/bootstrap/back-up-data.ts'
+import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
+import { writeGroup, writeMembership } from '../../node/data-folder/group-file.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { Outcome, Role } from '../role.ts'
 import { RESTORE_ADVICE } from './damaged-state.ts'

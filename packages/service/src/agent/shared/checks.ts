@@ -1,12 +1,12 @@
 /** Creates the checks that a node makes for `doctor` and `add`. */
 
-import { browserHosts } from '../../config/public-urls.ts'
-import { anonymousApis } from '../../http/open-apis.ts'
-import { Checks } from '../../monitor/checks.ts'
-import { PortChecks } from '../../monitor/port-checks.ts'
-import { PortProbe } from '../../network/port-probe.ts'
-import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../swarm/remote-metrics.ts'
-import type { LocalPinTracker } from '../../tracker/tracker.ts'
+import { browserHosts } from '@quorate/config'
+import { anonymousApis } from '@quorate/http'
+import { Checks } from '../../cluster/monitor/checks.ts'
+import { PortChecks } from '../../cluster/monitor/port-checks.ts'
+import { PortProbe } from '../../cluster/network/port-probe.ts'
+import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../cluster/swarm/remote-metrics.ts'
+import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import type { PeerComponents, PeerSources } from './peer.ts'
 

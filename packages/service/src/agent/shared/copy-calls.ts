@@ -3,15 +3,14 @@
 import { type AbortOptions, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
-import { clusterClock } from '../../cluster-clock.ts'
+import { clusterClock, type Members, type Pins, type TrashEntry } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
+import { covers } from '../../pins/tracker/decide.ts'
+import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { CHECK_MS, checkContent } from '../../pins/trash/check-content.ts'
-import type { Members, Pins, TrashEntry } from '../../ports.ts'
-import { rpcMethods } from '../../rpc/methods.ts'
-import type { PeerRpc } from '../../rpc/peer-rpc.ts'
-import { MAX_ROOTS } from '../../rpc/schemas.ts'
-import { covers } from '../../tracker/decide.ts'
-import type { LocalPinTracker } from '../../tracker/tracker.ts'
 
 /** A server may read a long trash before it has something to say. */
 const TRASH_SILENCE_MS = 120_000

@@ -1,14 +1,13 @@
 /** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. */
 
 import { errorMessage, type Logger } from '@quorate/base'
+import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { tcpAddress } from '../../config/addresses/bind-address.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
-import { folderLayout } from '../../data-folder/paths.ts'
-import { offeredForIpfs } from '../../network/ipfs-addresses.ts'
-import { forwardTo } from '../../ports/forward-to.ts'
-import { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
-import { type IpfsCounts, meterConnector } from '../../telemetry/metrics/metered-connector.ts'
+import { forwardTo } from '@quorate/ports'
+import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
+import { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
+import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/metered-connector.ts'
 
 export interface IpfsNode extends AsyncDisposable {
   readonly connector: IpfsConnector

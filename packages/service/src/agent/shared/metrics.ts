@@ -1,7 +1,7 @@
 /** Serves the metrics of a server or client, as long as it runs. */
 
-import { ownHostNames } from '../../config/own-host-names.ts'
-import type { MetricsServerComponents } from '../../endpoints/metrics/metrics-server.ts'
+import { ownHostNames } from '@quorate/config'
+import type { MetricsServerComponents } from '../../api/metrics/metrics-server.ts'
 import type { PeerComponents } from './peer.ts'
 
 export interface MetricsInit extends Pick<PeerComponents, 'config' | 'network' | 'logger'> {
@@ -15,7 +15,7 @@ export async function serveMetrics(
   observed: Omit<MetricsServerComponents, 'logger'>
 ): Promise<AsyncDisposable | undefined> {
   if (!options.stats && !config.observations.metrics.enableStats) return undefined
-  const { MetricsServer } = await import('../../endpoints/metrics/metrics-server.ts')
+  const { MetricsServer } = await import('../../api/metrics/metrics-server.ts')
   const metrics = new MetricsServer(
     { ...observed, logger: logger('metrics') },
     {

@@ -2,43 +2,9 @@
 
 import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
 import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
+import type { ServiceConfig } from '@quorate/config'
+import { type ServiceRegistry, savedServicesOf } from '@quorate/discovery'
 import { parseCid } from '@quorate/ipfs/dag'
-import { createClusterPeer } from '../../api/cluster-peer.ts'
-import type { PinMover } from '../../api/peers.ts'
-import { Workers } from '../../api/workers.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
-import { folderLayout } from '../../data-folder/paths.ts'
-import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
-import { savedServicesOf } from '../../discovery/catalog/saved-services.ts'
-import { EventHub, type EventHubComponents } from '../../events/event-hub.ts'
-import { PeerDirectory } from '../../members/peer-directory.ts'
-import { createPredecessorsInformer } from '../../members/predecessors.ts'
-import { MetricsExchange } from '../../monitor/exchange.ts'
-import { createPeerHealth } from '../../monitor/health.ts'
-import { createCollectionInformer } from '../../monitor/informers/collection.ts'
-import { createDenylistsInformer } from '../../monitor/informers/denylists.ts'
-import { createDiskInformer } from '../../monitor/informers/disk.ts'
-import { createFailedDisksInformer } from '../../monitor/informers/failed-disks.ts'
-import { createPingInformer } from '../../monitor/informers/ping.ts'
-import { createPinqueueInformer } from '../../monitor/informers/pinqueue.ts'
-import { createPinProblemsInformer } from '../../monitor/informers/pins.ts'
-import { createPublicReachInformer } from '../../monitor/informers/public-reach.ts'
-import { createServicesInformer } from '../../monitor/informers/services.ts'
-import { createTagsInformer } from '../../monitor/informers/tags.ts'
-import type { MetricStore } from '../../monitor/metric-store.ts'
-import { limitStoringMetric } from '../../monitor/storing-metrics.ts'
-import type { Network } from '../../network/network.ts'
-import { connectDiscards, type DiscardAt } from '../../owners/discard.ts'
-import { knowNames } from '../../peer-names.ts'
-import {
-  type CopiesConfirmedComponents,
-  reasonToAwaitCheck,
-  reasonToKeep
-} from '../../pins/placement/copies-confirmed.ts'
-import { HandOver } from '../../pins/placement/hand-over.ts'
-import { createWantedPins, noteCluster } from '../../pins/placement/wanted-pins.ts'
-import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
-import { Copies } from '../../pins/upload/copies.ts'
 import type {
   Agent,
   BackupState,
@@ -57,17 +23,50 @@ import type {
   ServerSearch,
   Servers,
   Trash
-} from '../../ports.ts'
-import { rpcMethods } from '../../rpc/methods.ts'
-import { heldPins } from '../../tracker/held-pins.ts'
-import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
+} from '@quorate/ports'
+import { EventHub, type EventHubComponents } from '../../api/events/event-hub.ts'
+import { createClusterPeer } from '../../api/operations/cluster-peer.ts'
+import type { PinMover } from '../../api/operations/peers.ts'
+import { Workers } from '../../api/operations/workers.ts'
+import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
+import { createPredecessorsInformer } from '../../cluster/members/predecessors.ts'
+import { MetricsExchange } from '../../cluster/monitor/exchange.ts'
+import { createPeerHealth } from '../../cluster/monitor/health.ts'
+import { createCollectionInformer } from '../../cluster/monitor/informers/collection.ts'
+import { createDiskInformer } from '../../cluster/monitor/informers/disk.ts'
+import { createFailedDisksInformer } from '../../cluster/monitor/informers/failed-disks.ts'
+import { createPingInformer } from '../../cluster/monitor/informers/ping.ts'
+import { createPinqueueInformer } from '../../cluster/monitor/informers/pinqueue.ts'
+import { createPinProblemsInformer } from '../../cluster/monitor/informers/pins.ts'
+import { createPublicReachInformer } from '../../cluster/monitor/informers/public-reach.ts'
+import { createServicesInformer } from '../../cluster/monitor/informers/services.ts'
+import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'
+import type { MetricStore } from '../../cluster/monitor/metric-store.ts'
+import { limitStoringMetric } from '../../cluster/monitor/storing-metrics.ts'
+import type { Network } from '../../cluster/network/network.ts'
+import { knowNames } from '../../cluster/peer-names.ts'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import { Copies } from '../../content/upload/copies.ts'
+import type { ResolvingIpfsNode } from '../../features/names/resolve/resolving-connector.ts'
+import { connectDiscards, type DiscardAt } from '../../features/owners/discard.ts'
+import { createDenylistsInformer } from '../../features/takedown/deny/denylists-informer.ts'
+import { createTakedown, type Takedown } from '../../features/takedown/index.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
+import {
+  type CopiesConfirmedComponents,
+  reasonToAwaitCheck,
+  reasonToKeep
+} from '../../pins/placement/copies-confirmed.ts'
+import { HandOver } from '../../pins/placement/hand-over.ts'
+import { createWantedPins, noteCluster } from '../../pins/placement/wanted-pins.ts'
+import { heldPins } from '../../pins/tracker/held-pins.ts'
+import { createTracker, type LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
 import { type AllCopyCalls, type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
-import type { ResolvingIpfsNode } from './names.ts'
 import { noteMetric } from './swarm-news.ts'
-import { createTakedown, type Takedown } from './takedown.ts'
 
 /** How long a peer may be down before its pins move to others; undefined: they never do. */
 export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>

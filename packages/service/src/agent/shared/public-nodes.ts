@@ -1,9 +1,9 @@
 /** Decides which IPFS nodes the callers of `/routing/v1` may learn of. Called by `start-role.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '../../config/schema.ts'
-import type { Members, PublicNode } from '../../ports.ts'
-import type { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
+import type { ServiceConfig } from '@quorate/config'
+import type { Members, PublicNode } from '@quorate/ports'
+import type { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
 
 /** None unless this peer announces its content. A Kubo may be in a private network, which this peer cannot tell. */
 export function publicNodes(

@@ -1,10 +1,10 @@
-/** Tells `swarm/swarm-keeper.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
+/** Tells `cluster/swarm/swarm-keeper.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { FollowedMember } from '../../client-role/client-members.ts'
-import { ipfsAddressesIn } from '../../monitor/informers/ping.ts'
-import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../../swarm/remote-metrics.ts'
-import type { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
+import { ipfsAddressesIn } from '../../cluster/monitor/informers/ping.ts'
+import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../../cluster/swarm/remote-metrics.ts'
+import type { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
 
 export function noteMetric(
   swarm: SwarmKeeper,

@@ -11,7 +11,7 @@
  */
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
-import { nameOfPeer } from '../../peer-names.ts'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { balancedOrder, type Candidate } from './balanced-order.ts'
 
 /** Limit of peers in an error message. */

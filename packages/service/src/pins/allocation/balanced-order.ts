@@ -8,7 +8,7 @@
  */
 
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
-import type { Metric } from '../../ports.ts'
+import type { Metric } from '@quorate/ports'
 
 /** A member that may hold a pin. */
 export interface Candidate {

@@ -5,8 +5,8 @@
 
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
-import type { Rights } from '../../access/trust.ts'
-import type { Metric, PeerMonitor } from '../../ports.ts'
+import type { Metric, PeerMonitor } from '@quorate/ports'
+import type { Rights } from '../../cluster/access/trust.ts'
 import { type AllocationInput, allocate } from './allocate.ts'
 import { type Candidate, zoneOf } from './balanced-order.ts'
 

@@ -7,8 +7,8 @@
 
 import { type AbortOptions, each, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
-import type { PinsetReader } from '../../ports.ts'
-import { concerns } from '../../tracker/decide.ts'
+import type { PinsetReader } from '@quorate/ports'
+import { concerns } from '../tracker/decide.ts'
 import { confirmMovedCopy, type Unconfirmed } from './checked-copy.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
 

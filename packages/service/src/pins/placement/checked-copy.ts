@@ -1,13 +1,13 @@
 /**
- * Asks peers to read and check their copies (`tracker/copy-checks.ts` answers), and decides whether one of them replaces a copy that is about to go.
- * Used by `copies-confirmed.ts`, `hand-over.ts` and `pins/upload/repair-copies.ts`.
+ * Asks peers to read and check their copies (`pins/tracker/copy-checks.ts` answers), and decides whether one of them replaces a copy that is about to go.
+ * Used by `copies-confirmed.ts`, `hand-over.ts` and `content/upload/repair-copies.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
-import { nameOfPeer } from '../../peer-names.ts'
-import type { CheckAnswer, CheckRequest } from '../../rpc/methods.ts'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
+import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 
 /** Calls to any member, also to this one. */
 export interface CopyCalls {

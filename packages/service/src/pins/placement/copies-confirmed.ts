@@ -6,9 +6,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
-import { nameOfPeer } from '../../peer-names.ts'
-import type { Kept, KeptLookUp } from '../../ports.ts'
-import { concerns } from '../../tracker/decide.ts'
+import type { Kept, KeptLookUp } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { concerns } from '../tracker/decide.ts'
 import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 import type { HandOverComponents } from './hand-over.ts'
 

@@ -1,15 +1,14 @@
 /**
  * Reports the progress while a peer is drained. The leader moves the pins (`repair.ts`), and the peer removes its copies once the other peers have
  * theirs. This file counts what remains, and then lets `hand-over.ts` deal with the content that does not move. It can be interrupted and repeated.
- * Called by `api/peers.ts`.
+ * Called by `api/operations/peers.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
-import { Wakeup } from '@quorate/base'
+import { type AbortOptions, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
-import type { Members, PinsetReader } from '../../ports.ts'
-import { holdersIn } from '../upload/copies.ts'
+import type { Members, PinsetReader } from '@quorate/ports'
+import { holdersIn } from '../../content/upload/copies.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 
 const INTERVAL_MS = 500

@@ -3,13 +3,11 @@
  * no particular peer has to be running. The unpin is a normal operation in the log.
  */
 
-import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
+import { type Claim, clusterClock, type PinsetChange, type PinsetListener } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
-import { clusterClock } from '../../cluster-clock.ts'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Claim, PinsetChange, PinsetListener } from '../../ports.ts'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { idIn, isOfOwner, OPERATORS, ownerHolder } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'

@@ -7,13 +7,12 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { each } from '@quorate/base'
+import { type AbortOptions, each, type Logger } from '@quorate/base'
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
-import type { KeptLookUp, Members, PinsetReader } from '../../ports.ts'
-import { concerns } from '../../tracker/decide.ts'
-import { holdersIn } from '../upload/copies.ts'
+import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
+import { holdersIn } from '../../content/upload/copies.ts'
+import { concerns } from '../tracker/decide.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type Unconfirmed } from './checked-copy.ts'
 
 const CONCURRENT_PINS = 16

@@ -1,5 +1,5 @@
 /**
- * Evens out the disks: moves pins from peers whose IPFS storage is fuller than the average to emptier ones. Called by `api/peers.ts`.
+ * Evens out the disks: moves pins from peers whose IPFS storage is fuller than the average to emptier ones. Called by `api/operations/peers.ts`.
  *
  * Each move is a conditional operation in the log, and the previous holder keeps its copy until the new one is confirmed
  * (`copies-confirmed.ts`). So a rebalance can be interrupted at any time, and a repeated one continues with what the disks hold then.
@@ -11,8 +11,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
-import type { Metric, PinsetReader } from '../../ports.ts'
-import { MAX_PIN_SIZES } from '../../rpc/schemas.ts'
+import type { Metric, PinsetReader } from '@quorate/ports'
+import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
 
 /** A disk is even if it differs from the average by less than this part of its size. */
 const TOLERANCE = 0.02

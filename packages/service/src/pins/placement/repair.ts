@@ -9,10 +9,9 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import type { Members, PinsetChange, PinsetListener, PinsetReader } from '../../ports.ts'
+import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
 import { isEverywhere } from '../requests/pin-request.ts'
 
 /** How often the leader checks for lost peers. */

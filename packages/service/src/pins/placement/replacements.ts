@@ -14,8 +14,8 @@ import {
   type WorkerStatus
 } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Claim, PinsetListener } from '../../ports.ts'
+import type { Claim, PinsetListener } from '@quorate/ports'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { isOfOperators, ownerOf, successorOf } from '../../state/claims.ts'
 import { isListed } from '../../state/owned-content.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'

@@ -1,7 +1,7 @@
 /**
  * The leader removes a lost member that a new peer has replaced (decision 0078). All of this must hold, and doubt keeps the member:
  *
- * - A full member with the same name and role reports that it replaces the lost one (`members/predecessors.ts`). It runs, is not drained, and votes if it is a server.
+ * - A full member with the same name and role reports that it replaces the lost one (`cluster/members/predecessors.ts`). It runs, is not drained, and votes if it is a server.
  * - This leader has seen that, and no sign of the lost member, for the whole grace period. A new leader begins the period again.
  * - All content has a checked copy on the members that stay (`all-copies.ts`).
  */
@@ -9,9 +9,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { namesakesOf } from '../../members/predecessors.ts'
-import { nameOfPeer } from '../../peer-names.ts'
-import type { Members, PinsetReader } from '../../ports.ts'
+import type { Members, PinsetReader } from '@quorate/ports'
+import { namesakesOf } from '../../cluster/members/predecessors.ts'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { confirmAllCopies, type Insist } from './all-copies.ts'
 import { type HandOverComponents, stayingPeers } from './hand-over.ts'
 

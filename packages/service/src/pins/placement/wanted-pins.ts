@@ -3,14 +3,12 @@
  * start of each garbage collection. This reads only, so it works on a full disk. Created by `agent/shared/peer.ts`.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import type { PinOwner, PinRoot } from '@quorate/ipfs'
-import { noteCluster } from '@quorate/ipfs'
-import type { Kept, PinsetReader } from '../../ports.ts'
+import { noteCluster, type PinOwner, type PinRoot } from '@quorate/ipfs'
+import type { Kept, PinsetReader } from '@quorate/ports'
 import { isStaged } from '../../state/imported-pins.ts'
-import { concerns } from '../../tracker/decide.ts'
+import { concerns } from '../tracker/decide.ts'
 
 const PAGE_PINS = 1000
 const CONCURRENT_QUESTIONS = 32

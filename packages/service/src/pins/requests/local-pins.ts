@@ -19,18 +19,19 @@ import {
   type PinSearch,
   type Replacement
 } from '@quorate/client/api'
-import { clusterClock } from '../../cluster-clock.ts'
-import type { RaftConsensus, WriteOptions } from '../../consensus/raft-consensus.ts'
-import { logReplace } from '../../consensus/replace-log.ts'
-import type {
-  ClaimOptions,
-  PinCall,
-  Pins,
-  PinsetListener,
-  PinsetRequest,
-  ReadConsistency,
-  RemovalOptions
-} from '../../ports.ts'
+import {
+  type ClaimOptions,
+  clusterClock,
+  type PinCall,
+  type Pins,
+  type PinsetListener,
+  type PinsetRequest,
+  type ReadConsistency,
+  type RemovalOptions,
+  refuseProtected
+} from '@quorate/ports'
+import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
+import { logReplace } from '../../cluster/consensus/replace-log.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
 import {
   type ClaimedPin,
@@ -58,7 +59,6 @@ import {
   preparePin,
   prepareUpdate,
   type ReplicationDefaults,
-  refuseProtected,
   weakening
 } from './pin-request.ts'
 import { replacementsIn, whyKept } from './why.ts'

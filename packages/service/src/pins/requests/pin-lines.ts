@@ -1,13 +1,12 @@
 /**
  * Pins many CIDs while their lines arrive (`POST /pins`). The lines that arrive together are committed together, and a few of these batches are
  * in progress at a time, of each request and of all together. No further lines are read meanwhile, so fast senders cannot fill the memory. Called by
- * `api/pins.ts`.
+ * `api/operations/pins.ts`.
  */
 
-import type { Semaphore } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Semaphore } from '@quorate/base'
 import type { CidString, PinAnswer, PinRequest } from '@quorate/client/api'
-import type { PinLine, WarnOptions } from '../../ports.ts'
+import type { PinLine, WarnOptions } from '@quorate/ports'
 
 /** Enough to keep the disks of all peers busy. */
 const CONCURRENT_BATCHES = 8

@@ -4,7 +4,6 @@
  */
 
 import {
-  ApiError,
   type CidString,
   InvalidPinError,
   type Pin,
@@ -12,7 +11,7 @@ import {
   type PinOptions,
   type PinType
 } from '@quorate/client/api'
-import type { PinPart } from '../../ports.ts'
+import type { PinPart } from '@quorate/ports'
 import { merge } from '../../state/claims.ts'
 import { unmanaged, withoutMarks } from '../../state/marks.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
@@ -174,12 +173,6 @@ function checkRepin(options: Pick<PinOptions, 'mode'>, existing: Pin, type: PinT
       'cannot repin a CID which is already pinned in recursive mode (new pin is pinned as direct). Unpin it first.'
     )
   }
-}
-
-/** For requests that pin something else first, and then remove this pin. @throws {ApiError} `pin-protected` */
-export function refuseProtected({ cid, protected: isProtected }: Pin): void {
-  if (isProtected !== true) return
-  throw new ApiError('pin-protected', `cannot replace ${cid}: it is protected. Remove the protection first`)
 }
 
 /** Whether every peer holds the pin. */

@@ -2,8 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
-import { clusterClock } from '../../cluster-clock.ts'
-import type { Claim } from '../../ports.ts'
+import { type Claim, clusterClock } from '@quorate/ports'
 import {
   type ClaimedPin,
   idIn,

@@ -7,8 +7,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, InvalidPinError, type Pin } from '@quorate/client/api'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Holder, PinsetChange, RemovalOptions } from '../../ports.ts'
+import type { Holder, PinsetChange, RemovalOptions } from '@quorate/ports'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { type ClaimedPin, claimOf, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'

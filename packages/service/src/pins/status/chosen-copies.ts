@@ -1,10 +1,10 @@
-/** The statuses of chosen copies. Unlike a list of `cluster-status.ts`, it costs only as much as was asked for. Used by `api/owner/view-status.ts`. */
+/** The statuses of chosen copies. Unlike a list of `cluster-status.ts`, it costs only as much as was asked for. Used by `features/owners/view/view-status.ts`. */
 
 import { type AbortOptions, each } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo, TrackerStatus } from '@quorate/client/api'
-import type { CopyLabel, Member, PinTracker } from '../../ports.ts'
-import { rpcMethods } from '../../rpc/methods.ts'
-import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import type { CopyLabel, Member, PinTracker } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { askAgain } from './ask-again.ts'
 import { FAILED_TIMEOUT_MS, STATUS_TIMEOUT_MS } from './global-status.ts'
 

@@ -2,8 +2,7 @@
  * The status of the copies at all peers: asks each of them, and combines the answers. Also answers the other peers. Used by `api/`.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorCode, errorMessage, threadTurns } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, threadTurns } from '@quorate/base'
 import type {
   Alert,
   CidString,
@@ -17,14 +16,14 @@ import type {
   TrackerStatus
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { ClusterHealth, CopyPage, Members, PinRecord, Pins, PinTracker, ReplicatedPinset } from '../../ports.ts'
-import { rpcMethods } from '../../rpc/methods.ts'
-import type { CallOptions, PeerRpc } from '../../rpc/peer-rpc.ts'
-import type { StatusPage } from '../../rpc/schemas.ts'
+import type { ClusterHealth, CopyPage, Members, PinRecord, Pins, PinTracker, ReplicatedPinset } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { CallOptions, PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import type { StatusPage } from '../../cluster/rpc/schemas.ts'
+import { holdersIn } from '../../content/upload/copies.ts'
 import { decodePin } from '../../state/pin-codec.ts'
-import { settledStatuses } from '../../tracker/decide.ts'
-import { nextOfSettled, nextOfSilentPeer } from '../../tracker/next-step.ts'
-import { holdersIn } from '../upload/copies.ts'
+import { settledStatuses } from '../tracker/decide.ts'
+import { nextOfSettled, nextOfSilentPeer } from '../tracker/next-step.ts'
 import { askAgain, listAgain } from './ask-again.ts'
 import { CopySurvey } from './copy-survey.ts'
 import {

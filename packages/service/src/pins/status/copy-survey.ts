@@ -4,11 +4,10 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
-import { clusterClock } from '../../cluster-clock.ts'
-import { nameOfPeer } from '../../peer-names.ts'
+import { clusterClock } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { ADD_AGAIN, type ChainComponents, chainOf, type Gap } from './shard-chain.ts'
 
 const SHARDS_AT_ONCE = 16

@@ -16,11 +16,11 @@ import type {
   StoringCopies,
   TrackerStatus
 } from '@quorate/client/api'
-import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '../../ports.ts'
+import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { decodePin } from '../../state/pin-codec.ts'
-import { concerns, settledStatus } from '../../tracker/decide.ts'
-import { mergePages } from '../../tracker/merge.ts'
-import { nextOfSettled } from '../../tracker/next-step.ts'
+import { concerns, settledStatus } from '../tracker/decide.ts'
+import { mergePages } from '../tracker/merge.ts'
+import { nextOfSettled } from '../tracker/next-step.ts'
 import type { Gap } from './shard-chain.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
 import type { StatusCounts } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
-import type { PinTracker } from '../../ports.ts'
+import type { PinTracker } from '@quorate/ports'
 import { sumCounts } from './global-status.ts'
 import type { ShardedRoots } from './sharded-roots.ts'
 

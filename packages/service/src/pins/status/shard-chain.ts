@@ -1,10 +1,9 @@
 /** Says for a status why the shards of sharded content are not all in the pinset. */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { Pin, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { PinsetReader } from '../../ports.ts'
+import type { PinsetReader } from '@quorate/ports'
 import { type ShardList, walkShards } from '../shards/shard-list.ts'
 
 /** Every peer holds the list of shards, so it is usually on this disk. */

@@ -3,10 +3,9 @@
  * once, and then follows its changes. Used by `cluster-status.ts`.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { threadTurns } from '@quorate/base'
+import { type AbortOptions, threadTurns } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import type { PinRecord, Pins, PinsetChange, ReplicatedPinset } from '../../ports.ts'
+import type { PinRecord, Pins, PinsetChange, ReplicatedPinset } from '@quorate/ports'
 import { cidToBytes, encodePin, idOfCid, readPinHead } from '../../state/pin-codec.ts'
 import { type ChainComponents, chainOf } from './shard-chain.ts'
 

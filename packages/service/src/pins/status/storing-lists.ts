@@ -1,7 +1,7 @@
 /** Checks the list of a member that only stores. It may tell the status of its copies, but not describe pins. Used by `cluster-status.ts`. */
 
-import type { CopyPage, PinsetReader, UnsettledCopy } from '../../ports.ts'
-import { MAX_TIME_MS } from '../../rpc/storing-answers.ts'
+import type { CopyPage, PinsetReader, UnsettledCopy } from '@quorate/ports'
+import { MAX_TIME_MS } from '../../cluster/rpc/storing-answers.ts'
 import { cidFromBytes, encodePin } from '../../state/pin-codec.ts'
 
 /** Copies of removed pins are left out. A list with more of them than this is refused, so that it ends. */

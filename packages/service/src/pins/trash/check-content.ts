@@ -6,7 +6,7 @@ import type { ContentState } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import { isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import { covers } from '../../tracker/decide.ts'
+import { covers } from '../tracker/decide.ts'
 
 /** The time for one call. A restore must not wait until terabytes are read, because a collection may delete them meanwhile. */
 export const CHECK_MS = 5_000

@@ -1,13 +1,12 @@
 /** Asks the members what is left of removed content, and lets them release it after a purge. Used by `local-trash.ts`. */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
 import type { ContentState, PeerIdString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Member, Members } from '../../ports.ts'
-import { rpcMethods } from '../../rpc/methods.ts'
-import type { PeerRpc } from '../../rpc/peer-rpc.ts'
-import { concerns } from '../../tracker/decide.ts'
+import type { Member, Members } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { concerns } from '../tracker/decide.ts'
 import { CHECK_MS, checkContent } from './check-content.ts'
 
 /** A peer may have to ask its server about each removed pin. It continues after this time. */

@@ -1,7 +1,6 @@
 /** The trash on a server: lists, restores and purges removed pins. `state/removed-pin.ts` defines the entries, and clients ask through `answer-trash.ts`. */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -11,11 +10,18 @@ import {
   type TrashSelection
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { clusterClock } from '../../cluster-clock.ts'
-import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
-import { purgeEntries } from '../../consensus/purge.ts'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Holder, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
+import {
+  clusterClock,
+  type Holder,
+  type KeptLookUp,
+  type PageOptions,
+  type Pins,
+  type Trash,
+  type TrashEntry
+} from '@quorate/ports'
+import { TRASH_IS_OFF } from '../../cluster/consensus/feature-levels.ts'
+import { purgeEntries } from '../../cluster/consensus/purge.ts'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
 import { withoutMarks } from '../../state/marks.ts'

@@ -1,11 +1,10 @@
 /** Purges the entries of the trash, also those of owners, after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
 
-import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage, LoopWorker, pause } from '@quorate/base'
-import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
-import { purgeEntries } from '../../consensus/purge.ts'
-import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { TrashEntry } from '../../ports.ts'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import type { TrashEntry } from '@quorate/ports'
+import { TRASH_IS_OFF } from '../../cluster/consensus/feature-levels.ts'
+import { purgeEntries } from '../../cluster/consensus/purge.ts'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { successorOf } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 

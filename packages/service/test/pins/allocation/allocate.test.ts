@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Metric } from '@quorate/ports'
 import fc from 'fast-check'
 import {
   type AllocationInput,
@@ -8,7 +9,6 @@ import {
   chooseAllocations
 } from '../../../src/pins/allocation/allocate.ts'
 import { type Candidate, zoneOf } from '../../../src/pins/allocation/balanced-order.ts'
-import type { Metric } from '../../../src/ports.ts'
 
 function metric(peer: string, name: string, value: string, weight = 0, partitionable = false): Metric {
   return { name, peer, value, weight, partitionable, valid: true, receivedAtMs: 0, expireAtMs: 1 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createMetricStore } from '../../../src/monitor/metric-store.ts'
+import { createMetricStore } from '../../../src/cluster/monitor/metric-store.ts'
 import { Candidates } from '../../../src/pins/allocation/candidates.ts'
 import { testPin } from '../../state/fixtures.ts'
 

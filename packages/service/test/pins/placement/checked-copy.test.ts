@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ContentState, Pin } from '@quorate/client/api'
+import type { CheckAnswer } from '../../../src/cluster/rpc/methods.ts'
 import type { CopyCalls } from '../../../src/pins/placement/checked-copy.ts'
 import { reasonToAwaitCheck } from '../../../src/pins/placement/copies-confirmed.ts'
 import { HandOver } from '../../../src/pins/placement/hand-over.ts'
-import type { CheckAnswer } from '../../../src/rpc/methods.ts'
-import { staticMembers } from '../../members/static-members.ts'
+import { staticMembers } from '../../cluster/members/static-members.ts'
 import { testPin } from '../../state/fixtures.ts'
-import { FakeLogger } from '../../tracker/fakes.ts'
+import { FakeLogger } from '../tracker/fakes.ts'
 
 /** `fresh`: it has just fetched the pin. `old`: it does not know the call. `starting`: it refuses every call. */
 type Holder = CheckAnswer['state'] | 'fresh' | 'old' | 'starting'

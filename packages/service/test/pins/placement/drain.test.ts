@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { DrainProgress, GlobalPinInfo, Pin, TrackerStatus } from '@quorate/client/api'
 import { type DrainComponents, watchDrain } from '../../../src/pins/placement/drain.ts'
-import { staticMembers } from '../../members/static-members.ts'
+import { staticMembers } from '../../cluster/members/static-members.ts'
 
 type Statuses = Readonly<Record<string, TrackerStatus>>
 

@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import { Expiry, type ExpiryComponents } from '../../../src/pins/placement/expiry.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
-import { silent, until } from '../../consensus/fakes.ts'
+import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { stream, testCid, testPin } from '../../state/fixtures.ts'
-import { FakePinset } from '../../tracker/fakes.ts'
+import { FakePinset } from '../tracker/fakes.ts'
 
 const claimed = (pin: Pin) => ({ pin, claims: [{ holder: 'operators' as const, pin }] })
 

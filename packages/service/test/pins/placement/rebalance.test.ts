@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin, RebalanceProgress } from '@quorate/client/api'
+import type { Metric } from '@quorate/ports'
 import { chooseTaker, excessOf, type RebalanceComponents, rebalance } from '../../../src/pins/placement/rebalance.ts'
-import type { Metric } from '../../../src/ports.ts'
 import { testPin } from '../../state/fixtures.ts'
 
 const zone = (peer: string, value: string): Metric => ({

@@ -4,10 +4,10 @@ import type { Pin } from '@quorate/client/api'
 import { type CopiesConfirmedComponents, reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
 import { planMove, Repair } from '../../../src/pins/placement/repair.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
-import { silent, until } from '../../consensus/fakes.ts'
-import { staticMembers } from '../../members/static-members.ts'
+import { silent, until } from '../../cluster/consensus/fakes.ts'
+import { staticMembers } from '../../cluster/members/static-members.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
-import { FakePinset } from '../../tracker/fakes.ts'
+import { FakePinset } from '../tracker/fakes.ts'
 
 const pinAt = (number: number, allocations: string[], min = 2, max = 2): Pin =>
   testPin(number, { allocations, replicationFactorMin: min, replicationFactorMax: max })

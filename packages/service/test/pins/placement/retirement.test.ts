@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
-import { createPredecessorsInformer } from '../../../src/members/predecessors.ts'
+import type { Member } from '@quorate/ports'
+import { createPredecessorsInformer } from '../../../src/cluster/members/predecessors.ts'
+import type { CheckAnswer } from '../../../src/cluster/rpc/methods.ts'
 import { Retirement, type RetirementComponents } from '../../../src/pins/placement/retirement.ts'
-import type { Member } from '../../../src/ports.ts'
-import type { CheckAnswer } from '../../../src/rpc/methods.ts'
-import { silent } from '../../consensus/fakes.ts'
+import { silent } from '../../cluster/consensus/fakes.ts'
 
 const GRACE_MS = 300_000
 

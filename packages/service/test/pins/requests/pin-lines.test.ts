@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Semaphore } from '@quorate/base'
 import { defaultPinOptions, type PinRequest } from '@quorate/client/api'
+import type { PinLine } from '@quorate/ports'
 import { MAX_BATCHES, pinLines } from '../../../src/pins/requests/pin-lines.ts'
-import type { PinLine } from '../../../src/ports.ts'
 import { collect } from '../../state/fixtures.ts'
 
 const lineOf = (line: number): PinLine => ({ line, request: { cid: `cid${line}`, options: defaultPinOptions } })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { askAgain, listAgain } from '../../../src/pins/status/ask-again.ts'
-import { named } from '../../consensus/fakes.ts'
+import { named } from '../../cluster/consensus/fakes.ts'
 
 describe('a request to a peer', () => {
   it('is retried while the peer is starting, does not know the caller, or loses the connection', async () => {

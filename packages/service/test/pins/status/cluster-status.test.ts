@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { AbortOptions } from '@quorate/base'
+import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
+import { PeerRpc } from '../../../src/cluster/rpc/peer-rpc.ts'
 import { ClusterStatus, type ClusterStatusComponents } from '../../../src/pins/status/cluster-status.ts'
-import { rpcMethods } from '../../../src/rpc/methods.ts'
-import { PeerRpc } from '../../../src/rpc/peer-rpc.ts'
-import { hang } from '../../consensus/fakes.ts'
-import { openHost } from '../../rpc/hosts.ts'
+import { hang } from '../../cluster/consensus/fakes.ts'
+import { openHost } from '../../cluster/rpc/hosts.ts'
 
 it('a peer sends even an empty page at once, so that a long list does not look like a failure', async () => {
   await using asking = await openHost()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { TrackerStatus } from '@quorate/client/api'
+import type { CopyPage, ListedCopy, UnsettledCopy } from '@quorate/ports'
 import * as fc from 'fast-check'
 import {
   globalOf,
@@ -11,10 +12,9 @@ import {
   type PeerLabel,
   synthesize
 } from '../../../src/pins/status/global-status.ts'
-import type { CopyPage, ListedCopy, UnsettledCopy } from '../../../src/ports.ts'
+import { settledStatus } from '../../../src/pins/tracker/decide.ts'
+import { nextOfSettled } from '../../../src/pins/tracker/next-step.ts'
 import { encodePin } from '../../../src/state/pin-codec.ts'
-import { settledStatus } from '../../../src/tracker/decide.ts'
-import { nextOfSettled } from '../../../src/tracker/next-step.ts'
 import { collect, stream, testCid, testPin } from '../../state/fixtures.ts'
 
 /** In the order of the letters, which stand for the CIDs. */

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { PinInfo } from '@quorate/client/api'
+import type { ListedCopy } from '@quorate/ports'
+import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
+import { readPayload, writePayload } from '../../../src/cluster/rpc/payloads.ts'
 import { listedCopyOf, packPage, unpackPage } from '../../../src/pins/status/status-pages.ts'
-import type { ListedCopy } from '../../../src/ports.ts'
-import { rpcMethods } from '../../../src/rpc/methods.ts'
-import { readPayload, writePayload } from '../../../src/rpc/payloads.ts'
-import { pinInfoOf } from '../../../src/tracker/status.ts'
+import { pinInfoOf } from '../../../src/pins/tracker/status.ts'
 
 const peer = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
 

@@ -1,0 +1,68 @@
+/**
+ * Errors in the configuration folder, its files (`service.json`, `identity.json`, `peerstore`) and the environment. The command line prints
+ * `message` and exits with code 1. Retrying does not help.
+ */
+
+/** One invalid or missing value in the configuration. */
+export interface ConfigProblem {
+  /** The key in the file (`cluster.dial_peer_timeout`), or an environment variable. */
+  readonly path: string
+  /** The invalid value as JSON, without secrets. */
+  readonly value: string | undefined
+  /** The allowed values, or how to solve the problem. */
+  readonly reason: string
+}
+
+/** The configuration cannot be used. Lists all problems, so that the operator can fix them at once. */
+export class ConfigError extends Error {
+  static override readonly name = 'ConfigError'
+  override readonly name = 'ConfigError'
+  readonly code = 'BAD_CONFIG'
+  readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly string[]
+
+  /**
+   * @param where the file or address that was read
+   * @param warnings printed after the problems, because an unknown key may have caused one of them
+   */
+  constructor(where: string, problems: readonly ConfigProblem[], warnings: readonly string[] = []) {
+    const besides = warnings.length === 0 ? [] : ['and besides:', ...warnings.map((warning) => `  ${warning}`)]
+    super([`cannot use the configuration in ${where}:`, ...problems.map(line), ...besides].join('\n'))
+    this.problems = problems
+    this.warnings = warnings
+  }
+}
+
+function line({ path, value, reason }: ConfigProblem): string {
+  return `  ${path}: ${value === undefined ? '' : `${value} is not allowed; `}${reason}`
+}
+
+/** Codes of {@link ConfigFolderError}. */
+export type ConfigFolderErrorCode =
+  | 'NO_CONFIG'
+  | 'CONFIG_UNREADABLE'
+  | 'FOLDER_UNUSABLE'
+  | 'BAD_IDENTITY'
+  | 'NO_IDENTITY'
+  | 'LOCKED'
+  | 'LOCK_FAILED'
+  | 'FOREIGN_RAFT_DATA'
+
+/** The configuration folder, or a file in it other than the contents of `service.json`, cannot be used. */
+export class ConfigFolderError extends Error {
+  static override readonly name = 'ConfigFolderError'
+  override readonly name = 'ConfigFolderError'
+  readonly code: ConfigFolderErrorCode
+
+  constructor(code: ConfigFolderErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.code = code
+  }
+}
+
+/** The daemon cannot start or continue. The message is for the operator, and the process exits with code 1. */
+export class StartError extends Error {
+  static override readonly name = 'StartError'
+  override readonly name = 'StartError'
+  readonly code = 'cannot-start'
+}

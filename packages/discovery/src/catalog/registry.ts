@@ -1,0 +1,306 @@
+/**
+ * The services and checks of this node, from the configuration and from clients of Consul's HTTP API, and the runs of the checks. `informers/services.ts`
+ * sends them to the other nodes.
+ *
+ * What clients register is written to a file, so that it is there again after a restart.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { errorMessage, Lock, type Logger, type Startable } from '@quorate/base'
+import { replaceFile } from '@quorate/base/disk'
+import type {
+  Check,
+  CheckDefinition,
+  CheckStatus,
+  Definitions,
+  NodeServices,
+  Service,
+  ServiceDefinition
+} from '@quorate/config'
+import { type LocalServices, RegistryError } from './interfaces.ts'
+import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
+import { readRegistered } from './registered-file.ts'
+import { RunningCheck } from './running-check.ts'
+
+/** Limit of all definitions, because each node knows the services of all others. */
+const MAX_DEFINED_CHARACTERS = 32 * 1024
+const OWN_INTERVAL_MS = 1_000
+
+/** A service of the node itself, such as its REST API. */
+export interface OwnService {
+  readonly service: Service
+  /** Why it does not work; undefined if it does. */
+  readonly failure: string | undefined
+  /** Whether only this machine can reach it. The other nodes do not list it then. */
+  readonly isLocal: boolean
+}
+
+export interface RegistryInit {
+  /** From the configuration. */
+  readonly configured: Definitions
+  /** Published together with the services. */
+  readonly nodeMeta?: Readonly<Record<string, string>>
+  /** Has what clients registered. */
+  readonly file: string
+  readonly logger: Logger
+}
+
+export class ServiceRegistry implements LocalServices, Startable {
+  readonly #init: RegistryInit
+  #configured: Definitions
+  #registered: Definitions = { services: [], checks: [] }
+  #own: readonly OwnService[] = []
+  readonly #running = new Map<string, RunningCheck>()
+  readonly #listeners = new Set<() => void>()
+  #current: NodeServices | undefined
+  readonly #writing = new Lock()
+  #ownTimer: NodeJS.Timeout | undefined
+  #isStarted = false
+
+  constructor(init: RegistryInit) {
+    this.#init = init
+    this.#configured = init.configured
+  }
+
+  /** @throws {Error} if the file cannot be opened. It stays as it is then */
+  async start(): Promise<void> {
+    this.#registered = await readRegistered(this.#init.file, this.#init.logger)
+    const size = this.#size(this.#registered)
+    if (size > MAX_DEFINED_CHARACTERS) this.#init.logger.warn(`${tooLarge(size)}. Other nodes may not list them`)
+    this.#isStarted = true
+    this.#update()
+  }
+
+  async stop(): Promise<void> {
+    this.#isStarted = false
+    clearInterval(this.#ownTimer)
+    for (const check of this.#running.values()) check.stop()
+    this.#running.clear()
+    await this.#writing.idle()
+  }
+
+  current(): NodeServices {
+    if (this.#current !== undefined) return this.#current
+    const { nodeMeta = {} } = this.#init
+    const services = [...this.#services(), ...this.#own].map(({ service }) => service)
+    // A service in maintenance may have been removed from the configuration.
+    const isShown = (check: Check): boolean =>
+      !isMaintenance(check) || check.serviceId === '' || services.some(({ id }) => id === check.serviceId)
+    const checks = [...this.#running.values()].map((check) => check.current()).filter(isShown)
+    this.#current = {
+      services,
+      checks: [...checks, ...this.#own.map(ownCheck)],
+      ...(Object.keys(nodeMeta).length > 0 && { meta: nodeMeta })
+    }
+    return this.#current
+  }
+
+  /** What the other nodes are told. */
+  published(): NodeServices {
+    const hidden = new Set(this.#own.filter(({ isLocal }) => isLocal).map(({ service }) => service.id))
+    const { services, checks, ...rest } = this.current()
+    return {
+      ...rest,
+      services: services.filter(({ id }) => !hidden.has(id)),
+      checks: checks.filter(({ serviceId }) => !hidden.has(serviceId))
+    }
+  }
+
+  /** What clients have registered. */
+  registered(): Definitions {
+    return this.#registered
+  }
+
+  ttlCheckCount(): number {
+    return [...this.#running.values()].filter(({ definition }) => definition.probe.type === 'ttl').length
+  }
+
+  /** Calls `listener` when a service or the status of a check has changed. */
+  follow(listener: () => void): void {
+    this.#listeners.add(listener)
+  }
+
+  /** @param describe - asked again each second, because the state and the addresses of the node change */
+  setOwn(describe: () => readonly OwnService[]): void {
+    const update = (): void => {
+      const own = describe()
+      if (isDeepStrictEqual(own, this.#own)) return
+      this.#own = own
+      this.#changed()
+    }
+    clearInterval(this.#ownTimer)
+    this.#ownTimer = setInterval(update, OWN_INTERVAL_MS).unref()
+    update()
+  }
+
+  /** Replaces the definitions of the configuration. Checks that have not changed keep their status. */
+  configure(configured: Definitions): void {
+    this.#configured = configured
+    if (this.#isStarted) this.#update()
+  }
+
+  async register(definition: ServiceDefinition): Promise<void> {
+    const { id } = definition.service
+    await this.#store(({ services, checks }) => ({
+      services: [...services.filter(({ service }) => service.id !== id), definition],
+      checks
+    }))
+  }
+
+  async deregister(id: string): Promise<void> {
+    await this.#store(({ services, checks }) => {
+      const left = services.filter(({ service }) => service.id !== id)
+      if (left.length === services.length) throw this.#notRegistered(id)
+      return { services: left, checks: checks.filter(({ serviceId }) => serviceId !== id) }
+    })
+  }
+
+  async registerCheck(definition: CheckDefinition): Promise<void> {
+    const { id, serviceId } = definition
+    if (serviceId !== '' && !this.current().services.some((service) => service.id === serviceId))
+      throw new RegistryError(
+        'unknown',
+        `Unknown service ID ${JSON.stringify(serviceId)} for check ID ${JSON.stringify(id)}`
+      )
+    await this.#store((registered) => {
+      const { services, checks } = withoutCheck(registered, id)
+      return { services, checks: [...checks, definition] }
+    })
+  }
+
+  async deregisterCheck(id: string): Promise<void> {
+    await this.#store((registered) => {
+      const all = [...registered.services.flatMap(({ checks }) => checks), ...registered.checks]
+      if (!all.some((check) => check.id === id)) throw unknownCheck(id)
+      return withoutCheck(registered, id)
+    })
+  }
+
+  async startMaintenance(serviceId: string, reason: string): Promise<void> {
+    const check = maintenanceCheck(serviceId, reason)
+    await this.#store((registered) => {
+      this.#expectService(serviceId)
+      // As in Consul, the first reason stays.
+      if (registered.checks.some(({ id }) => id === check.id)) return registered
+      return { ...registered, checks: [...registered.checks, check] }
+    })
+  }
+
+  async endMaintenance(serviceId: string): Promise<void> {
+    this.#expectService(serviceId)
+    await this.#store((registered) => withoutCheck(registered, maintenanceId(serviceId)))
+  }
+
+  #expectService(id: string): void {
+    if (id !== '' && !this.current().services.some((service) => service.id === id)) throw this.#notRegistered(id)
+  }
+
+  report(id: string, status: CheckStatus, output: string): void {
+    const check = this.#running.get(id)
+    if (check === undefined) throw unknownCheck(id)
+    if (!check.report({ status, output }))
+      throw new RegistryError('invalid', `CheckID ${JSON.stringify(id)} does not have associated TTL`)
+  }
+
+  #notRegistered(id: string): RegistryError {
+    if (this.current().services.some((service) => service.id === id))
+      return new RegistryError('invalid', `service ${JSON.stringify(id)} belongs to this node or to its configuration`)
+    return new RegistryError(
+      'unknown',
+      `Unknown service ID ${JSON.stringify(id)}. Ensure that the service ID is passed, not the service name.`
+    )
+  }
+
+  /** Those of the configuration win over those of clients. */
+  #services(): readonly ServiceDefinition[] {
+    const { services } = this.#configured
+    const ids = new Set(services.map(({ service }) => service.id))
+    return [...services, ...this.#registered.services.filter(({ service }) => !ids.has(service.id))]
+  }
+
+  /** One change after the other, each on disk before it has an effect. */
+  async #store(change: (registered: Definitions) => Definitions): Promise<void> {
+    await this.#writing.run(async () => {
+      if (!this.#isStarted) throw new RegistryError('invalid', 'this node is starting or stopping')
+      const next = change(this.#registered)
+      const size = this.#size(next)
+      // The configuration may have grown past the limit, and removing a service must still work then.
+      if (size > MAX_DEFINED_CHARACTERS && size > this.#size(this.#registered))
+        throw new RegistryError('invalid', tooLarge(size))
+      await replaceFile(this.#init.file, `${JSON.stringify(next)}\n`, { mode: 0o600 })
+      this.#registered = next
+      if (this.#isStarted) this.#update()
+    })
+  }
+
+  #size(registered: Definitions): number {
+    const { services, checks } = this.#configured
+    return JSON.stringify([registered, services, checks, this.#init.nodeMeta]).length
+  }
+
+  /** Starts the checks that are new, and stops those that are gone. */
+  #update(): void {
+    const wanted = new Map(
+      [...this.#services().flatMap(({ checks }) => checks), ...this.#configured.checks, ...this.#registered.checks].map(
+        (definition) => [definition.id, definition]
+      )
+    )
+    for (const [id, check] of this.#running) {
+      if (JSON.stringify(wanted.get(id)) === JSON.stringify(check.definition)) continue
+      check.stop()
+      this.#running.delete(id)
+    }
+    for (const [id, definition] of wanted) if (!this.#running.has(id)) this.#running.set(id, this.#run(definition))
+    this.#changed()
+  }
+
+  #run(definition: CheckDefinition): RunningCheck {
+    return new RunningCheck(definition, {
+      onResult: ({ id, status, output }, isNew) => {
+        this.#current = undefined
+        if (!isNew) return
+        this.#init.logger.info({ check: id, status }, `the status of a check changed: ${output}`)
+        this.#changed()
+      },
+      onCriticalTooLong: () => this.#removeCritical(definition.serviceId)
+    })
+  }
+
+  #removeCritical(serviceId: string): void {
+    const { logger } = this.#init
+    this.deregister(serviceId).then(
+      () => logger.info({ service: serviceId }, 'removed a service that was critical for too long'),
+      (error: unknown) => logger.debug({ service: serviceId, error: errorMessage(error) }, 'cannot remove a service')
+    )
+  }
+
+  #changed(): void {
+    this.#current = undefined
+    for (const listener of this.#listeners) listener()
+  }
+}
+
+function withoutCheck({ services, checks }: Definitions, id: string): Definitions {
+  const others = (list: readonly CheckDefinition[]) => list.filter((check) => check.id !== id)
+  return { services: services.map((entry) => ({ ...entry, checks: others(entry.checks) })), checks: others(checks) }
+}
+
+const unknownCheck = (id: string): RegistryError =>
+  new RegistryError(
+    'unknown',
+    `Unknown check ID ${JSON.stringify(id)}. Ensure that the check ID is passed, not the check name.`
+  )
+
+const tooLarge = (size: number): string =>
+  `the services and the metadata of this node would take ${size} characters, and may have ${MAX_DEFINED_CHARACTERS}`
+
+function ownCheck({ service, failure }: OwnService): Check {
+  return {
+    id: `service:${service.id}`,
+    name: `Service '${service.name}' check`,
+    status: failure === undefined ? 'passing' : 'critical',
+    notes: '',
+    output: failure ?? '',
+    serviceId: service.id
+  }
+}

@@ -1,0 +1,39 @@
+/** `/v1/agent/monitor`: the log of this node from now on. `node/telemetry/log-followers.ts` leaves out lines for a slow reader. */
+
+import type { LogLine, LogQuery } from '@quorate/client/api'
+import { badRequest, type ConsulContext } from '../catalog-reads.ts'
+import { type ConsulRoutes, TextStream } from '../context.ts'
+
+const levels: ReadonlyMap<string, LogQuery['level']> = new Map([
+  ['trace', 'debug'],
+  ['debug', 'debug'],
+  ['info', 'info'],
+  ['warn', 'warn'],
+  ['err', 'error'],
+  ['error', 'error']
+])
+
+export function monitorRoutes({ agent }: ConsulContext): ConsulRoutes {
+  return {
+    'GET /v1/agent/monitor': async ({ query, signal }) => {
+      const word = query.get('loglevel') || 'info'
+      const level = levels.get(word.toLowerCase())
+      if (level === undefined) throw badRequest(`Unknown log level: ${word}`)
+      return new TextStream(textOf(agent.log(level, { signal }), query.has('logjson')))
+    }
+  }
+}
+
+async function* textOf(lines: AsyncIterable<LogLine>, isJson: boolean): AsyncGenerator<string> {
+  for await (const { line } of lines) yield `${isJson ? asJson(line) : line}\n`
+}
+
+/** With the keys of Consul's log. The notice about lines that were left out has no columns. */
+function asJson(line: string): string {
+  const [time, level = '', component, message] = line.split('\t')
+  return JSON.stringify(
+    message === undefined
+      ? { '@level': 'warn', '@message': line, '@timestamp': new Date().toISOString() }
+      : { '@level': level.toLowerCase(), '@message': message, '@module': component, '@timestamp': time }
+  )
+}

@@ -1,0 +1,109 @@
+/**
+ * Sends content in the forms that browsers save and do not show: a block, a CAR file, a TAR file, and an IPNS record.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/trustless-gateway/
+ */
+
+import { hash } from 'node:crypto'
+import { ApiError } from '@quorate/client/api'
+import { DAG_PB, RAW } from '@quorate/ipfs/dag'
+import type { NameRecord } from '@quorate/ports'
+import type { FastifyReply } from 'fastify'
+import type { CID } from 'multiformats/cid'
+import { cacheFor, contentDisposition, entityBytes, isCached } from './answer.ts'
+import { carFile } from './car.ts'
+import { quoted } from './errors.ts'
+import { type Address, acceptedCars, MEDIA_TYPES } from './request.ts'
+import type { Responder } from './responder.ts'
+import { tarFile } from './tar.ts'
+import { loadUnixfs } from './walk.ts'
+
+const CAR_OPTIONS = { version: ['1'], order: ['dfs', 'unk'], dups: ['n', 'y'] }
+
+export function sendRaw(to: Responder, cid: CID): Promise<FastifyReply> {
+  return to.sendBlock(cid, `"${cid}.raw"`, {
+    'content-type': MEDIA_TYPES.raw,
+    'content-disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? `${cid}.bin`)
+  })
+}
+
+/** @param above - the blocks on the way to the root */
+export async function sendCar(to: Responder, root: CID, above: readonly CID[]): Promise<FastifyReply> {
+  const scope = to.wanted.address.query.get('dag-scope') ?? 'all'
+  if (!['block', 'entity', 'all'].includes(scope))
+    throw new ApiError('bad-request', `dag-scope ${JSON.stringify(scope.slice(0, 40))} is none of block, entity, all`)
+  const hasDuplicates = wantsDuplicates(to)
+  const range = to.wanted.address.query.get('entity-bytes')
+  // The number changes whenever the choice of blocks does, so that caches do not keep other files.
+  const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
+  to.reply.header('Vary', 'Origin, Accept')
+  if (to.isCached(etag)) return to.notModified(etag)
+  const { exporter } = await loadUnixfs()
+  const entry =
+    (range !== null || scope === 'entity') && (root.code === DAG_PB || root.code === RAW)
+      ? await exporter(root, to.blocks, { signal: to.signal })
+      : undefined
+  const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
+  const bytes = range === null ? undefined : entityBytes(range, isFile ? Number(entry.size) : 0)
+  if (range !== null && bytes === undefined)
+    throw new ApiError('bad-request', `entity-bytes ${JSON.stringify(range.slice(0, 40))} is not <from>:<to>`)
+  const isSharded = entry?.type === 'directory' && entry.unixfs.type === 'hamt-sharded-directory'
+  const links = isSharded ? 'shards' : isFile || (scope === 'all' && range === null) ? 'all' : 'none'
+  const headers = {
+    'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
+    'Accept-Ranges': 'none',
+    'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? `${root}.car`),
+    'X-Content-Type-Options': 'nosniff',
+    'Cache-Control': to.cacheControl(),
+    ETag: etag
+  }
+  return to.stream(
+    200,
+    headers,
+    carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, to.blocks)
+  )
+}
+
+/** The query counts more than `Accept`. @throws {ApiError} if the request accepts no CAR file that the gateway can write */
+function wantsDuplicates({ request, wanted }: Responder): boolean {
+  const accepted = acceptedCars(request.raw)
+  let fault = ''
+  for (const parameters of accepted.length > 0 ? accepted : [new URLSearchParams()]) {
+    const option = (name: string): string | null => wanted.address.query.get(`car-${name}`) ?? parameters.get(name)
+    const wrong = Object.entries(CAR_OPTIONS).find(([name, values]) => !values.includes(option(name) ?? values[0]!))
+    if (wrong === undefined) return option('dups') === 'y'
+    fault ||= `CAR ${wrong[0]} ${quoted(option(wrong[0])!)} is not supported: use ${wrong[1].join(' or ')}`
+  }
+  throw new ApiError('bad-request', fault)
+}
+
+export async function sendTar(to: Responder, cid: CID, name: string): Promise<FastifyReply> {
+  const etag = `W/"${cid}.x-tar"`
+  if (to.isCached(etag)) return to.notModified(etag)
+  const { exporter } = await loadUnixfs()
+  const entry = await exporter(cid, to.blocks, { signal: to.signal })
+  const headers = {
+    'Content-Type': 'application/x-tar',
+    'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? `${name}.tar`),
+    'X-Content-Type-Options': 'nosniff',
+    'Cache-Control': to.cacheControl(),
+    ETag: etag
+  }
+  return to.stream(200, headers, tarFile(entry, name, to.blocks, to.signal))
+}
+
+export function sendRecord(reply: FastifyReply, { query }: Address, key: string, record: NameRecord): FastifyReply {
+  const etag = `"${hash('sha256', record.bytes, 'base64url')}"`
+  const ttlMs = Math.min(record.ttlMs, record.expiresAtMs - Date.now())
+  reply.headers({ etag, 'cache-control': cacheFor(ttlMs), vary: 'Origin, Accept' })
+  if (isCached(reply.request.raw, etag)) return reply.code(304).send()
+  return reply
+    .headers({
+      'content-type': MEDIA_TYPES['ipns-record'],
+      'content-length': String(record.bytes.length),
+      'content-disposition': contentDisposition('attachment', query.get('filename') ?? `${key}.ipns-record`),
+      'x-content-type-options': 'nosniff',
+      'x-ipfs-path': `/ipns/${key}`
+    })
+    .send(reply.request.method === 'HEAD' ? undefined : Buffer.from(record.bytes))
+}

@@ -1,0 +1,25 @@
+/** The gateway's answers to errors. They are plain text, because people read them in a browser. */
+
+import { errorMessage } from '@quorate/base'
+import { type ErrorResponse, errorResponse as restErrorResponse } from '@quorate/http'
+
+/** After this time, a block that could not be found may have arrived. */
+const RETRY_SECONDS = '10'
+
+export function errorResponse(error: unknown): ErrorResponse {
+  const { status, code } = restErrorResponse(error)
+  return {
+    status,
+    code,
+    headers: {
+      'Content-Type': 'text/plain; charset=utf-8',
+      'X-Content-Type-Options': 'nosniff',
+      'Cache-Control': 'no-store',
+      ...(status === 503 || status === 504 ? { 'Retry-After': RETRY_SECONDS } : {})
+    },
+    body: `${errorMessage(error)}\n`
+  }
+}
+
+/** A caller's text in a message. */
+export const quoted = (text: string): string => JSON.stringify(text.slice(0, 80))

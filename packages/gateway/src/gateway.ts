@@ -1,0 +1,175 @@
+/**
+ * The HTTP gateway: shows browsers and other clients the content that the cluster holds. It has a port of its own, so that a page that it serves cannot use
+ * the API. It does not fetch other content from the public IPFS network. Created by `agent/listeners/endpoints.ts`.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/
+ */
+
+import { type Logger, Turns } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import type { GatewaySection } from '@quorate/config'
+import {
+  type EndpointContext,
+  HttpListener,
+  holdDuringStart,
+  readBudget,
+  readingAlong,
+  refuseName
+} from '@quorate/http'
+import { ByteCache, blockKey, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
+import type { AccessTokens, BackupApi, Names } from '@quorate/ports'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { answerSignal } from './answer-signal.ts'
+import { type Caches, ContentAnswer } from './content-answer.ts'
+import { sendRecord } from './downloads.ts'
+import { errorResponse } from './errors.ts'
+import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
+import { Hosts } from './hosts.ts'
+import { Locator } from './locate.ts'
+import { NearBlocks } from './near-blocks.ts'
+import { readAddress, refuseBelow, uriTarget } from './request.ts'
+import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
+import { SmallAnswers } from './small-answers.ts'
+
+/** A pin needs several turns of the event loop, and waits for the answers of each. */
+const ANSWERS_PER_TURN = 2
+/** Limit of the requests that wait for their turn. The limit of connections is no bound, because a client of HTTP/2 can reset them and send new ones. */
+const MAX_WAITING = 2048
+const NODE_CACHE_BYTES = 32 * 1024 * 1024
+const TYPE_CACHE_BYTES = 1024 * 1024
+
+export interface GatewayComponents extends RoutingComponents {
+  readonly peer: { readonly backup: Pick<BackupApi, 'blocks'> }
+  readonly names: Names
+  readonly tokens?: AccessTokens
+  readonly logger: Logger
+}
+
+export function createGateway(parts: GatewayComponents, section: GatewaySection): HttpListener {
+  const endpoint = {
+    name: 'the gateway',
+    section: 'api.gateway',
+    tokens: parts.tokens,
+    takesBytePaths: true,
+    closesStalled: true,
+    speaksHttp2: true,
+    roleFor: () => 'read' as const,
+    ruleFor: ({ method }: FastifyRequest) =>
+      method === 'GET' || method === 'HEAD' ? { ownerRole: 'read' as const } : undefined,
+    errorResponse,
+    register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, section)
+  }
+  const ownHosts = section.subdomainHosts.flatMap((name) => [name, `*.ipfs.${name}`, `*.ipns.${name}`])
+  return new HttpListener(endpoint, { ...section, allowedHosts: [...section.allowedHosts, ...ownHosts] }, parts.logger)
+}
+
+/** If all pages may read, every answer says so. A cache may then give it to a page, although the first request had no `Origin`. */
+function publicHeaders(section: GatewaySection): Record<string, string> | undefined {
+  if (!section.corsAllowedOrigins.includes('*')) return undefined
+  return {
+    'access-control-allow-origin': '*',
+    'access-control-allow-methods': section.corsAllowedMethods.join(', '),
+    'access-control-allow-headers': section.corsAllowedHeaders.join(', '),
+    'access-control-expose-headers': section.corsExposedHeaders.join(', ')
+  }
+}
+
+function register(
+  app: FastifyInstance,
+  context: EndpointContext,
+  parts: GatewayComponents,
+  section: GatewaySection
+): void {
+  const { stopping, report } = context
+  holdDuringStart(app, parts, () => 'content')
+  let caches: Caches = {
+    nodes: new ByteCache(NODE_CACHE_BYTES),
+    types: new ByteCache(TYPE_CACHE_BYTES),
+    answers: new SmallAnswers()
+  }
+  let answersList = parts.denyList?.get()
+  /** Whole answers are sent without a look at their blocks, so they last as long as the list. A request that began before adds to the old ones. */
+  function currentCaches(): Caches {
+    const list = parts.denyList?.get()
+    if (list !== answersList) [caches, answersList] = [{ ...caches, answers: new SmallAnswers() }, list]
+    return caches
+  }
+  const turns = new Turns(ANSWERS_PER_TURN)
+  let waitingCount = 0
+  const hosts = new Hosts(section)
+  const locator = new Locator(parts.names, stopping, parts.denyList)
+  const near = new NearBlocks((cids, signal) => parts.peer.backup.blocks(cids, signal), stopping)
+  const cors = publicHeaders(section)
+  registerRouting(app, context, parts, near, section)
+
+  async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    const address = readAddress(request.raw)
+    const target = uriTarget(address)
+    if (target !== undefined) return reply.redirect(target, 301)
+    const share = readBudget.open(reply.raw)
+    const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
+    const signal = answerSignal(reply.raw, share.controller, outer)
+    const located = locator.locate(request, hosts.read(request.headers.host), address, signal)
+    const wanted = located instanceof Promise ? await located : located
+    if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
+    if ('recordOf' in wanted) {
+      refuseName(parts.denyList?.get(), wanted.recordOf)
+      return sendRecord(reply, address, wanted.recordOf, await parts.names.record(wanted.recordOf, { signal }))
+    }
+    const { 'service-worker': worker, 'cache-control': cacheControl = '' } = request.headers
+    if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
+      throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
+    share.root = blockKey(wanted.root)
+    const path = { namespace: 'ipfs', root: wanted.root, segments: [...wanted.base, ...wanted.names] } as const
+    const plain = new ReadGuard(parts.denyList)
+    // A CAR file has the blocks on the way too, so no rule for its path makes an exception for them.
+    const guard = address.form === 'car' ? plain : plain.along(path)
+    const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
+    // An answer from memory has passed the list, and needs nothing of the budget.
+    const mustLook = readBudget.isShort || !guard.list().isEmpty
+    const isNew = mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined
+    if (isNew) {
+      guard.check(wanted.root)
+      refuseBelow(guard.list(), wanted, wanted.names)
+    }
+    if (waitingCount >= MAX_WAITING)
+      throw new ApiError(
+        'rate-limited',
+        `this peer cannot answer, because ${MAX_WAITING} other requests wait. Try again later`
+      )
+    waitingCount++
+    try {
+      if (isNew && readBudget.isShort) await readBudget.enter(share, signal)
+      await turns.next()
+    } finally {
+      waitingCount--
+    }
+    signal.throwIfAborted()
+    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(source, wanted.root, signal)))
+      return reply.code(412).send()
+    const held = await heldBlocks(source, near, wanted.root, signal)
+    const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
+    const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
+    return content.send(() => isStored(parts, wanted.root, signal))
+  }
+
+  app.route({
+    method: ['GET', 'HEAD', 'OPTIONS'],
+    url: '/*',
+    handler: async (request, reply) => {
+      stopping.throwIfAborted()
+      // The listener has answered a request with an origin.
+      if (cors !== undefined && request.headers.origin === undefined) reply.headers(cors)
+      if (request.method === 'OPTIONS') return await reply.code(204).header('Allow', 'GET, HEAD, OPTIONS').send()
+      try {
+        return await answer(request, reply)
+      } catch (error) {
+        if (!reply.sent) throw error
+        // The answer has begun. The client notices that it is not complete.
+        report(request, error)
+        reply.raw.destroy()
+        return reply
+      }
+    }
+  })
+}

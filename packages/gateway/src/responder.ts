@@ -1,0 +1,94 @@
+/** One request for content, and the ways to answer it that all forms share. Created by `content-answer.ts`. */
+
+import { answerBytes, headersOf } from '@quorate/http'
+import type { ReadableBlocks } from '@quorate/ipfs/dag'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { CID } from 'multiformats/cid'
+import { cacheFor, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
+import type { ContentRequest } from './request.ts'
+
+export class Responder {
+  readonly request: FastifyRequest
+  readonly reply: FastifyReply
+  readonly wanted: ContentRequest
+  readonly blocks: ReadableBlocks
+  readonly signal: AbortSignal
+
+  constructor(reply: FastifyReply, wanted: ContentRequest, blocks: ReadableBlocks, signal: AbortSignal) {
+    this.request = reply.request
+    this.reply = reply
+    this.wanted = wanted
+    this.blocks = blocks
+    this.signal = signal
+  }
+
+  /** @param underCid - the value if the address has a CID. What a name points to may change */
+  cacheControl(underCid = FOREVER): string {
+    return this.wanted.ttlMs === undefined ? underCid : cacheFor(this.wanted.ttlMs)
+  }
+
+  isCached(etag: string): boolean {
+    return isCached(this.request.raw, etag)
+  }
+
+  notModified(etag: string, underCid = FOREVER): FastifyReply {
+    return this.reply
+      .code(304)
+      .headers({ etag, 'cache-control': this.cacheControl(underCid) })
+      .send()
+  }
+
+  unsatisfiable(size: number): FastifyReply {
+    return this.reply.code(416).header('Content-Range', `bytes */${size}`).send()
+  }
+
+  sendPage(etag: string, html: string): FastifyReply {
+    return this.reply
+      .headers({
+        'Content-Type': 'text/html; charset=utf-8',
+        'Cache-Control': this.cacheControl(FOR_A_WEEK),
+        ETag: etag
+      })
+      .send(this.request.method === 'HEAD' ? undefined : Buffer.from(html))
+  }
+
+  /** Sends a block, or the part of it that the request asks for. */
+  async sendBlock(cid: CID, etag: string, headers: Readonly<Record<string, string>>): Promise<FastifyReply> {
+    if (this.isCached(etag)) return this.notModified(etag)
+    const bytes = await this.blocks.read(cid)
+    const range = rangeOf(this.request.raw, bytes.length, etag)
+    if (range === 'unsatisfiable') return this.unsatisfiable(bytes.length)
+    const { start, length } = range ?? { start: 0, length: bytes.length }
+    if (range !== undefined)
+      this.reply.code(206).header('content-range', `bytes ${start}-${start + length - 1}/${bytes.length}`)
+    return this.reply
+      .headers({
+        ...headers,
+        'content-length': String(length),
+        'accept-ranges': 'bytes',
+        'x-content-type-options': 'nosniff',
+        'cache-control': this.cacheControl(),
+        etag
+      })
+      .send(this.request.method === 'HEAD' ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset + start, length))
+  }
+
+  async stream(
+    status: number,
+    headers: Readonly<Record<string, string>>,
+    chunks: AsyncIterable<Uint8Array>
+  ): Promise<FastifyReply> {
+    const reply = this.reply
+    reply.headers(headers).code(status)
+    if (this.request.method === 'HEAD') return reply.send()
+    const start = (): void => {
+      reply.hijack()
+      reply.raw.writeHead(status, headersOf(reply))
+    }
+    await answerBytes(reply.raw, start, chunks, this.signal).catch((error: unknown) => {
+      // The reason tells a dropped reader from a failure that must be logged.
+      throw this.signal.aborted ? this.signal.reason : error
+    })
+    return reply
+  }
+}

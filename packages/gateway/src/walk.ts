@@ -1,0 +1,64 @@
+/** Follows a path through directories, and through the links in JSON and CBOR documents. Called by `content-answer.ts`. */
+
+import { ApiError } from '@quorate/client/api'
+import { codeOf } from '@quorate/http'
+import { DAG_PB, followIpldPath, hasIpldPaths, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+
+/** A directory from the cache comes without waiting for a turn. */
+const NAMES_PER_TURN = 32
+/** The memory of a `CID` object. */
+const CID_BYTES = 1024
+
+let unixfs: Promise<typeof import('@quorate/ipfs/unixfs')> | undefined
+
+/** The library is large, so the first request loads it. Each `import` would resolve the name again. */
+export function loadUnixfs(): NonNullable<typeof unixfs> {
+  unixfs ??= import('@quorate/ipfs/unixfs')
+  return unixfs
+}
+
+export interface Walked {
+  /** The nodes from the root to the content. */
+  readonly path: readonly CID[]
+  /** The path ends at a value inside the last node, which is a document. */
+  readonly isInside: boolean
+}
+
+/** @throws {ApiError} if there is no such path */
+export async function walk(
+  root: CID,
+  names: readonly string[],
+  blocks: ReadableBlocks,
+  signal: AbortSignal
+): Promise<Walked> {
+  const { followPath } = await loadUnixfs()
+  const missing = (cause?: unknown): ApiError =>
+    new ApiError('content-not-found', `no link named ${JSON.stringify(names.join('/'))} under ${root}`, { cause })
+  const { allowance = unlimited } = blocks
+  const path = [root]
+  let rest: readonly string[] = names.filter((name) => name !== '')
+  while (rest.length > 0) {
+    if (path.length % NAMES_PER_TURN === 0) {
+      allowance.hold(NAMES_PER_TURN * CID_BYTES)
+      await allowance.turn(NAMES_PER_TURN * CID_BYTES)
+    }
+    const cid = path.at(-1)!
+    if (hasIpldPaths(cid)) {
+      const followed = await followIpldPath(cid, rest, blocks.read)
+      path.push(...followed.cids.slice(1))
+      rest = followed.rest
+      if (hasIpldPaths(path.at(-1)!)) break
+      continue
+    }
+    if (cid.code !== DAG_PB) throw missing()
+    try {
+      path.push((await followPath(cid, rest.slice(0, 1), blocks)).at(-1)!)
+    } catch (cause) {
+      signal.throwIfAborted()
+      throw codeOf(cause) === 'internal' ? missing(cause) : cause
+    }
+    rest = rest.slice(1)
+  }
+  return { path, isInside: rest.length > 0 }
+}

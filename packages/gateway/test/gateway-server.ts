@@ -1,0 +1,165 @@
+/** A gateway in front of blocks in memory, for tests. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import { ApiError } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
+import { blockKey, matchesCid } from '@quorate/ipfs/dag'
+import type { ResolvedName } from '@quorate/ports'
+import { type ImporterOptions, importer } from 'ipfs-unixfs-importer'
+import { CID } from 'multiformats/cid'
+import type { GatewaySection } from '../../config/src/sections/api.ts'
+import { examplePin, section } from '../../service/test/api/rest/api-server.ts'
+import { silent } from '../../service/test/cluster/consensus/fakes.ts'
+import { createGateway } from '../src/gateway.ts'
+
+export interface Answer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** Serves the files, whose common first folder is pinned. Its blocks are on another node. */
+export async function serveFiles(
+  files: readonly { path: string; content?: string | Buffer; mtime?: { secs: bigint } }[],
+  options: ImporterOptions = {},
+  settings: Partial<GatewaySection> = {}
+) {
+  const blocks = new Map<string, Uint8Array>()
+  /** CIDs by path. */
+  const cids = new Map<string, CID>()
+  const pinned = new Set<string>()
+  /** Pins that the cluster has committed and this peer has not applied yet. */
+  const committed = new Set<string>()
+  /** The blocks that other members send, and the number of CIDs in each question to them. */
+  const onMembers = new Map<string, Uint8Array>()
+  const rounds: number[] = []
+  const names = new Map<string, ResolvedName | Error>()
+  const resolved: string[] = []
+  /** Blocks whose reads never end, and the signals of those reads. */
+  const hanging = new Set<string>()
+  const hangingReads: AbortSignal[] = []
+  /** Blocks for which the members never answer. */
+  const unanswered = new Set<string>()
+  const errors: string[] = []
+  const api = createGateway(
+    {
+      pins: {
+        get: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
+        refresh: async () => {
+          for (const cid of committed) pinned.add(cid)
+          return false
+        }
+      },
+      connector: {
+        getBlock: async (cid, options) => {
+          if (options?.isLocal !== true && hanging.has(blockKey(CID.parse(cid)))) {
+            hangingReads.push(options!.signal!)
+            await once(options!.signal!, 'abort')
+            options!.signal!.throwIfAborted()
+          }
+          const bytes = options?.isLocal === true ? undefined : blocks.get(blockKey(CID.parse(cid)))
+          if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
+          return bytes
+        }
+      },
+      peer: {
+        backup: {
+          async *blocks(asked, signal) {
+            rounds.push(asked.length)
+            if (asked.some((cid) => unanswered.has(blockKey(cid)))) await once(signal, 'abort')
+            signal.throwIfAborted()
+            for (const cid of asked) yield { cid, bytes: onMembers.get(blockKey(cid)) }
+          }
+        }
+      },
+      names: {
+        resolve: async (name) => {
+          resolved.push(name)
+          const found = names.get(name) ?? new ApiError('content-not-found', `${name} has no value`)
+          if (found instanceof Error) throw found
+          return found
+        },
+        record: async () => ({
+          bytes: Buffer.from('record'),
+          value: '',
+          sequence: 1n,
+          ttlMs: 60_000,
+          expiresAtMs: Infinity
+        }),
+        target: () => Promise.reject(new Error('the gateway follows names to their end')),
+        put: async () => undefined
+      },
+      logger: { ...silent, error: (...parts: unknown[]) => void errors.push(JSON.stringify(parts)) }
+    },
+    { ...section, corsAllowedOrigins: ['*'], subdomainHosts: [], ...settings }
+  )
+  const store = {
+    put: async (cid: CID, bytes: Uint8Array) => {
+      blocks.set(blockKey(cid), bytes)
+      return cid
+    }
+  }
+  const entries = files.map(({ content, ...entry }) => ({
+    ...entry,
+    ...(content !== undefined && { content: [Buffer.from(content)] })
+  }))
+  for await (const { path, cid } of importer(entries, store as never, options)) cids.set(path ?? '', cid)
+  const root = cids.get(files[0]!.path.split('/')[0]!)!.toString()
+  pinned.add(root)
+  await api.start()
+  const port = Number(api.addresses()[0]!.split('/').at(-1))
+
+  async function get(path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<Answer> {
+    const sent = httpRequest({ host: '127.0.0.1', port, path, method, headers }).end()
+    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    // A reset fails the body too.
+    sent.on('error', () => undefined)
+    const parts: Buffer[] = []
+    for await (const part of response) parts.push(part as Buffer)
+    return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }
+  }
+  return {
+    blocks,
+    cids,
+    pinned,
+    committed,
+    onMembers,
+    rounds,
+    names,
+    resolved,
+    hanging,
+    hangingReads,
+    unanswered,
+    errors,
+    root,
+    port,
+    get,
+    stop: () => api.stop()
+  }
+}
+
+/** The CIDs of the blocks. Checks each block. */
+export function readCar(bytes: Uint8Array): CID[] {
+  const found: CID[] = []
+  let at = 0
+  const length = (): number => {
+    let value = 0
+    for (let shift = 1; ; shift *= 128) {
+      const byte = bytes[at++]!
+      value += (byte & 127) * shift
+      if (byte < 128) return value
+    }
+  }
+  const headerBytes = length()
+  at += headerBytes
+  while (at < bytes.length) {
+    const end = length() + at
+    const [cid, content] = CID.decodeFirst(bytes.subarray(at, end))
+    assert.ok(matchesCid(cid, content))
+    found.push(cid)
+    at = end
+  }
+  return found
+}

@@ -1,0 +1,58 @@
+/**
+ * The HTTP listener that all APIs of a peer share. It authenticates requests, checks their origin, and limits their
+ * number and their memory. `api/` has what several APIs need to read a request or to write an answer.
+ *
+ * @packageDocumentation
+ */
+
+export {
+  type DeniedPathsComponents,
+  readingAlong,
+  refuseName,
+  refusePath,
+  refuseWithTargets
+} from './api/denied-paths.ts'
+export { withRootWarning, withWarning } from './api/pin-warning.ts'
+export { allowedName, checkRecordTimes, mayUseName } from './api/publish-rights.ts'
+export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'
+export {
+  answerBytes,
+  answerLines,
+  LineWriter,
+  linesOfItems,
+  linesOfPages,
+  mustHoldBack,
+  trailerHeader
+} from './api/stream-answer.ts'
+export { isMultipart, pacerOf, readUpload } from './api/upload.ts'
+export { AuditLog } from './audit-log.ts'
+export {
+  abortWithToken,
+  checkRole,
+  checkStillAdmitted,
+  confirmAdmitted,
+  type LimitRule,
+  nameOfSender,
+  peerFor,
+  refusalOr,
+  rememberSender,
+  type Sender,
+  senderOf,
+  whileAdmitted
+} from './authenticate.ts'
+export { chunkGroups } from './chunk-groups.ts'
+export { cleanLocation } from './clean-path.ts'
+export { closeInStages } from './connections.ts'
+export { codeOf, type ErrorResponse, errorResponse, retryAfter } from './error-response.ts'
+export { readOnClusterTime } from './expire-in.ts'
+export { type Client, clientOf, ignoredHost, mayBeForwarded, TrustedProxies } from './forwarded.ts'
+export { atOnce, type EndpointContext, HttpListener, pathOf } from './http-listener.ts'
+export { userToken } from './json-web-token.ts'
+export { anonymousApis, openApiWarning } from './open-apis.ts'
+export { askDatacenter, isPassedOn, otherDatacenter, roleOfPassedOn, withDatacenter } from './other-datacenter.ts'
+export { limitPipelining } from './pipelining.ts'
+export { RateLimit } from './rate-limit.ts'
+export { readBudget } from './read-budget.ts'
+export { linkShare, requestBudget } from './request-budget.ts'
+export { type Gated, holdDuringStart, markIfStale, type Need, requestSignal, type StartGate } from './start-gate.ts'
+export { hostRefusal, isAllowedBy } from './web-access.ts'

@@ -1,0 +1,74 @@
+/** Finds the APIs through which other machines can write without credentials. The daemon logs the result at its start, and `doctor` shows it. */
+
+import { isLoopbackIp } from '@quorate/base'
+import { type ServiceConfig, sections } from '@quorate/config'
+import { anonymousRole } from './authenticate.ts'
+
+const NAMES = {
+  restapi: 'the REST API',
+  ipfsproxy: 'the IPFS proxy',
+  pinsvcapi: 'the Pinning Service API',
+  consul: "Consul's API"
+} as const
+
+type ApiName = keyof typeof NAMES
+
+/** @returns undefined if there is no such API */
+export function openApiWarning(api: ServiceConfig['api']): { message: string; advice: string } | undefined {
+  const open = (Object.keys(NAMES) as ApiName[]).flatMap((name) => {
+    const place = openAt(api, name)
+    return place === undefined ? [] : [{ name, place }]
+  })
+  if (open.length === 0) return undefined
+  const places = open.map(({ name, place }) => `${NAMES[name]} (${place})`).join(', ')
+  const keys = open.map(({ name }) => `api.${name}`).join(', ')
+  const variables = open.map(({ name }) => `${sections[name].prefix}ANONYMOUSROLE=none`).join(' ')
+  return {
+    message: `other machines can write without a password through ${places}`,
+    advice:
+      `make a token on that machine with \`quorate-ctl ${hostOptions(api)}token create --role admin\`. ` +
+      `Then set "anonymous_role": "none" in ${keys}, or ${variables} in the environment, and restart the peer`
+  }
+}
+
+/** The sections of the APIs that give a caller without credentials more than an owner may have, also on loopback. */
+export const anonymousApis = (api: ServiceConfig['api']): string[] =>
+  (Object.keys(NAMES) as ApiName[]).flatMap((name) => {
+    const section = api[name]
+    if (section === undefined || addressesOf(section).length === 0) return []
+    const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
+    // Consul's API shows no pins.
+    return role === 'none' || (name === 'consul' && role !== 'admin') ? [] : [`api.${name}`]
+  })
+
+const addressesOf = (section: NonNullable<ServiceConfig['api'][ApiName]>): readonly string[] =>
+  'listenMultiaddress' in section
+    ? section.listenMultiaddress
+    : [...section.httpListenMultiaddress, ...section.libp2pListenMultiaddress]
+
+/** Where other machines can write to an API. */
+function openAt(api: ServiceConfig['api'], name: ApiName): string | undefined {
+  const section = api[name]
+  if (section === undefined) return undefined
+  const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
+  // In Consul's API, every change needs the role `admin`.
+  if (role !== 'admin' && (role !== 'pin' || name === 'consul')) return undefined
+  const addresses = addressesOf(section)
+  const isBehindProxy = addresses.length > 0 && section.trustedProxies.length > 0
+  return addresses.find((address) => !isLocal(address)) ?? (isBehindProxy ? 'behind a reverse proxy' : undefined)
+}
+
+function isLocal(address: string): boolean {
+  const [, protocol, host = ''] = address.split('/')
+  return protocol === 'unix' || host === 'localhost' || isLoopbackIp(host)
+}
+
+/** The options with which `quorate-ctl` reaches the REST API from its machine. */
+function hostOptions({ restapi }: ServiceConfig['api']): string {
+  const address = restapi?.httpListenMultiaddress[0]?.replace(/^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\//, '/ip4/127.0.0.1/')
+  if (address === undefined) return ''
+  const isHttps = restapi?.sslCertFile !== undefined && !address.startsWith('/unix/')
+  // The certificate has the name of the peer, and not this address.
+  const https = isHttps ? '--https --no-check-certificate ' : ''
+  return address === '/ip4/127.0.0.1/tcp/9094' ? https : `--host ${address} ${https}`
+}

@@ -1,0 +1,204 @@
+/** The commands of the IPFS proxy that read files from the embedded node: `cat`, `get`, `resolve`, and `files/stat` and `files/read` for paths below `/ipfs/`. */
+
+import { pipeline } from 'node:stream/promises'
+import { createGzip } from 'node:zlib'
+import { ApiError, BadRequestError } from '@quorate/client/api'
+import { tarFile } from '@quorate/gateway'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { type ContentRange, contentOf, type OpenFile, statOf, type UnixFsStat } from '@quorate/ipfs/dag'
+import { bases } from 'multiformats/basics'
+import type { CID } from 'multiformats/cid'
+import { type BytesAnswer, type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { walkHeld } from './held-blocks.ts'
+import { flag, integer, noEffect, quoted } from './options.ts'
+import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
+
+const CAT_OPTIONS = { 'offset|o': integer(0), 'length|l': integer(), 'progress|p': noEffect }
+const GET_OPTIONS = {
+  'output|o': noEffect,
+  'archive|a': flag(false),
+  'compress|C': flag(false),
+  'compression-level|l': integer(),
+  'progress|p': noEffect
+}
+/** Kubo uses the last two only for a name that is not resolved recursively. */
+const RESOLVE_OPTIONS = { 'recursive|r': flag(true), 'dht-record-count|dhtrc': noEffect, 'dht-timeout|dhtt': noEffect }
+const FILES_STAT_OPTIONS = {
+  format: noEffect,
+  hash: noEffect,
+  size: noEffect,
+  'with-local': flag(false),
+  'flush|f': noEffect
+}
+const FILES_READ_OPTIONS = { 'offset|o': integer(0), 'count|n': integer(), 'flush|f': noEffect }
+
+export function contentCommands({ peer, connector }: CommandParts): Commands {
+  return {
+    cat: command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['ipfs-path...'],
+      readsStdin: true,
+      answersBytes: true,
+      options: CAT_OPTIONS,
+      run: (call) => concatenate(connector, call, call.args, call.options.offset, call.options.length)
+    }),
+    get: command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['ipfs-path'],
+      readsStdin: true,
+      answersBytes: true,
+      options: GET_OPTIONS,
+      async run(call) {
+        const { archive, compress, 'compression-level': level } = call.options
+        const { signal } = call
+        if (compress && level !== undefined && (level < 1 || level > 9))
+          throw new BadRequestError(`compression level must be between 1 and 9, not ${level}`)
+        const path = ipfsPath(call.args[0]!)
+        const entry = await entryOf(connector, call, path)
+        // A single file needs no archive around it if it is compressed.
+        const isPlain = compress && !archive && entry.type !== 'directory' && entry.type !== 'object'
+        const name = call.args[0]!.split('/').findLast((part) => part !== '')!
+        const bytes = isPlain
+          ? contentOf(entry, { signal })
+          : tarFile(entry, /^\.\.?$/.test(name) ? path.split('/').at(-1)! : name, blocksOf(connector, call), signal)
+        return { bytes: compress ? gzipped(bytes, level, signal) : bytes }
+      }
+    }),
+    resolve: command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['name'],
+      readsStdin: true,
+      options: RESOLVE_OPTIONS,
+      async run(call) {
+        const path = call.args[0]!
+        if (path.startsWith('/ipns/') && !call.options.recursive)
+          throw new BadRequestError('--recursive=false is not supported: a name is followed to its end')
+        const { cid, rest } = await resolveWithRest(connector, call, path)
+        const text = call.query.has('cid-base') || path.startsWith('/ipns/') ? call.cidText(cid) : inBaseOf(path, cid)
+        return { Path: [path.startsWith('/ipld/') ? '/ipld' : '/ipfs', text, ...rest].join('/').toWellFormed() }
+      }
+    }),
+    'files/stat': command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['path'],
+      options: FILES_STAT_OPTIONS,
+      async run(call) {
+        const cid = await resolve(connector, call, immutablePath(call.args[0]))
+        const stat = statOf(cid, await blocksOf(connector, call).read(cid))
+        const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
+        if (call.options['with-local'])
+          for await (const { size } of walkHeld(peer, [cid], call, { readsAll: true })) {
+            if (size === undefined) locality.Local = undefined
+            else locality.SizeLocal += size
+          }
+        // The walk counts a repeated block only once. Without this line, `ipfs` would show complete content as less than 100 % local.
+        if (locality.Local) locality.SizeLocal = Math.max(locality.SizeLocal, stat.cumulativeSize)
+        const mode = goMode(stat) || (stat.type === 'symlink' ? GO_SYMLINK + 0o777 : 0)
+        return {
+          Hash: call.cidText(cid),
+          Size: stat.size,
+          CumulativeSize: stat.cumulativeSize,
+          Blocks: stat.linkCount,
+          Type: stat.type === 'directory' ? 'directory' : 'file',
+          ...(call.options['with-local'] && locality),
+          Mtime: stat.mtime?.seconds || undefined,
+          MtimeNsecs: stat.mtime?.nanoseconds || undefined,
+          Mode: mode === 0 ? undefined : mode.toString(8).padStart(4, '0')
+        }
+      }
+    }),
+    'files/read': command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['path'],
+      answersBytes: true,
+      options: FILES_READ_OPTIONS,
+      async run(call) {
+        const { offset, count } = call.options
+        if (count !== undefined && count < 0) throw new BadRequestError("cannot specify negative 'count'")
+        const { cid, size } = await fileAt(connector, call, immutablePath(call.args[0]))
+        if (offset > size) throw new BadRequestError(`offset was past end of file (${offset} > ${size})`)
+        return await concatenate(connector, call, [cid.toString()], offset, count)
+      }
+    })
+  }
+}
+
+/** @throws {ApiError} for a path in Kubo's mutable file system */
+export function immutablePath(path = '/'): string {
+  if (path.startsWith('/ipfs/')) return path
+  if (!path.startsWith('/')) throw new BadRequestError(`paths must start with a leading slash: ${quoted(path)}`)
+  const reason = 'There is no mutable file system: use a path below /ipfs/, or add a new version, and pin/update'
+  throw new ApiError('route-not-found', `the embedded IPFS node does not support the path ${quoted(path)}. ${reason}`)
+}
+
+const [GO_DIRECTORY, GO_SYMLINK] = [2 ** 31, 2 ** 27]
+
+/** The mode as Go's `os.FileMode`, which has the type in it, and other places for setuid, setgid and the sticky bit. */
+export function goMode({ type, mode }: UnixFsStat): number {
+  if (mode === 0) return 0
+  const kind = type === 'directory' ? GO_DIRECTORY : type === 'symlink' ? GO_SYMLINK : 0
+  return kind + (((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777))
+}
+
+/** If a path begins with a CID of version 1, Kubo writes the result in the base of that. */
+function inBaseOf(path: string, cid: CID): string {
+  const prefix = path.replace(/^\/\w+\//, '')[0]
+  const base = Object.values(bases).find((each) => each.prefix === prefix)
+  return base?.encode(cid.toV1().bytes) ?? cid.toString()
+}
+
+async function fileAt(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenFile> {
+  const entry = await entryOf(connector, call, path)
+  if (entry.type === 'directory') throw new BadRequestError('this dag node is a directory')
+  if (entry.type === 'object') throw new BadRequestError(`unknown node type: ${entry.cid} is not a file`)
+  return entry
+}
+
+/** The offset and the limit count for all files together. */
+async function concatenate(
+  connector: IpfsConnector,
+  call: ProxyCall,
+  paths: readonly string[],
+  offset: number,
+  limit = Number.POSITIVE_INFINITY
+): Promise<BytesAnswer> {
+  if (offset < 0) throw new BadRequestError('cannot specify negative offset')
+  if (limit < 0) throw new BadRequestError('cannot specify negative length')
+  /** Opens the file again when it is its turn, because the first blocks of many files would fill the memory. */
+  async function* later(cid: string, range: ContentRange): AsyncGenerator<Uint8Array> {
+    yield* contentOf(await fileAt(connector, call, cid), range)
+  }
+  const parts: AsyncIterable<Uint8Array>[] = []
+  let skipped = 0
+  let length = 0
+  for (const path of paths) {
+    if (length === limit) break
+    const file = await fileAt(connector, call, path)
+    const start = Math.min(offset - skipped, Number(file.size))
+    const range = { offset: start, length: Math.min(limit - length, Number(file.size) - start), signal: call.signal }
+    skipped += start
+    length += range.length
+    if (range.length > 0) parts.push(parts.length === 0 ? contentOf(file, range) : later(file.cid.toString(), range))
+  }
+  return { bytes: joined(parts), length }
+}
+
+async function* gzipped(
+  bytes: AsyncIterable<Uint8Array>,
+  level: number | undefined,
+  signal: AbortSignal
+): AsyncGenerator<Uint8Array> {
+  const gzip = createGzip({ level })
+  // An error also ends the stream that is read below.
+  pipeline(bytes, gzip, { signal }).catch(() => undefined)
+  yield* gzip
+}
+
+export async function* joined<T>(parts: readonly AsyncIterable<T>[]): AsyncGenerator<T> {
+  for (const part of parts) yield* part
+}

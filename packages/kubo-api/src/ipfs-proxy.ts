@@ -1,0 +1,375 @@
+/**
+ * The IPFS proxy: the RPC API of Kubo, where commands such as `pin/add` and `add` act on the whole cluster. So `ipfs --api` and `kubo-rpc-client` work with a
+ * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones. Created by
+ * `agent/listeners/endpoints.ts`.
+ *
+ * Nothing goes to Kubo for the token of an owner or of some names. Such a token gets the commands of the embedded node, with either connector.
+ *
+ * @see https://docs.ipfs.tech/reference/kubo/rpc/
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { Deadline, errorMessage, type Logger } from '@quorate/base'
+import { unescapeName } from '@quorate/base/byte-names'
+import { type AccessRole, ApiError } from '@quorate/client/api'
+import type { HttpApiSection, IpfsProxySection } from '@quorate/config'
+import {
+  answerBytes,
+  answerLines,
+  closeInStages,
+  type EndpointContext,
+  type ErrorResponse,
+  type Gated,
+  HttpListener,
+  headersOf,
+  holdDuringStart,
+  linkShare,
+  markIfStale,
+  pathOf,
+  readBudget,
+  refusalOr,
+  requestSignal,
+  errorResponse as restErrorResponse,
+  type Sender,
+  senderOf
+} from '@quorate/http'
+import { ReadGuard } from '@quorate/ipfs/dag'
+import type { AccessTokens, CurrentDenyList, Names, OwnNames } from '@quorate/ports'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { addCommands } from './add-command.ts'
+import { blockCommands } from './block-commands.ts'
+import { cidCommands } from './cid-commands.ts'
+import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
+import { contentCommands } from './content-commands.ts'
+import { dagCommands } from './dag-commands.ts'
+import { refuseArguments } from './denied-arguments.ts'
+import { ExtractedHeaders } from './extracted-headers.ts'
+import { KuboForwarder } from './forward.ts'
+import { keyCommands } from './key-commands.ts'
+import { kuboCommands } from './kubo-commands.ts'
+import { contentCommandsOver, isAboutContent, notForwarded } from './kubo-content.ts'
+import { isLimited, limitedParts } from './limited-parts.ts'
+import { linkCommands } from './link-commands.ts'
+import { nameCommands } from './name-commands.ts'
+import { networkCommands } from './network-commands.ts'
+import { objectCommands } from './object-commands.ts'
+import { pinCommands } from './pin-commands.ts'
+import { pinListCommands } from './pin-lists.ts'
+import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
+import { repoCommands } from './repo-commands.ts'
+import { routingCommands } from './routing-commands.ts'
+import { type ChooseCommand, sharedNames } from './shared-names.ts'
+import { versionCommand } from './version-command.ts'
+
+const PREFIX = '/api/v0/'
+
+export interface IpfsProxyComponents extends CommandParts, Gated {
+  readonly tokens?: AccessTokens
+  readonly denyList?: CurrentDenyList
+  /** Without it, `name/resolve` is refused. */
+  readonly names?: Names
+  /** Without it, the commands for keys are refused, or all go to Kubo. */
+  readonly ownNames?: OwnNames
+  readonly logger: Logger
+  /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
+  readonly notReady: () => string | undefined
+  /** Whether Kubo answers the commands that are not for the cluster. */
+  readonly hasKubo: boolean
+  /** An `AuthSecret` of that Kubo. @default none */
+  readonly kuboSecret?: string
+}
+
+/** @param forwarder - undefined with the embedded node */
+export function commandsOf(
+  parts: IpfsProxyComponents,
+  reportedVersion: string,
+  forwarder: KuboForwarder | undefined
+): { readonly commands: Commands; readonly choose: ChooseCommand | undefined } {
+  const { names, ownNames } = parts
+  const ofNames =
+    names && ownNames ? { ...nameCommands(names, ownNames, parts.connector), ...keyCommands(ownNames) } : {}
+  const ofNode =
+    forwarder === undefined
+      ? {
+          ...contentCommands(parts),
+          ...linkCommands(parts),
+          ...blockCommands(parts),
+          ...dagCommands(parts),
+          ...objectCommands(parts),
+          ...cidCommands,
+          ...networkCommands(parts),
+          ...(names && routingCommands(names, parts.connector)),
+          ...ofNames
+        }
+      : kuboCommands(parts.peer, forwarder)
+  const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
+  const version = reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
+  const commands = {
+    ...ofNode,
+    ...(version && versionCommand(version)),
+    ...addCommands(parts),
+    ...pinCommands(parts),
+    ...pinListCommands(parts),
+    ...repoCommands(parts, parts.hasKubo)
+  }
+  return { commands, choose }
+}
+
+export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
+  const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
+  const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
+  const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
+  const { commands, choose } = commandsOf(parts, config.reportedVersion, forwarder)
+  const { commands: ruled } = commandsOf({ ...parts, hasKubo: false }, config.reportedVersion, undefined)
+  const endpoint = {
+    name: 'the IPFS proxy',
+    section: 'api.ipfsproxy',
+    tokens: parts.tokens,
+    roleFor: ({ raw }: FastifyRequest) => findCommand(raw, commands)?.found.role ?? roleOf(commandOf(raw)),
+    ruleFor: ({ raw }: FastifyRequest) => findCommand(raw, ruled)?.found,
+    errorResponse,
+    register(app: FastifyInstance, context: EndpointContext) {
+      const usual = { commands, forwarder, extracted, choose }
+      const refusing = { ...usual, commands: { ...commands, ...(forwarder && contentCommandsOver(forwarder, ruled)) } }
+      const unlimited = (): Answering => (parts.denyList?.get().isEmpty === false ? refusing : usual)
+      const partsFor = limitedParts(parts, context.stopping)
+      const answering = (sender: Sender | undefined): Answering =>
+        isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : unlimited()
+      const needsPeer = (request: IncomingMessage): boolean =>
+        isLimited(senderOf(request)) || findCommand(request, commands) !== undefined
+      // Content waits for the list of denials. Kubo answers the other commands, whatever this peer waits for.
+      holdDuringStart(app, parts, (request) =>
+        needsPeer(request) ? 'pinset' : isAboutContent(request) ? 'content' : undefined
+      )
+      register(app, context, answering, parts)
+    }
+  }
+  return new HttpListener(endpoint, listenerSection(config), parts.logger)
+}
+
+/** Of the commands that go to Kubo, those that only read, and those that add and pin. All others need the role admin. */
+const READING =
+  /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
+const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
+
+function commandOf(request: IncomingMessage): string {
+  const path = pathOf(request)
+  return path.startsWith(PREFIX) ? path.slice(PREFIX.length).replace(/\/$/, '') : ''
+}
+
+const roleOf = (command: string): AccessRole =>
+  READING.test(command) ? 'read' : PINNING.test(command) ? 'pin' : 'admin'
+
+/**
+ * Kubo's secret is added only for callers with an access token, and only to commands that read or pin. Others, such as `config/show`, would reveal
+ * it. Every caller may ask for the version, because `ipfs` does that before each command.
+ */
+function getsKuboSecret(request: IncomingMessage): boolean {
+  const command = commandOf(request)
+  // A proxy in front of Kubo may resolve `pin/ls/../..` to another command.
+  const isContent = /^[a-z/]+$/.test(command) && roleOf(command) !== 'admin'
+  return command === 'version' || (isContent && senderOf(request)?.tokenId !== undefined)
+}
+
+/** The proxy has no settings for passwords and certificates, as in IPFS Cluster. */
+const listenerSection = (config: IpfsProxySection): HttpApiSection => ({
+  httpListenMultiaddress: config.listenMultiaddress,
+  sslCertFile: undefined,
+  sslKeyFile: undefined,
+  readTimeoutMs: config.readTimeoutMs,
+  readHeaderTimeoutMs: config.readHeaderTimeoutMs,
+  writeTimeoutMs: config.writeTimeoutMs,
+  idleTimeoutMs: config.idleTimeoutMs,
+  maxHeaderBytes: config.maxHeaderBytes,
+  libp2pListenMultiaddress: [],
+  id: '',
+  privateKey: '',
+  basicAuthCredentials: undefined,
+  basicAuthRoles: {},
+  anonymousRole: config.anonymousRole,
+  httpLogFile: config.logFile,
+  auditLogFile: undefined,
+  auditLogMegabytes: 0,
+  headers: {},
+  allowedHosts: config.allowedHosts,
+  trustedProxies: config.trustedProxies,
+  rateLimit: config.rateLimit,
+  rateLimitBurst: config.rateLimitBurst,
+  corsAllowedOrigins: config.corsAllowedOrigins,
+  corsAllowedMethods: ['POST'],
+  corsAllowedHeaders: [],
+  // Those of Kubo.
+  corsExposedHeaders: ['X-Stream-Output', 'X-Chunked-Output', 'X-Content-Length'],
+  corsAllowCredentials: false,
+  corsMaxAgeMs: 0
+})
+
+/** Errors in the format of Kubo. */
+function errorResponse(error: unknown): ErrorResponse {
+  const answer = restErrorResponse(error)
+  // After a 404, Kubo's clients say "command not found" instead of the message.
+  const status = (answer.status < 500 && answer.status !== 404) || answer.code === 'not-ready' ? answer.status : 500
+  return { ...answer, status, body: JSON.stringify({ Message: errorMessage(error), Code: 0, Type: 'error' }) }
+}
+
+/** What answers a sender. Without Kubo there are only the commands. */
+interface Answering {
+  readonly commands: Commands
+  readonly forwarder?: KuboForwarder | undefined
+  readonly extracted?: ExtractedHeaders | undefined
+  readonly choose: ChooseCommand | undefined
+}
+
+function register(
+  app: FastifyInstance,
+  { stopping, report }: EndpointContext,
+  answering: (sender: Sender | undefined) => Answering,
+  parts: IpfsProxyComponents
+): void {
+  // The commands read the body themselves, because it can be an upload.
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
+  // Go's client sends this header empty, which Fastify refuses.
+  app.addHook('onRequest', (request, _reply, done) => {
+    if (request.raw.headers['content-type'] === '') delete request.raw.headers['content-type']
+    done()
+  })
+  app.all('/*', async (request, reply) => {
+    stopping.throwIfAborted()
+    const allowance = readBudget.open(reply.raw)
+    const signal = AbortSignal.any([requestSignal(reply, stopping, parts), allowance.controller.signal])
+    linkShare(reply.raw.req, signal)
+    try {
+      const { commands, forwarder, extracted, choose } = answering(senderOf(request.raw))
+      const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
+      if (found !== undefined) {
+        // As in Kubo, so that a link in a web page cannot run a command.
+        if (request.method !== 'POST' && request.method !== 'PUT')
+          throw new ApiError('method-not-allowed', `commands need the method POST, not ${request.method}`)
+        if (found.found.file !== undefined) closeInStages(request.raw, reply.raw)
+        const reason = parts.notReady()
+        if (reason !== undefined) throw new ApiError('not-ready', reason)
+        if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
+        if (extracted !== undefined) reply.headers(await extracted.read())
+        allowance.root = request.url
+        if (readBudget.isShort) await readBudget.enter(allowance, signal)
+        const guard = new ReadGuard(parts.denyList)
+        await run(found.found, { ...found, request: request.raw, signal, allowance, guard }, reply, parts)
+      } else if (forwarder !== undefined) {
+        using watching = new DisposableStack()
+        if (parts.denyList !== undefined && isAboutContent(request.raw)) {
+          if (!parts.denyList.get().isEmpty) throw notForwarded(request.raw)
+          // The proxy cannot tell which blocks a running answer has.
+          watching.defer(
+            parts.denyList.watch(
+              () => parts.denyList!.get().isEmpty || allowance.controller.abort(notForwarded(request.raw))
+            )
+          )
+        }
+        await refuseArguments(parts, commandOf(request.raw), { ...argumentsOf(request.raw), signal })
+        reply.hijack()
+        await forwarder.forward(request.raw, reply.raw, signal)
+      } else {
+        throw new ApiError('route-not-found', refusalOf(pathOf(request.raw), commands))
+      }
+    } catch (failure) {
+      const error = refusalOr(failure, signal)
+      if (!reply.sent) throw error
+      report(request, error)
+      if (reply.raw.headersSent || reply.raw.destroyed) reply.raw.destroy()
+      else {
+        const { status, headers, body } = errorResponse(error)
+        reply.raw.writeHead(status, headers).end(body)
+      }
+    } finally {
+      // Discards the rest of the body, because the client would otherwise block while it sends.
+      request.raw.resume()
+    }
+    return reply
+  })
+}
+
+/** Timers cannot wait for more than 24 days. */
+const LONGEST_TIMEOUT_MS = 20 * 86_400_000
+
+async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts: IpfsProxyComponents): Promise<void> {
+  const limitMs = Math.min(timeoutOf(raw.query), LONGEST_TIMEOUT_MS) || Number.POSITIVE_INFINITY
+  // Programs look for these words of Go.
+  using deadline = new Deadline(limitMs, raw.signal, () => new ApiError('ipfs-timeout', 'context deadline exceeded'))
+  const { signal } = deadline
+  try {
+    const call = await readCall(declared, { ...raw, signal })
+    await refuseArguments(parts, commandOf(raw.request), call)
+    await send(reply, await declared.run(call), signal)
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error
+  }
+}
+
+/** What to use instead of some commands of Kubo, by the beginning of their names. */
+const INSTEAD: Readonly<Record<string, string>> = {
+  'files/': 'There is no mutable file system: add a new version, and pin/update',
+  'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
+  'key/':
+    'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
+  config: 'Its configuration is in service.json',
+  'pin/remote': 'The cluster is a pinning service itself, on port 9097',
+  'repo/ls': 'refs/local lists the blocks of this peer',
+  'repo/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
+  shutdown: 'Stop quorate-service'
+}
+
+function refusalOf(path: string, commands: Commands): string {
+  const name = path.slice(PREFIX.length)
+  const [, instead] = Object.entries(INSTEAD).find(([start]) => name.startsWith(start)) ?? []
+  const supported = `It supports ${Object.keys(commands).sort().join(', ')}`
+  return `the embedded IPFS node does not support ${path}. ${instead ?? supported}`
+}
+
+/** The command of a path such as `/api/v0/pin/add` or `/api/v0/pin/add/<argument>`. */
+function findCommand(request: IncomingMessage, commands: Commands) {
+  const path = pathOf(request)
+  if (!path.startsWith(PREFIX)) return undefined
+  const { args, query } = argumentsOf(request)
+  const name = path.slice(PREFIX.length).replace(/\/$/, '')
+  if (Object.hasOwn(commands, name)) return { found: commands[name]!, args, query }
+  const cut = name.lastIndexOf('/')
+  const shorter = name.slice(0, cut)
+  const found = cut > 0 && Object.hasOwn(commands, shorter) ? commands[shorter] : undefined
+  if (found?.args === undefined) return undefined
+  return { found, args: [unescapeName(name.slice(cut + 1)), ...args], query }
+}
+
+async function chosenCommand(request: IncomingMessage, choose: ChooseCommand, signal: AbortSignal) {
+  if (request.method !== 'POST') return undefined
+  const { args, query } = argumentsOf(request)
+  const found = await choose(commandOf(request), { args, query, request, signal })
+  return found && { found, args, query }
+}
+
+const isBytes = (answer: CommandAnswer): answer is BytesAnswer => 'bytes' in answer
+const isJson = (answer: CommandAnswer): answer is JsonAnswer => 'json' in answer
+const isList = (answer: CommandAnswer): answer is AsyncIterable<object> => Symbol.asyncIterator in answer
+
+async function send(reply: FastifyReply, answer: CommandAnswer, signal: AbortSignal): Promise<void> {
+  if (isBytes(answer)) {
+    const start = (): void => {
+      reply.hijack()
+      const length = answer.length === undefined ? {} : { 'X-Content-Length': String(answer.length) }
+      const headers = { ...headersOf(reply), ...length, 'Content-Type': 'text/plain', 'X-Stream-Output': '1' }
+      reply.raw.writeHead(200, headers)
+    }
+    await answerBytes(reply.raw, start, answer.bytes, signal)
+  } else if (isList(answer) || isJson(answer)) {
+    const headers = { ...headersOf(reply), ...(isJson(answer) ? {} : { 'X-Chunked-Output': '1' }) }
+    reply.hijack()
+    const failed = await answerLines(reply.raw, headers, isJson(answer) ? answer.json : linesOf(answer), signal)
+    if (failed !== undefined) throw failed.error
+  } else {
+    await reply.header('Content-Type', 'application/json').send(Buffer.from(`${JSON.stringify(answer)}\n`))
+  }
+}
+
+async function* linesOf(items: AsyncIterable<object>): AsyncGenerator<string> {
+  for await (const item of items) yield `${JSON.stringify(item)}\n`
+}

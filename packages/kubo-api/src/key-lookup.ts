@@ -1,0 +1,89 @@
+/**
+ * How the proxy's commands find and write the keys of the cluster.
+ *
+ * In Kubo, `self` is the identity of the node. Here it is one name of the cluster, because a name that only one peer could sign would be lost with that
+ * peer. It is created when an admin first needs it.
+ */
+
+import { errorCode } from '@quorate/base'
+import { ApiError, BadRequestError } from '@quorate/client/api'
+import { readUpload, senderOf } from '@quorate/http'
+import { nameOfId, type OwnName, type OwnNames } from '@quorate/ports'
+import { base36 } from 'multiformats/bases/base36'
+import type { RawCall } from './commands.ts'
+import { isLimited } from './limited-parts.ts'
+import { type Option, quoted, text } from './options.ts'
+import { baseNamed } from './read-call.ts'
+
+export const SELF = 'self'
+
+export interface KubosKey {
+  readonly Name: string
+  readonly Id: string
+}
+
+/** An option such as `--ipns-base`. Its value is the function that writes a peer ID. */
+export const idBase =
+  (absent: string): Option<(id: string) => string> =>
+  (values, name) => {
+    const word = text(absent)(values, name)
+    if (word === 'b58mh' || word === 'v0') return (id) => id
+    const base = baseNamed(word)
+    return (id) => base.encode(base36.decode(nameOfId(id)))
+  }
+
+export const IPNS_BASE = { 'ipns-base': idBase('base36') }
+export const KEY = { 'key|k': text(SELF) }
+
+export const kubosKey = (
+  { label, id }: Pick<OwnName, 'label' | 'id'>,
+  options: { readonly 'ipns-base': (id: string) => string }
+): KubosKey => ({ Name: label, Id: options['ipns-base'](id) })
+
+/** Turns an error with this code into undefined. */
+export const unless =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (errorCode(error) !== code) throw error
+  }
+
+export function isAdmin({ request }: Pick<RawCall, 'request'>): boolean {
+  const sender = senderOf(request)
+  return sender?.role === 'admin' && !isLimited(sender)
+}
+
+/** The key with this label or ID. An admin who asks for `self` creates it. */
+export async function keyNamed(
+  names: OwnNames,
+  which: string,
+  call: Pick<RawCall, 'request' | 'signal'>
+): Promise<OwnName> {
+  const { signal } = call
+  const found = await names.get(which, { signal }).catch(unless('name-not-found'))
+  if (found !== undefined) return found
+  if (which !== SELF) throw new ApiError('name-not-found', `no key by the given name was found: ${quoted(which)}`)
+  if (senderOf(call.request)?.owner !== undefined)
+    throw new ApiError(
+      'name-not-found',
+      'an owner has no key "self". Create a key with "ipfs key gen", and name it with --key'
+    )
+  if (!isAdmin(call))
+    throw new ApiError('role-missing', 'the cluster has no key "self" yet. An admin creates it with "ipfs key ls"')
+  // Of concurrent requests, the log lets one create the label.
+  return (await names.create(SELF, { signal }).catch(unless('name-exists'))) ?? (await names.get(SELF, { signal }))
+}
+
+/** The first file of the body. @param name - Kubo's name for it */
+export async function uploadedFile({ request, signal }: RawCall, name: string, maxBytes: number): Promise<Uint8Array> {
+  for await (const { content } of readUpload(request, signal)) {
+    const parts: Uint8Array[] = []
+    let bytes = 0
+    for await (const part of content) {
+      bytes += part.length
+      if (bytes > maxBytes) throw new BadRequestError(`file argument '${name}' may have at most ${maxBytes} bytes`)
+      parts.push(part)
+    }
+    return Buffer.concat(parts)
+  }
+  throw new BadRequestError(`file argument '${name}' is required`)
+}

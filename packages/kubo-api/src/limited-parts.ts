@@ -1,0 +1,112 @@
+/** What the commands of the IPFS proxy work with for the token of an owner, or for one that is limited to some names. Called by `ipfs-proxy.ts`. */
+
+import { type AbortOptions, Backoff } from '@quorate/base'
+import { type CidString, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
+import { NearBlocks } from '@quorate/gateway'
+import { peerFor, type Sender } from '@quorate/http'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { parseCid, resolvePath } from '@quorate/ipfs/dag'
+import {
+  type BackupApi,
+  type ClusterPeer,
+  forwardTo,
+  type Names,
+  type OwnerClaims,
+  type OwnNames,
+  type PinsApi
+} from '@quorate/ports'
+import type { CommandParts } from './commands.ts'
+import { absentBlock } from './reading.ts'
+
+/** The pauses between two looks at a pending pin. */
+const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [10, 500]
+
+interface Parts extends CommandParts {
+  readonly hasKubo: boolean
+  readonly names?: Names
+  readonly ownNames?: OwnNames
+}
+
+export const isLimited = (sender: Sender | undefined): sender is Sender =>
+  sender?.owner !== undefined || sender?.names !== undefined
+
+export function limitedParts<All extends Parts>(parts: All, stopping: AbortSignal): (sender: Sender) => All {
+  const { peer } = parts
+  // Whoever knows a CID can read it.
+  const blocks: BackupApi['blocks'] = (cids, signal) => peer.backup.blocks(cids, signal)
+  const connector = fromMembers(parts, new NearBlocks(blocks, stopping), stopping)
+  return (sender) => {
+    const { owner } = sender
+    if (owner === undefined) return parts.hasKubo ? { ...parts, connector, hasKubo: false } : parts
+    const view = peerFor(peer, sender)
+    return {
+      ...parts,
+      connector: parts.hasKubo ? connector : forwardTo(() => connector, { resolve: view.content.owned!.resolve }),
+      hasKubo: false,
+      ownNames: parts.ownNames && view.names,
+      peer: forwardTo<ClusterPeer>(() => view, {
+        pins: asInKubo(view.pins, peer.ownerClaims, owner),
+        backup: forwardTo<BackupApi>(() => view.backup, { blocks })
+      }),
+      owned: (cid: CidString, signal: AbortSignal) => peer.ownerClaims.get(owner, cid, { signal })
+    }
+  }
+}
+
+/** A node keeps each block that it fetches, and no quota would count it. So this reads only what the members have, and stores nothing. */
+function fromMembers({ connector, names, hasKubo }: Parts, near: NearBlocks, stopping: AbortSignal): IpfsConnector {
+  async function getBlock(
+    cid: CidString,
+    { signal = stopping, ...options }: Parameters<IpfsConnector['getBlock']>[1] = {}
+  ): Promise<Uint8Array> {
+    try {
+      return await connector.getBlock(cid, { ...options, signal, isLocal: true })
+    } catch (error) {
+      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+    }
+    const bytes = await near.get(parseCid(cid), signal)
+    if (bytes === undefined) throw absentBlock(cid)
+    return bytes
+  }
+  async function resolve(path: string, { signal = stopping }: AbortOptions = {}): Promise<CidString> {
+    const { namespace, root, segments } = parseContentPath(path)
+    const start = namespace === 'ipns' ? await names?.resolve(root, { signal, isFresh: true }) : { root, segments: [] }
+    if (start === undefined) throw new IpfsRequestError(`cannot resolve the name in ${path}`, 'unsupported')
+    const whole = [start.root, ...start.segments, ...segments].join('/')
+    const along = { namespace: 'ipfs', root: start.root, segments: [...start.segments, ...segments] } as const
+    return String(await resolvePath(whole, (cid) => getBlock(String(cid), { signal, along }), signal))
+  }
+  // The embedded node may fetch the few blocks along a path. For an owner, they are counted.
+  return forwardTo(() => connector, { getBlock, ...(hasKubo && { resolve }) })
+}
+
+/** Kubo's clients take a pin that is answered or listed as one that holds. So a call waits until its pin is measured, and lists have only such pins. */
+function asInKubo(pins: PinsApi, claims: OwnerClaims, owner: string): PinsApi {
+  async function measured({ cid }: Pin, call: AbortOptions = {}): Promise<Pin> {
+    const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
+    for (;;) {
+      call.signal?.throwIfAborted()
+      const found = await claims.get(owner, cid, call)
+      if (found === undefined) throw new IpfsRequestError(`pin: ${cid} was removed before it was fetched`, 'not-found')
+      if (found.state === 'pinned') return found.pin
+      if (found.state === 'failed')
+        throw new IpfsRequestError(
+          `pin: ${cid} has failed: ${found.error}. Pin it again, or end the request with pin/rm`
+        )
+      await backoff.wait(call.signal)
+    }
+  }
+  return forwardTo(() => pins, {
+    pin: async (cid, options, call) => await measured(await pins.pin(cid, options, call), call),
+    pinPath: async (path, options, call) => await measured(await pins.pinPath(path, options, call), call),
+    async allocation(cid, consistency, call) {
+      const found = await pins.allocation(cid, consistency, call)
+      if ((await claims.get(owner, cid, call))?.state !== 'pinned') throw new PinNotFoundError()
+      return found
+    },
+    async *allocations(consistency, call) {
+      for await (const page of claims.pages(owner, { ...call, consistency }))
+        for (const { pin, state } of page) if (state === 'pinned') yield pin
+    }
+  })
+}

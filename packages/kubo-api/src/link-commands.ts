@@ -1,0 +1,299 @@
+/** The commands of the IPFS proxy that list links from the embedded node: `ls`, `refs`, and `files/ls` for paths below `/ipfs/`. */
+
+import { nameOfBytes } from '@quorate/base/byte-names'
+import { BadRequestError } from '@quorate/client/api'
+import { loadUnixfs } from '@quorate/gateway'
+import { IpfsRequestError } from '@quorate/ipfs'
+import {
+  DAG_PB,
+  NodeSet,
+  PbNode,
+  packCid,
+  packedLinksOf,
+  RAW,
+  type ReadableBlocks,
+  statOf,
+  type UnixFsStat,
+  unlimited,
+  unpackCid
+} from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall } from './commands.ts'
+import { goMode, immutablePath, joined } from './content-commands.ts'
+import { flag, integer, noEffect, text } from './options.ts'
+import { blocksOf, resolve } from './reading.ts'
+
+/** Numbers that Kubo's clients know for the types of directory entries. */
+const ENTRY_TYPES = { directory: 1, file: 2, symlink: 4 }
+/** Limit of `format` of `refs`. Each placeholder in it can stand for a name as long as a block. */
+const MAX_FORMAT_CHARACTERS = 100
+/** A directory with more entries is listed in the order of its blocks. */
+const MAX_SORTED_LINKS = 50_000
+const LINKS_PER_TURN = 512
+/** The memory of a packed link with its place in a block or a map, and that of a node in a `NodeSet`. */
+const LINK_BYTES = 128
+const SEEN_BYTES = 32
+
+const LS_OPTIONS = {
+  'headers|v': noEffect,
+  'resolve-type': flag(true),
+  size: flag(true),
+  'stream|s': flag(false),
+  'long|l': noEffect
+}
+const FILES_LS_OPTIONS = { 'long|l': flag(false), U: flag(), 'flush|f': noEffect }
+const REFS_OPTIONS = {
+  format: text('<dst>'),
+  'edges|e': flag(false),
+  'unique|u': flag(false),
+  'recursive|r': flag(false),
+  'max-depth': integer(-1)
+}
+
+export function linkCommands({ connector }: CommandParts): Commands {
+  const resolveAll = async (call: ProxyCall): Promise<CID[]> => {
+    const cids: CID[] = []
+    // A `CID` object keeps its whole block in memory.
+    for (const path of call.args) cids.push(unpackCid(packCid(await resolve(connector, call, path))))
+    return cids
+  }
+  return {
+    ls: command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['ipfs-path...'],
+      readsStdin: true,
+      options: LS_OPTIONS,
+      async run(call) {
+        const { stream, size, 'resolve-type': hasTypes } = call.options
+        const blocks = blocksOf(connector, call)
+        const paths = call.args.map((path) => path.toWellFormed())
+        const roots = await resolveAll(call)
+        // So that a missing block gets an error, and not a broken list.
+        for (const root of roots.slice(1)) await blocks.read(root)
+        async function* entries(root: CID): AsyncGenerator<object> {
+          const links = linksOf(root, blocks, call.signal)
+          for await (const link of stream ? links : sorted(links, blocks)) {
+            const cid = unpackCid(link.packed)
+            const isRead = cid.code === DAG_PB && (size || hasTypes) && !call.guard?.denies(cid)
+            const stat = isRead ? statOf(cid, await blocks.read(cid)) : undefined
+            yield {
+              Name: link.name.toWellFormed(),
+              Hash: call.cidText(cid),
+              Size: cid.code === RAW ? link.size : (stat?.size ?? 0),
+              Type: cid.code === RAW ? ENTRY_TYPES.file : stat === undefined ? 0 : ENTRY_TYPES[stat.type],
+              Target: nameOfBytes(Buffer.from(stat?.target ?? [])).toWellFormed(),
+              Mode: stat === undefined ? 0 : goMode(stat),
+              ModTime: goTime(stat?.mtime)
+            }
+          }
+        }
+        if (stream)
+          return (async function* () {
+            for (const [at, root] of roots.entries())
+              for await (const entry of entries(root)) yield { Objects: [{ Hash: paths[at], Links: [entry] }] }
+          })()
+        const objects = roots.map((root, at) => {
+          const before = `${at === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(paths[at])},"Links":[`
+          return jsonOfItems(before, asJson(entries(root)), at === roots.length - 1 ? ']}]}' : ']}')
+        })
+        // Clients split the answer into lines, so only its end has a line feed.
+        async function* oneLine(): AsyncGenerator<string> {
+          for await (const part of joined(objects)) yield part.endsWith('\n') ? part.slice(0, -1) : part
+          yield '\n'
+        }
+        return { json: oneLine() }
+      }
+    }),
+    'files/ls': command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['path?'],
+      options: FILES_LS_OPTIONS,
+      async run(call) {
+        const path = immutablePath(call.args[0])
+        const blocks = blocksOf(connector, call)
+        const root = await resolve(connector, call, path)
+        const stat = async (cid: CID): Promise<UnixFsStat> => statOf(cid, await blocks.read(cid))
+        const name = path.split('/').findLast((part) => part !== '')!
+        const isDirectory = (await stat(root)).type === 'directory'
+        const links = isDirectory ? linksOf(root, blocks, call.signal) : [{ name, packed: packCid(root) }]
+        async function* entries(): AsyncGenerator<object> {
+          for await (const link of links) {
+            const cid = unpackCid(link.packed)
+            const found = call.options.long && !call.guard?.denies(cid) ? await stat(cid) : undefined
+            const [Type, Hash] = [found?.type === 'directory' ? 1 : 0, call.options.long ? call.cidText(cid) : '']
+            yield { Name: link.name.toWellFormed(), Type, Size: found?.size ?? 0, Hash }
+          }
+        }
+        return { json: jsonOfItems('{"Entries":[', asJson(entries()), ']}') }
+      }
+    }),
+    refs: command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['ipfs-path...'],
+      readsStdin: true,
+      options: REFS_OPTIONS,
+      async *run(call) {
+        const { edges, unique, recursive, 'max-depth': limit } = call.options
+        if (edges && call.options.format !== '<dst>')
+          throw new BadRequestError('using format argument with edges is not allowed')
+        const format = edges ? '<src> -> <dst>' : call.options.format
+        if (format.length > MAX_FORMAT_CHARACTERS)
+          throw new BadRequestError(`format has more than ${MAX_FORMAT_CHARACTERS} characters`)
+        const maxDepth = !recursive ? 1 : limit < 0 ? Number.POSITIVE_INFINITY : limit
+        const walk = new RefWalk(blocksOf(connector, call), maxDepth, unique, call.isOffline)
+        for (const root of await resolveAll(call)) {
+          try {
+            for await (const { from, to, name } of walk.below(root)) {
+              const fill = (key: string): string =>
+                key === '<linkname>' ? name : call.cidText(key === '<src>' ? from : to)
+              yield { Ref: format.replace(/<(?:src|dst|linkname)>/g, fill).toWellFormed(), Err: '' }
+            }
+          } catch (error) {
+            if (!(error instanceof IpfsRequestError)) throw error
+            yield { Ref: '', Err: error.message }
+          }
+        }
+      }
+    })
+  }
+}
+
+async function* asJson(items: AsyncIterable<object>): AsyncGenerator<string> {
+  for await (const item of items) yield JSON.stringify(item)
+}
+
+/** As Go writes a time. It has none outside of the years 0 to 9999. */
+function goTime(time: UnixFsStat['mtime']): string {
+  const text = time === undefined ? null : (new Date(time.seconds * 1000).toJSON() as string | null)
+  if (text?.length !== 24) return '0001-01-01T00:00:00Z'
+  return `${text.slice(0, 19)}${`.${String(time!.nanoseconds).padStart(9, '0')}`.replace(/\.?0*$/, '')}Z`
+}
+
+interface Link {
+  readonly name: string
+  /** As `packCid` makes it. */
+  readonly packed: string
+  readonly size: number
+}
+
+/** A block with its links. Its memory counts for the request until `close`. */
+async function openBlock(cid: CID, { read, allowance = unlimited }: ReadableBlocks) {
+  const bytes = await read(cid)
+  const links = packedLinksOf(cid, bytes)
+  const named = cid.code === DAG_PB && links.length > 0 ? new PbNode(bytes) : undefined
+  const heldBytes = 2 * bytes.length + LINK_BYTES * (links.length + 1)
+  allowance.hold(heldBytes)
+  let at = 0
+  return {
+    cid,
+    async next(): Promise<Link | undefined> {
+      if (at === links.length) return undefined
+      if (at % LINKS_PER_TURN === LINKS_PER_TURN - 1) await allowance.turn(64 * LINKS_PER_TURN)
+      return { name: named?.name(at) ?? '', size: named?.size(at) ?? 0, packed: links[at++]! }
+    },
+    close: () => allowance.hold(-heldBytes)
+  }
+}
+
+/** The entries of a directory, or the links of any other block. */
+async function* linksOf(root: CID, blocks: ReadableBlocks, signal: AbortSignal): AsyncGenerator<Link> {
+  const { exporter } = await loadUnixfs()
+  if (root.code === DAG_PB && statOf(root, await blocks.read(root)).type === 'directory') {
+    const entry = await exporter(root, blocks, { signal })
+    if (entry.type !== 'directory') return
+    for await (const { cid, name, size } of entry.entries({ signal }))
+      yield { name, packed: packCid(cid), size: Number(size) }
+    return
+  }
+  const block = await openBlock(root, blocks)
+  for (let link = await block.next(); link !== undefined; link = await block.next()) yield link
+  block.close()
+}
+
+/** Sorts by name, unless the links are too many, memory is short, or some cannot be read. */
+async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: ReadableBlocks): AsyncGenerator<Link> {
+  const first: (Link & { readonly key: string })[] = []
+  let heldBytes = 0
+  try {
+    while (first.length < MAX_SORTED_LINKS && !allowance.isShort) {
+      const step = await links.next()
+      if (step.done === true) {
+        first.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))
+        break
+      }
+      // Go compares bytes.
+      const key = Buffer.from(step.value.name).toString('latin1')
+      const bytes = 2 * LINK_BYTES + 3 * key.length
+      first.push({ ...step.value, key })
+      heldBytes += bytes
+      allowance.hold(bytes)
+    }
+  } catch (error) {
+    yield* first
+    throw error
+  }
+  yield* first
+  first.length = 0
+  allowance.hold(-heldBytes)
+  yield* links
+}
+
+/** The depth-first walk of `refs`. */
+class RefWalk {
+  readonly #blocks: ReadableBlocks
+  readonly #maxDepth: number
+  readonly #isUnique: boolean
+  readonly #readsLast: boolean
+  readonly #seen = new NodeSet()
+  /** The least depth of each node. With a limit of the depth, a node that is met again nearer to the root leads further. */
+  readonly #depths = new Map<string, number>()
+
+  /** @param readsLast - whether the blocks at the greatest depth must exist */
+  constructor(blocks: ReadableBlocks, maxDepth: number, isUnique: boolean, readsLast: boolean) {
+    this.#blocks = blocks
+    this.#maxDepth = maxDepth
+    this.#isUnique = isUnique
+    this.#readsLast = readsLast
+  }
+
+  async *below(root: CID): AsyncGenerator<{ readonly from: CID; readonly to: CID; readonly name: string }> {
+    const path = [await openBlock(root, this.#blocks)]
+    try {
+      while (path.length > 0 && this.#maxDepth > 0) {
+        const [parent, depth] = [path.at(-1)!, path.length]
+        const link = await parent.next()
+        if (link === undefined) {
+          path.pop()!.close()
+          continue
+        }
+        const to = unpackCid(link.packed)
+        const isNew = this.#isNew(to)
+        const isNearer = this.#isNearer(link.packed, depth)
+        if (depth < this.#maxDepth && (isNew || isNearer)) path.push(await openBlock(to, this.#blocks))
+        else if (isNew && this.#readsLast) await this.#blocks.read(to)
+        if (isNew) yield { from: parent.cid, to, name: link.name }
+      }
+    } finally {
+      for (const block of path) block.close()
+    }
+  }
+
+  #isNew(cid: CID): boolean {
+    if (!this.#isUnique) return true
+    const isNew = this.#seen.add(cid)
+    if (isNew) this.#blocks.allowance?.hold(SEEN_BYTES)
+    return isNew
+  }
+
+  #isNearer(packed: string, depth: number): boolean {
+    if (!this.#isUnique || depth >= this.#maxDepth || this.#maxDepth === Number.POSITIVE_INFINITY) return false
+    const before = this.#depths.get(packed)
+    if (before === undefined) this.#blocks.allowance?.hold(LINK_BYTES + packed.length)
+    else if (before <= depth) return false
+    this.#depths.set(packed, depth)
+    return true
+  }
+}

@@ -1,0 +1,112 @@
+/** `name/publish` and `name/resolve` of the IPFS proxy. With a Kubo daemon, they answer only for the names of the cluster (`shared-names.ts`). */
+
+import { Deadline, errorMessage } from '@quorate/base'
+import { ApiError, BadRequestError, type ContentPath, formatContentPath } from '@quorate/client/api'
+import { allowedName, checkRecordTimes, senderOf } from '@quorate/http'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { DeniedBlockError } from '@quorate/ipfs/dag'
+import type { Names, OwnNames } from '@quorate/ports'
+import { type Commands, command } from './commands.ts'
+import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
+import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
+import { ipfsPath } from './reading.ts'
+
+/** The embedded node would search for missing content until the caller gives up. */
+const RESOLVE_TIMEOUT_MS = 20_000
+/** No lookup takes so long, and timers cannot wait for more than 24 days. */
+const LONGEST_TIMEOUT_MS = 86_400_000
+
+const PUBLISH_OPTIONS = {
+  ...IPNS_BASE,
+  ...KEY,
+  resolve: flag(true),
+  'lifetime|t': duration(),
+  ttl: duration(),
+  sequence: refused('the cluster chooses a number above all earlier ones', text()),
+  v1compat: refused('each record has both signatures', flag(true)),
+  // The leader announces a record after the command has returned.
+  'allow-offline': noEffect,
+  'allow-delegated': noEffect,
+  'quieter|Q': noEffect
+}
+
+const RESOLVE_OPTIONS = {
+  'recursive|r': flag(true),
+  'nocache|n': flag(false),
+  'dht-record-count|dhtrc': refused('the peer takes the newest record that it finds', integer(16)),
+  'dht-timeout|dhtt': duration(0),
+  'stream|s': noEffect
+}
+
+/** The name, and the segments of the path below it. */
+export const splitName = (path: string): readonly string[] => path.replace(/^\/ipns\//, '').split('/')
+
+export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnector): Commands {
+  return {
+    'name/publish': command({
+      role: 'pin',
+      ownerRole: 'pin',
+      forNames: true,
+      args: ['ipfs-path'],
+      readsStdin: true,
+      options: PUBLISH_OPTIONS,
+      async run(call) {
+        const { args, options, request, signal } = call
+        if (call.isOffline)
+          throw new BadRequestError(
+            '--offline is not supported: the leader announces every record, unless it is private'
+          )
+        const times = { ttlMs: options.ttl, lifetimeMs: options.lifetime }
+        const sender = senderOf(request)
+        const limit = checkRecordTimes(sender, times)
+        const path = ipfsPath(args[0]!)
+        const { id, label } = await keyNamed(own, await allowedName(own, sender, options.key, { signal }), call)
+        if (options.resolve) await checkExists(connector, path, signal)
+        // The right of a token for some names ends when the name is renamed.
+        const name = await own.publish(sender?.names ? label : id, path, { ...times, ...limit, signal })
+        return { Name: options['ipns-base'](name.id), Value: name.published?.value }
+      }
+    }),
+    'name/resolve': command({
+      role: 'read',
+      ownerRole: 'read',
+      args: ['name?'],
+      options: RESOLVE_OPTIONS,
+      async run({ args, options, isOffline, signal }) {
+        const timeoutMs = options['dht-timeout']
+        if (timeoutMs < 0) throw new BadRequestError('DHT timeout value must be >= 0')
+        const given = args[0] || (await own.get(SELF, { signal }).catch(unless('name-not-found')))?.name
+        if (given === undefined)
+          throw new ApiError('content-not-found', 'could not resolve name: the cluster has no key "self" yet')
+        const [name = '', ...below] = splitName(given)
+        const late = `could not resolve name: ${quoted(name)} was not found in the dht-timeout of ${timeoutMs} ms`
+        const limitMs = Math.min(Math.ceil(timeoutMs) || LONGEST_TIMEOUT_MS, LONGEST_TIMEOUT_MS)
+        using deadline = new Deadline(limitMs, signal, () => new ApiError('ipfs-timeout', late))
+        const how = { signal: deadline.signal, isFresh: options.nocache, isLocal: isOffline }
+        try {
+          const target: ContentPath = options.recursive
+            ? { ...(await names.resolve(name, how)), namespace: 'ipfs' }
+            : await names.target(name, how)
+          return { Path: formatContentPath({ ...target, segments: [...target.segments, ...below] }) }
+        } catch (cause) {
+          deadline.signal.throwIfAborted()
+          if (!(cause instanceof ApiError) || cause.code !== 'content-not-found') throw cause
+          throw new ApiError(cause.code, `could not resolve name: ${cause.message}`, { cause })
+        }
+      }
+    })
+  }
+}
+
+async function checkExists(connector: IpfsConnector, path: string, outer: AbortSignal): Promise<void> {
+  const timeout = AbortSignal.timeout(RESOLVE_TIMEOUT_MS)
+  const signal = AbortSignal.any([outer, timeout])
+  try {
+    await connector.getBlock(await connector.resolve(path, { signal }), { signal })
+  } catch (cause) {
+    outer.throwIfAborted()
+    if (cause instanceof DeniedBlockError) throw cause
+    const reason = timeout.aborted ? `it was not found in ${RESOLVE_TIMEOUT_MS / 1000} seconds` : errorMessage(cause)
+    throw new BadRequestError(`cannot resolve ${path}: ${reason}. --resolve=false publishes it anyway`, { cause })
+  }
+}

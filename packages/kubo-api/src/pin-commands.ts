@@ -1,0 +1,132 @@
+/** The commands of the IPFS proxy that change the pinset, as IPFS Cluster has them. Each checks all its arguments before it changes anything. */
+
+import { type CidString, defaultPinOptions, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
+import { nameOfSender } from '@quorate/http'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
+import { type ClusterPeer, refuseProtected } from '@quorate/ports'
+import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { walkHeld } from './held-blocks.ts'
+import { flag, noEffect, text } from './options.ts'
+import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
+
+/** Other peers fetch the content, so there is no progress to report. */
+const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect }
+const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
+const PIN_UPDATE_OPTIONS = { unpin: flag(true) }
+
+export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
+  /** With `--offline`, the pin must not make the cluster fetch anything. */
+  const requireHeld = async (cids: readonly CidString[], call: ProxyCall): Promise<void> => {
+    for await (const { cid, size } of walkHeld(peer, cids.map(parseCid), call, { readsAll: true }))
+      if (size === undefined) throw absentBlock(cid)
+  }
+  return {
+    'pin/add': command({
+      role: 'pin',
+      ownerRole: 'pin',
+      args: ['ipfs-path...'],
+      readsStdin: true,
+      options: PIN_ADD_OPTIONS,
+      async run(call) {
+        const { options, signal } = call
+        // IPFS Cluster's proxy has `type`.
+        const mode = options.recursive && call.query.get('type') !== 'direct' ? 'recursive' : 'direct'
+        const cids = await cidsAt(connector, call)
+        for (const cid of cids) call.guard?.check(parseCid(cid))
+        if (call.isOffline && mode === 'recursive') await requireHeld(cids, call)
+        for (const cid of mode === 'direct' ? cids : []) {
+          if ((await pinOf(peer, cid, signal))?.mode === 'recursive')
+            throw new IpfsRequestError(`pin: ${cid} already pinned recursively`, 'bad-request')
+          if (call.isOffline) await blocksOf(connector, call).read(parseCid(cid))
+        }
+        const [pins, warnings]: [string[], string[]] = [[], []]
+        for (const cid of cids) {
+          const pin = await peer.pins.pinPath(
+            `/ipfs/${cid}`,
+            { ...defaultPinOptions, name: options.name, mode },
+            { signal, warn: (message) => warnings.push(message) }
+          )
+          pins.push(call.cidText(pin.cid))
+        }
+        return { Pins: pins, ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }
+      }
+    }),
+    'pin/rm': command({
+      role: 'pin',
+      ownerRole: 'pin',
+      args: ['ipfs-path...'],
+      readsStdin: true,
+      options: PIN_RM_OPTIONS,
+      async run(call) {
+        const { signal } = call
+        const cids = await cidsAt(connector, call)
+        const [doubtful, others]: [CidString[], CidString[]] = [[], []]
+        for (const cid of new Set(cids)) {
+          const pin = owned ? (await owned(cid, signal))?.pin : await pinOf(peer, cid, signal)
+          // Programs look for these words of Kubo.
+          if (pin === undefined) throw new IpfsRequestError('not pinned or pinned indirectly', 'not-found')
+          if (pin.mode === 'recursive' && !call.options.recursive)
+            throw new IpfsRequestError(`${cid} is pinned recursively`, 'bad-request')
+          ;(pin.protected === true || !isWhole(pin) ? doubtful : others).push(cid)
+        }
+        // The cluster refuses to remove a protected pin or a shard, so these come first.
+        for (const cid of [...doubtful, ...others])
+          await peer.pins.unpinPath(`/ipfs/${cid}`, { signal, by: nameOfSender(call.request) })
+        return { Pins: cids.map(call.cidText) }
+      }
+    }),
+    'pin/update': command({
+      role: 'pin',
+      ownerRole: 'pin',
+      args: ['from-path', 'to-path'],
+      options: PIN_UPDATE_OPTIONS,
+      async run(call) {
+        const { signal } = call
+        const [old, cid] = (await cidsAt(connector, call)) as [CidString, CidString]
+        const pin = await pinOf(peer, old, signal)
+        if (pin?.mode !== 'recursive')
+          throw new IpfsRequestError("'from' cid was not recursively pinned already", 'not-found')
+        if (cid !== old) {
+          if (call.options.unpin) refuseProtected(pin)
+          if (call.isOffline) await requireHeld([cid], call)
+          const replaces = call.options.unpin ? old : undefined
+          const by = nameOfSender(call.request)
+          await peer.pins.pin(cid, { ...defaultPinOptions, pinUpdate: old }, { signal, replaces, by })
+        }
+        return { Pins: [old, cid].map(call.cidText) }
+      }
+    })
+  }
+}
+
+/** The shards of large content are an inner matter of the cluster, but not its root. */
+export const isWhole = ({ type }: Pin): boolean => type === 'pin' || type === 'meta-pin'
+
+/** The CID at the end of each argument. */
+export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise<CidString[]> {
+  const cids: CidString[] = []
+  try {
+    for (const path of call.args.map(ipfsPath)) {
+      const { namespace, root, segments } = parseContentPath(path)
+      const isName = namespace === 'ipns'
+      if (!isName && segments.length === 0) cids.push(root)
+      // Kubo's `resolve` would write a CID of version 0 in the version of the root, which is another pin.
+      else if (call.isOffline || (connector.kubo !== undefined && !isName))
+        cids.push(String(await resolve(connector, call, path)))
+      else cids.push(await connector.resolve(path, { signal: call.signal }))
+    }
+  } catch (error) {
+    throw inKubosWords(error)
+  }
+  return cids
+}
+
+export async function pinOf(peer: ClusterPeer, cid: CidString, signal: AbortSignal): Promise<Pin | undefined> {
+  try {
+    return (await peer.pins.allocation(cid, 'default', { signal })).pin
+  } catch (error) {
+    if (error instanceof PinNotFoundError) return undefined
+    throw error
+  }
+}

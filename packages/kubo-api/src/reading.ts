@@ -1,0 +1,106 @@
+/** How the commands of the IPFS proxy find the blocks and entries that their arguments name. */
+
+import { errorMessage } from '@quorate/base'
+import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
+import { loadUnixfs } from '@quorate/gateway'
+import { readingAlong } from '@quorate/http'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
+import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { CID } from 'multiformats/cid'
+import type { ProxyCall } from './commands.ts'
+import { timeoutOf } from './read-call.ts'
+
+/** @throws {BadRequestError} if the argument is neither a CID nor a path */
+export function ipfsPath(path: string): string {
+  try {
+    return formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`))
+  } catch (cause) {
+    throw new BadRequestError(errorMessage(cause), { cause })
+  }
+}
+
+/** Kubo's Go client makes an `ipld.ErrNotFound` of these words. */
+export const absentBlock = (cid: CID | string): IpfsRequestError =>
+  new IpfsRequestError(`block was not found locally (offline): ipld: could not find ${cid}`, 'not-found')
+
+/** So long a block may be on its way, as from an upload or an origin, before a private node looks whether anybody has it. */
+const PATIENCE_MS = 1_000
+
+/**
+ * With `--offline`, it reads only blocks that this node or another member has. Otherwise it waits for a block until `--timeout`, or without that, as
+ * long as some node may supply it.
+ */
+export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlocks {
+  const { signal, allowance } = call
+  const { embedded } = connector
+  const getNear = async (cid: string): Promise<Uint8Array> => {
+    try {
+      return await connector.getBlock(cid, { signal, isLocal: true })
+    } catch (error) {
+      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+    }
+    if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
+    return await connector.getBlock(cid, { signal })
+  }
+  const getInReach = async (cid: string): Promise<Uint8Array> => {
+    const ended = new AbortController()
+    const onAbort = (): void => ended.abort(signal.reason)
+    signal.throwIfAborted()
+    // `AbortSignal.any` would take longer than the reading of a block.
+    signal.addEventListener('abort', onAbort)
+    const waiting = { signal: ended.signal }
+    const timer = setInterval(() => {
+      embedded?.isOutOfReach?.(cid, waiting).then(
+        (isOut) => isOut && ended.abort(absentBlock(cid)),
+        () => undefined
+      )
+    }, PATIENCE_MS)
+    try {
+      return await connector.getBlock(cid, waiting)
+    } finally {
+      clearInterval(timer)
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+  const getBlock = call.isOffline ? getNear : timeoutOf(call.query) === 0 ? getInReach : undefined
+  return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance, call.guard)
+}
+
+/** @returns the last block of a path below `/ipfs/`, `/ipld/` or `/ipns/`, and the names that lead to a value inside it */
+export async function resolveWithRest(
+  connector: IpfsConnector,
+  call: ProxyCall,
+  path: string
+): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
+  const { signal } = call
+  const [, namespace, root, ...names] = ipfsPath(path).split('/')
+  try {
+    const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
+    const along = { namespace: 'ipfs', root: first!, segments: names } as const
+    const guard = call.guard?.along(along)
+    const { read } =
+      guard === undefined || guard === call.guard
+        ? blocksOf(connector, call)
+        : blocksOf(readingAlong(connector, along), { ...call, guard })
+    const end = await resolveToBlock([first, ...names].join('/'), read, signal)
+    call.guard?.check(end.cid)
+    return end
+  } catch (error) {
+    throw inKubosWords(error)
+  }
+}
+
+/** Kubo's message for a missing link has no preface. */
+export function inKubosWords(cause: unknown): unknown {
+  const [, words] = /^cannot resolve .*?: (no link named ".*)$/.exec(errorMessage(cause)) ?? []
+  return words === undefined ? cause : new IpfsRequestError(words, 'not-found', { cause })
+}
+
+export const resolve = async (connector: IpfsConnector, call: ProxyCall, path: string): Promise<CID> =>
+  (await resolveWithRest(connector, call, path)).cid
+
+export async function entryOf(connector: IpfsConnector, call: ProxyCall, path: string): Promise<UnixFSEntry> {
+  const { exporter } = await loadUnixfs()
+  return await exporter(await resolve(connector, call, path), blocksOf(connector, call), { signal: call.signal })
+}

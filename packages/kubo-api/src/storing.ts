@@ -1,0 +1,103 @@
+/** What the commands that store single blocks share. With Kubo as the connector, `kubo-commands.ts` uses the same declarations. */
+
+import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
+import { readUpload } from '@quorate/http'
+import { type Allowance, type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES, unlimited } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { CommandParts, RawCall } from './commands.ts'
+import { flag, integer, text } from './options.ts'
+
+const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
+
+export const BLOCK_PUT = {
+  role: 'pin',
+  ownerRole: 'pin',
+  file: 'data',
+  options: {
+    ...STORING_OPTIONS,
+    'cid-codec': text('raw'),
+    'format|f': text(),
+    mhtype: text('sha2-256'),
+    mhlen: integer(-1)
+  }
+} as const
+
+export const DAG_PUT = {
+  role: 'pin',
+  ownerRole: 'pin',
+  file: 'object data',
+  options: {
+    ...STORING_OPTIONS,
+    'input-codec': text('dag-json'),
+    'store-codec': text('dag-cbor'),
+    hash: text('sha2-256')
+  }
+} as const
+
+/** IPFS nodes refuse a hash with fewer bytes, and a CID with more bytes of content. */
+const MIN_DIGEST_BYTES = 20
+const MAX_INLINE_BYTES = 128
+
+export const BLOCK_TOO_LARGE =
+  "produced block is over 2MiB: big blocks can't be exchanged with other peers, so the embedded node does not support --allow-big-block"
+
+/** @param length - of the digest; negative for all of it @throws {BadRequestError} */
+export function cidOf(bytes: Uint8Array, codec: number, hash: HashFunction, length = -1): CID {
+  if (bytes.length > MAX_BLOCK_BYTES) throw new BadRequestError(BLOCK_TOO_LARGE)
+  const digest = hash.digest(bytes)
+  if (hash.code === IDENTITY && bytes.length > MAX_INLINE_BYTES)
+    throw new BadRequestError(
+      `digest too large: identity digest got ${bytes.length} bytes, maximum ${MAX_INLINE_BYTES}`
+    )
+  if (hash.code === IDENTITY || length < 0) return CID.createV1(codec, Digest.create(hash.code, digest))
+  if (length < MIN_DIGEST_BYTES || length > digest.length)
+    throw new BadRequestError(
+      `--mhlen=${length} is not supported: a digest of ${hash.name} has ${MIN_DIGEST_BYTES} to ${digest.length} bytes`
+    )
+  return CID.createV1(codec, Digest.create(hash.code, digest.subarray(0, length)))
+}
+
+/** Stores a block on this peer. With `isPinned`, the cluster pins it, and gets its copies from here. */
+export async function storeBlock(
+  { peer, connector }: CommandParts,
+  { cid, bytes }: { readonly cid: CID; readonly bytes: Uint8Array },
+  isPinned: boolean,
+  signal: AbortSignal
+): Promise<void> {
+  // No peer could ever complete the pin of a block whose links cannot be read.
+  if (isPinned) linksOf(cid, bytes)
+  const { owned } = peer.content
+  if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })
+  const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal })
+  try {
+    if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal })
+    else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
+  } finally {
+    stored.release()
+  }
+}
+
+/** The content of each file in the body. @param allowance - counts a file while it arrives */
+export async function* uploadedFiles(
+  { request, signal }: RawCall,
+  limit: { readonly bytes: number; readonly refusal: string },
+  allowance: Allowance = unlimited
+): AsyncGenerator<Uint8Array> {
+  for await (const { content } of readUpload(request, signal)) {
+    const parts: Uint8Array[] = []
+    let length = 0
+    for await (const part of content) {
+      length += part.length
+      if (length > limit.bytes) throw new BadRequestError(limit.refusal)
+      allowance.hold(part.length)
+      parts.push(part)
+    }
+    allowance.hold(-length)
+    yield Buffer.concat(parts.splice(0))
+  }
+}
+
+export async function* only<T>(value: T): AsyncGenerator<T> {
+  yield value
+}

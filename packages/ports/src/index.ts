@@ -1,0 +1,36 @@
+/**
+ * The interfaces between the parts of a peer, one file for each subject. The APIs and the features call each other only
+ * through them, and only the code that starts a peer (`service/src/agent/`) knows the classes behind them.
+ *
+ * `Members`, `Pins` and `PinTracker` separate what a peer does from how it learns about the cluster: a server has
+ * consensus and the pinset itself, and a client asks a server. The terms are those of IPFS Cluster.
+ *
+ * The package also has the few rules that both sides of an interface must apply alike, such as the clock for deadlines
+ * and the spelling of tokens and labels.
+ *
+ * @packageDocumentation
+ */
+
+export type * from './access.ts'
+export type * from './agent.ts'
+export type * from './backups.ts'
+export * from './cluster-clock.ts'
+export type * from './cluster-peer.ts'
+export type * from './content.ts'
+export type * from './events.ts'
+export * from './forward-to.ts'
+export type * from './http-datacenters.ts'
+export type * from './members.ts'
+export type * from './monitor.ts'
+export * from './name-rules.ts'
+export * from './name-signatures.ts'
+export type * from './names.ts'
+export type * from './owners.ts'
+export type * from './pins.ts'
+export * from './protection.ts'
+export * from './request-memory.ts'
+export type * from './takedown.ts'
+export * from './token-text.ts'
+export type * from './tracker.ts'
+export type * from './trash.ts'
+export type * from './versions.ts'

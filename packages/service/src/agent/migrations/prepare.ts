@@ -1,0 +1,35 @@
+/** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
+
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { errorMessage, type Logger } from '@quorate/base'
+import { exists, replaceFile } from '@quorate/base/disk'
+import { kuboAddressFile, LEFT_KUBO, leavingKuboFile, readUsedNode, type ServiceConfig } from '@quorate/config'
+import { writeMarker } from '../../node/data-folder/markers.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
+import { OLD_FOLDERS } from './old-repository.ts'
+import { refuseNewerStores } from './stored-versions.ts'
+
+/**
+ * @throws {NewerFormatError} before anything is changed
+ * @throws {StartError} if a migration cannot finish. The next start continues it
+ */
+export async function prepareDataFolder(config: ServiceConfig, logger: Logger, signal: AbortSignal): Promise<void> {
+  const { folder, ipfsConnector } = config
+  await refuseNewerStores(config)
+  // A peer must also start on a full disk. The next start writes the marker then.
+  const warn = (error: unknown): void => logger.warn({ error: errorMessage(error) }, 'cannot write formats.json')
+  await writeMarker(folder, 'peer').catch(warn)
+  if (config.replacingKubo !== undefined && config.replacingKubo !== (await readUsedNode(folder, {})).kubo)
+    await replaceFile(kuboAddressFile(folder), `${config.replacingKubo}\n`, { mode: 0o600 })
+  if (ipfsConnector.kind !== 'embedded') return
+  await writeMarker(folder, 'ipfs').catch(warn)
+  // If the operator has switched by hand after an unfinished copy, the node is in use all the same.
+  if ((await readFile(leavingKuboFile(folder), 'utf8').catch(() => LEFT_KUBO)) !== LEFT_KUBO)
+    await rm(leavingKuboFile(folder))
+  const { ipfs } = folderLayout(folder)
+  const found = await Promise.all(Object.values(OLD_FOLDERS).map((name) => exists(join(ipfs, name))))
+  if (!found.includes(true)) return
+  const { migrateRepository } = await import('./migrate-repository.ts')
+  await migrateRepository({ folder: ipfs, storageMaxBytes: ipfsConnector.storageMaxBytes, logger, signal })
+}

@@ -1,0 +1,82 @@
+/**
+ * Serves the web page at `/ui/`, on the listener of the REST API, so that the page has the same origin and the same access rules as the API.
+ * Registered by `rest-api.ts`.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
+import type { PublicGateway } from '@quorate/config'
+import { type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { type DashboardFile, dashboardFiles } from './files.ts'
+
+/** The page loads nothing from other origins, and no other page can show it in a frame. Content of users never becomes a script. */
+const HEADERS = {
+  'Content-Security-Policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
+  'Referrer-Policy': 'no-referrer',
+  'X-Content-Type-Options': 'nosniff',
+  'X-Frame-Options': 'DENY',
+  'Cross-Origin-Opener-Policy': 'same-origin',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Permissions-Policy': 'camera=(), geolocation=(), microphone=()'
+}
+
+export const isDashboardPath = (path: string): boolean => path === '/ui' || path.startsWith('/ui/')
+
+/** A browser behind a proxy may not reach the gateway. Its links lead to the API instead. */
+const gatewayFor = (request: IncomingMessage, url = ''): string => (mayBeForwarded(request) ? '' : url)
+
+const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
+
+/**
+ * The files contain nothing of the cluster, so everybody may load them. Only `/ui/` needs credentials, which makes a browser ask for a password.
+ *
+ * @param gateway - the URL of the gateway of this peer; undefined if it has none
+ */
+export function dashboardRoutes(
+  app: FastifyInstance,
+  gateway: () => string | undefined,
+  publicGateway?: PublicGateway
+): void {
+  const open = { config: { role: 'none' } }
+  const guarded = { config: { role: 'read', rule: forEverySender } }
+  // Relative, like every address in the page, so that it works under any path of a proxy.
+  app.get('/ui', open, (_request, reply) => reply.code(307).header('Location', 'ui/').send())
+  const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
+    if (!(error instanceof UnauthorizedError)) throw error
+    // The browser shows this if the user gives it no password.
+    sendPage(reply.code(401), true).catch((failure: unknown) => void reply.send(failure))
+  }
+  for (const path of ['/ui/', '/ui/index.html'])
+    app.get(path, { ...guarded, errorHandler }, (_request, reply) => sendPage(reply, false))
+  app.get('/ui/sign-in', open, (_request, reply) => sendPage(reply, true))
+  // Only for the page, which shows what its user may do.
+  app.get('/ui/session', guarded, ({ raw }, reply) => {
+    const { name, role, tokenId, owner, names } = senderOf(raw)!
+    return reply
+      .header('Cache-Control', 'no-store')
+      .send({ name, role, tokenId, owner, names, gateway: gatewayFor(raw, gateway()), publicGateway })
+  })
+  app.get<{ Params: { '*': string } }>('/ui/*', open, async (request, reply) => {
+    const file = await fileFor(reply, request.params['*'])
+    reply.header('ETag', file.etag)
+    if (request.headers['if-none-match'] === file.etag) return reply.code(304).send()
+    if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return reply.send(file.body)
+    return reply.header('Content-Encoding', 'gzip').send(file.gzipped)
+  })
+}
+
+/** @param needsToken - whether the page asks for a token, instead of using the credentials of the browser */
+async function sendPage(reply: FastifyReply, needsToken: boolean): Promise<FastifyReply> {
+  const { body } = await fileFor(reply, 'index.html')
+  return reply.send(needsToken ? Buffer.from(body.toString().replace('<html', '<html data-needs-token')) : body)
+}
+
+/** Also sets its headers. */
+async function fileFor(reply: FastifyReply, name: string): Promise<DashboardFile> {
+  const file = (await dashboardFiles()).get(name)
+  if (file === undefined) throw new RouteNotFoundError()
+  reply.headers(HEADERS).headers({ 'Content-Type': file.type, 'Cache-Control': 'no-cache', Vary: 'Accept-Encoding' })
+  return file
+}

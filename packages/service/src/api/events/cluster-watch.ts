@@ -1,0 +1,209 @@
+/**
+ * Finds out what has changed in the cluster: the members, the leader and the alerts each second, and the numbers of all peers every two seconds. Runs
+ * while somebody reads the events (`event-hub.ts`).
+ */
+
+import { errorMessage, type Logger, pause } from '@quorate/base'
+import type {
+  Alert,
+  ClusterEvent,
+  DiskUse,
+  EventMember,
+  PeerIdString,
+  PeerStats,
+  RaftPeer,
+  StateEvent,
+  StatsEvent
+} from '@quorate/client/api'
+import type { ClusterPeer, Member, Members, PinsetReader } from '@quorate/ports'
+
+const WATCH_INTERVAL_MS = 1_000
+const STATS_INTERVAL_MS = 2_000
+
+export interface ClusterWatchComponents {
+  readonly peer: Pick<ClusterPeer, 'health' | 'pins' | 'peers'>
+  readonly members: Members
+  readonly pins: Pick<PinsetReader, 'count'>
+  readonly leader: () => PeerIdString | undefined
+  readonly foundingId?: (() => string | undefined) | undefined
+  readonly logger: Logger
+}
+
+/** The numbers of changes of the pinset since the start. */
+export interface ChangeCounts {
+  pins: number
+  unpins: number
+}
+
+export class ClusterWatch {
+  readonly #parts: ClusterWatchComponents
+  readonly #publish: (event: ClusterEvent) => void
+  readonly #changes: Readonly<ChangeCounts>
+  #members = new Map<PeerIdString, EventMember>()
+  #leader: PeerIdString | undefined
+  #alerts = new Map<string, Alert>()
+
+  constructor(components: ClusterWatchComponents, publish: (event: ClusterEvent) => void, changes: ChangeCounts) {
+    this.#parts = components
+    this.#publish = publish
+    this.#changes = changes
+  }
+
+  /** What the reader of later events has to know. */
+  state(): StateEvent {
+    const foundingId = this.#parts.foundingId?.()
+    return {
+      type: 'state',
+      ...(foundingId !== undefined && { foundingId }),
+      pins: this.#parts.pins.count(),
+      leader: this.#leader,
+      members: [...this.#members.values()],
+      alerts: [...this.#alerts.values()].sort((a, b) => b.triggeredAtMs - a.triggeredAtMs)
+    }
+  }
+
+  /** Reads the state for the first time. */
+  async start(signal: AbortSignal): Promise<void> {
+    this.#leader = this.#parts.leader()
+    this.#members = membersNow(this.#parts.members)
+    this.#alerts = await this.#alertsNow(signal).catch(() => new Map())
+  }
+
+  /** Publishes changes until the signal aborts. @param isMeasured - whether somebody wants the numbers */
+  async run(signal: AbortSignal, isMeasured: () => boolean): Promise<void> {
+    const measure = this.#measurer()
+    await Promise.all([
+      this.#repeat(WATCH_INTERVAL_MS, signal, () => this.#watch(signal)),
+      this.#repeat(STATS_INTERVAL_MS, signal, async () => {
+        if (isMeasured()) this.#publish(await measure(signal))
+      })
+    ])
+  }
+
+  async #repeat(intervalMs: number, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+    while (!signal.aborted) {
+      const beganMs = performance.now()
+      try {
+        await work()
+      } catch (error) {
+        if (!signal.aborted)
+          this.#parts.logger.debug({ reason: errorMessage(error) }, 'cannot read the state of the cluster')
+      }
+      await pause(Math.max(0, beganMs + intervalMs - performance.now()), signal, { ref: false })
+    }
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    const members = membersNow(this.#parts.members)
+    for (const [id, member] of members) {
+      if (JSON.stringify(member) !== JSON.stringify(this.#members.get(id))) this.#publish({ type: 'member', member })
+    }
+    for (const [id, member] of this.#members) {
+      if (!members.has(id)) this.#publish({ type: 'member', member: { ...member, status: 'removed' } })
+    }
+    this.#members = members
+    const leader = this.#parts.leader()
+    if (leader !== this.#leader) this.#publish({ type: 'leader', leader })
+    this.#leader = leader
+
+    const alerts = await this.#alertsNow(signal)
+    for (const [key, alert] of alerts) if (!this.#alerts.has(key)) this.#publish({ type: 'alert', raised: true, alert })
+    for (const [key, alert] of this.#alerts) {
+      if (!alerts.has(key)) this.#publish({ type: 'alert', raised: false, alert })
+    }
+    this.#alerts = alerts
+  }
+
+  async #alertsNow(signal: AbortSignal): Promise<Map<string, Alert>> {
+    const { alerts } = await this.#parts.peer.health.report(undefined, { signal })
+    return new Map(alerts.map((alert) => [`${alert.name} ${alert.peer}`, alert]))
+  }
+
+  /** @returns measures what has happened since the last call */
+  #measurer(): (signal: AbortSignal) => Promise<StatsEvent> {
+    const { peer, members } = this.#parts
+    let before = { atMs: performance.now(), ...this.#changes }
+    let commitsBefore = new Map<PeerIdString, RaftPeer['commits']>()
+    return async (signal) => {
+      const [{ pins, copies, peerMap }, raft, disks] = await Promise.all([
+        peer.pins.statusCount({ local: false }, { signal }),
+        Array.fromAsync(peer.peers.raft({ signal })),
+        this.#disks(signal)
+      ])
+      const now = { atMs: performance.now(), ...this.#changes }
+      const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1000)
+      const commitIndex = Math.max(0, ...raft.map((server) => server.commitIndex))
+      const raftOf = new Map(raft.map((server) => [server.id, server]))
+      const event: StatsEvent = {
+        type: 'stats',
+        timeMs: Date.now(),
+        pins,
+        pinsPerSecond: (now.pins - before.pins) / seconds,
+        unpinsPerSecond: (now.unpins - before.unpins) / seconds,
+        commitLatencyMs: averageCommitMs(raft, commitsBefore),
+        copies,
+        peers: members.list().map(({ id, peername, status }): PeerStats => {
+          const counted = peerMap[id]
+          const server = raftOf.get(id)
+          // Members that hold no pins are not asked.
+          const error = counted?.error ?? (status === 'alive' ? '' : 'the peer does not answer')
+          return {
+            id,
+            peername,
+            error,
+            copies: counted?.copies ?? {},
+            lagEntries:
+              server === undefined || server.error !== '' ? undefined : Math.max(0, commitIndex - server.appliedIndex),
+            // The last metric of a peer stays valid for some time after its failure.
+            disk: error === '' ? disks.get(id) : undefined
+          }
+        })
+      }
+      before = now
+      commitsBefore = new Map(raft.map(({ id, commits }) => [id, commits]))
+      return event
+    }
+  }
+
+  async #disks(signal: AbortSignal): Promise<Map<PeerIdString, Omit<DiskUse, 'peer'>>> {
+    const { health } = this.#parts.peer
+    const [free, used] = await Promise.all(
+      ['freespace', 'reposize'].map(async (name) => (await health.report(name, { signal })).metrics)
+    )
+    const usedBy = new Map(used!.map(({ peer, value }) => [peer, Number(value)]))
+    return new Map(
+      free!.flatMap(({ peer, value }) => {
+        const usedBytes = usedBy.get(peer)
+        return usedBytes === undefined ? [] : [[peer, { usedBytes, totalBytes: usedBytes + Number(value) }] as const]
+      })
+    )
+  }
+}
+
+function membersNow(members: Members): Map<PeerIdString, EventMember> {
+  const describe = ({ id, peername, role, status, datacenter, draining, storing }: Member): EventMember => ({
+    id,
+    peername,
+    role,
+    status,
+    datacenter,
+    draining,
+    ...(storing && { storing })
+  })
+  return new Map(members.list().map((member) => [member.id, describe(member)]))
+}
+
+/** The average over all changes that were proposed since `before`. */
+function averageCommitMs(
+  raft: readonly RaftPeer[],
+  before: ReadonlyMap<PeerIdString, RaftPeer['commits']>
+): number | undefined {
+  let [count, totalMs] = [0, 0]
+  for (const { id, commits } of raft) {
+    const known = before.get(id)
+    if (commits === undefined || known === undefined || commits.count <= known.count) continue
+    count += commits.count - known.count
+    totalMs += commits.totalMs - known.totalMs
+  }
+  return count === 0 ? undefined : totalMs / count
+}

@@ -1,0 +1,171 @@
+/**
+ * Sends what happens in the cluster to any number of readers: changes of the pinset, of this peer's copies, of the members, the leader and the alerts,
+ * and measured numbers. `api/rest/routes/events.ts` sends it to callers, and `client-role/follow-pins.ts` reads the changes of the pinset from here.
+ *
+ * All events are in one `EventLog` in memory. A reader that is too slow for it continues with `restored`. Nothing runs while nobody reads.
+ */
+
+import { Wakeup } from '@quorate/base'
+import { ApiError, type EventsQuery } from '@quorate/client/api'
+import type { ClusterEvents, FollowedEvents, FollowPins, SentEvent } from '@quorate/ports'
+import { OwnerEvents, type OwnerEventsComponents } from '../../features/owners/view/owner-events.ts'
+import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
+import { EventLog } from './event-log.ts'
+import { eventOf, listedEventOf, SILENCE_MS, sent } from './sent-event.ts'
+
+/** Each reader has a connection, which takes a file descriptor. */
+const MAX_READERS = 256
+/** Events that come within this time are sent together. */
+const COLLECT_MS = 20
+/** Approximate size of a block. */
+const BLOCK_CHARACTERS = 64 * 1024
+const BLOCK_EVENTS = 1_000
+
+export interface EventHubComponents extends ClusterWatchComponents {
+  readonly peer: ClusterWatchComponents['peer'] & OwnerEventsComponents['peer']
+  readonly tracker: Pick<LocalPinTracker, 'follow'>
+  /**
+   * Calls the listener with the changes of the whole pinset, also those after a log index, as far as they are known. Resolves when it has begun.
+   *
+   * @returns stops the calls
+   */
+  readonly followPins: FollowPins
+}
+
+/** What runs while there are readers. */
+interface Source {
+  readonly log: EventLog
+  readonly watch: ClusterWatch
+  stop(): void
+}
+
+export class EventHub implements ClusterEvents {
+  readonly #parts: EventHubComponents
+  readonly #id: string
+  readonly #ofOwners: OwnerEvents
+  readonly #readers = new Set<EventsQuery>()
+  readonly #waiting = new Set<Wakeup>()
+  #source: Promise<Source> | undefined
+  #wake: NodeJS.Timeout | undefined
+
+  /** @param id - of this peer */
+  constructor(components: EventHubComponents, id: string) {
+    this.#parts = components
+    this.#id = id
+    this.#ofOwners = new OwnerEvents(components)
+  }
+
+  async *follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncGenerator<readonly SentEvent[]> {
+    if (owner !== undefined) return yield* this.#ofOwners.follow(owner, query, signal)
+    if (this.#readers.size >= MAX_READERS)
+      throw new ApiError('too-many-streams', `this peer already sends events to ${MAX_READERS} clients`)
+    // A copy, because the same query may be used twice.
+    const reader = { ...query }
+    this.#readers.add(reader)
+    try {
+      this.#source ??= this.#begin(query.after)
+      const { log, watch } = await this.#source
+      yield* this.#read(log, watch, query, signal)
+    } finally {
+      this.#readers.delete(reader)
+      if (this.#readers.size === 0) this.#end()
+    }
+  }
+
+  async *#read(
+    log: EventLog,
+    watch: ClusterWatch,
+    { types, after, withHidden }: FollowedEvents,
+    signal: AbortSignal
+  ): AsyncGenerator<readonly SentEvent[]> {
+    const isWanted = ({ type }: Pick<SentEvent, 'type'>): boolean =>
+      types === undefined || types.has(type) || type === 'restored'
+    const found = after === undefined ? log.end : log.positionAfter(after)
+    let position = found ?? log.end
+    const begin = (missed: boolean, index: number | undefined): SentEvent[] =>
+      [...(missed ? [sent({ type: 'restored' }, index)] : []), sent(watch.state(), index)].filter(isWanted)
+    yield begin(found === undefined, position === log.end ? log.lastIndex : undefined)
+    while (!signal.aborted) {
+      const events = log.read(position, BLOCK_EVENTS)
+      if (events === undefined) {
+        position = log.end
+        yield begin(true, log.lastIndex)
+        continue
+      }
+      const block: SentEvent[] = []
+      let characters = 0
+      for (const event of events) {
+        if (characters >= BLOCK_CHARACTERS) break
+        position++
+        const { hidden, index, isLast } = event
+        const shown =
+          hidden === undefined || withHidden === true ? event : hidden.instead && sent(hidden.instead, index)
+        if (shown === undefined || !isWanted(shown)) continue
+        const { type, data } = shown
+        characters += data.length
+        block.push({ type, data, index: isLast ? index : undefined })
+      }
+      if (block.length > 0) yield block
+      else if (events.length === 0 && !(await this.#changed(signal))) yield []
+    }
+  }
+
+  /** Resolves with true when there are new events, with false after a silence, and when the signal aborts. */
+  async #changed(signal: AbortSignal): Promise<boolean> {
+    const wakeup = new Wakeup()
+    this.#waiting.add(wakeup)
+    const isWoken = await wakeup.wait(SILENCE_MS, signal)
+    this.#waiting.delete(wakeup)
+    return isWoken || signal.aborted
+  }
+
+  async #begin(after: number | undefined): Promise<Source> {
+    const log = new EventLog()
+    const changes: ChangeCounts = { pins: 0, unpins: 0 }
+    const publish = (...logged: Parameters<EventLog['push']>): void => {
+      log.push(...logged)
+      if (this.#waiting.size === 0) return
+      this.#wake ??= setTimeout(() => {
+        this.#wake = undefined
+        for (const wakeup of this.#waiting) wakeup.wake()
+      }, COLLECT_MS)
+    }
+    const running = new AbortController()
+    const { signal } = running
+    try {
+      const watch = new ClusterWatch(this.#parts, publish, changes)
+      const unfollow = await this.#parts.followPins((change, index) => {
+        const event = eventOf(change)
+        const isHidden = change.type !== 'restored' && change.hidden !== undefined
+        const listed = isHidden ? listedEventOf(change) : event
+        if (listed?.type === 'pin') changes.pins++
+        else if (listed?.type === 'unpin') changes.unpins++
+        publish(event, index, isHidden ? { instead: listed } : undefined)
+      }, after)
+      signal.addEventListener('abort', unfollow)
+      const unfollowCopies = this.#parts.tracker.follow((copy) => publish({ type: 'copy', peer: this.#id, ...copy }))
+      signal.addEventListener('abort', unfollowCopies)
+      await watch.start(signal)
+      const isMeasured = (): boolean =>
+        [...this.#readers].some(({ types }) => types === undefined || types.has('stats'))
+      void watch.run(signal, isMeasured)
+      return { log, watch, stop: () => running.abort() }
+    } catch (error) {
+      running.abort()
+      this.#source = undefined
+      throw error
+    }
+  }
+
+  #end(): void {
+    const source = this.#source
+    this.#source = undefined
+    clearTimeout(this.#wake)
+    this.#wake = undefined
+    source?.then(
+      ({ stop }) => stop(),
+      () => undefined
+    )
+  }
+}

@@ -1,0 +1,113 @@
+/** Asks any peer, this one included, about the content that it holds, and answers these questions for the other peers. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PeerIdString, TrackerStatus } from '@quorate/client/api'
+import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
+import type { Pins, PinTracker } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { CallOptions, PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { dagBytes } from './dag-size.ts'
+
+/** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block, which can take a day. The holder has its own limit, `repogc_timeout`. */
+const GC_SILENCE_MS = 7 * 24 * 60 * 60 * 1000
+
+/** Timeout for the sizes of pins, which the holder reads from its disk. */
+const SIZES_TIMEOUT_MS = 30_000
+
+/** A peer may have to read many changes, and to count many copies. */
+const REMOVALS_TIMEOUT_MS = 30_000
+
+/** Statuses of a copy that is waiting to be removed. */
+const UNPINS: ReadonlySet<TrackerStatus> = new Set(['unpin_queued', 'unpinning', 'unpin_error'])
+
+export interface HoldersComponents {
+  readonly pins: Pick<Pins, 'allFollowed'>
+  readonly tracker: Pick<PinTracker, 'statusPages'>
+  readonly connector: IpfsConnector
+  readonly rpc: PeerRpc
+}
+
+export interface HoldersInit {
+  readonly id: PeerIdString
+  /** Called when garbage was collected on this peer, so that it reports its free space before new pins are allocated. */
+  readonly onCollected: () => void
+}
+
+export class Holders {
+  readonly #parts: HoldersComponents
+  readonly #init: HoldersInit
+
+  constructor(components: HoldersComponents, init: HoldersInit) {
+    this.#parts = components
+    this.#init = init
+    this.#answerPeers()
+  }
+
+  repoStat(peer: PeerIdString, call: CallOptions): Promise<RepoStat> {
+    const { connector, rpc } = this.#parts
+    return peer === this.#init.id ? connector.repoStat(call) : rpc.call(peer, rpcMethods.ipfs.repoStat, null, call)
+  }
+
+  /** The number of copies that a peer has to remove, because of any change that was committed before. */
+  async keptCopies(peer: PeerIdString, call: AbortOptions): Promise<number> {
+    const { pins, rpc, tracker } = this.#parts
+    if (peer !== this.#init.id) {
+      return (await rpc.call(peer, rpcMethods.tracker.removals, null, { ...call, timeoutMs: REMOVALS_TIMEOUT_MS }))
+        .count
+    }
+    await pins.allFollowed(call)
+    let count = 0
+    for await (const page of tracker.statusPages(UNPINS, call)) count += page.length
+    return count
+  }
+
+  /** The sizes of pins that a peer holds; 0 for those that its IPFS node cannot read. */
+  async pinSizes(peer: PeerIdString, cids: readonly CidString[], call: AbortOptions): Promise<readonly number[]> {
+    if (peer === this.#init.id) return await this.#pinSizesHere(cids, call)
+    const options = { ...call, timeoutMs: SIZES_TIMEOUT_MS }
+    return (await this.#parts.rpc.call(peer, rpcMethods.ipfs.pinSizes, { cids: [...cids] }, options)).bytes
+  }
+
+  async #pinSizesHere(cids: readonly CidString[], { signal }: AbortOptions): Promise<number[]> {
+    const limit = AbortSignal.timeout(SIZES_TIMEOUT_MS / 2)
+    const options = { signal: signal === undefined ? limit : AbortSignal.any([signal, limit]) }
+    const { connector } = this.#parts
+    return await Promise.all(
+      cids.map(
+        async (cid) =>
+          await connector
+            .getBlock(cid, options)
+            .then((root) => dagBytes(cid, root))
+            .catch(() => 0)
+      )
+    )
+  }
+
+  /** @param call - `collectUnknown` applies only to this peer */
+  collectGarbage(peer: PeerIdString, call: RepoGcOptions): AsyncIterable<{ cid: CidString }> {
+    return peer === this.#init.id
+      ? this.#collectHere(call)
+      : this.#parts.rpc.stream(peer, rpcMethods.ipfs.repoGc, null, { ...call, timeoutMs: GC_SILENCE_MS })
+  }
+
+  async *#collectHere(call: RepoGcOptions): AsyncGenerator<{ cid: CidString }> {
+    try {
+      yield* this.#parts.connector.repoGc(call)
+    } finally {
+      this.#init.onCollected()
+    }
+  }
+
+  /** Registers the RPC methods that other members call. */
+  #answerPeers(): void {
+    const { rpc, connector } = this.#parts
+    rpc.handle(rpcMethods.tracker.removals, async (_request, { signal }) => ({
+      count: await this.keptCopies(this.#init.id, { signal })
+    }))
+    rpc.handle(rpcMethods.ipfs.repoStat, (_request, { signal }) => connector.repoStat({ signal }))
+    rpc.handle(rpcMethods.ipfs.pinSizes, async ({ cids }, { signal }) => ({
+      bytes: await this.#pinSizesHere(cids, { signal })
+    }))
+    rpc.handleStream(rpcMethods.ipfs.repoGc, (_request, { signal }) => this.#collectHere({ signal }))
+  }
+}

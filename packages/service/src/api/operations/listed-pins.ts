@@ -1,0 +1,64 @@
+/**
+ * The pinset and its status as the API shows them: without the pins that are only kept until their replacements have their copies (decision 0071).
+ * The tracker, repair and the gateway see those pins like any other.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PinInfoShort } from '@quorate/client/api'
+import { forwardTo, type ListOptions, type Pins } from '@quorate/ports'
+import { globalOf, synthesize } from '../../pins/status/global-status.ts'
+import type { PinOperationsComponents } from './pins.ts'
+
+type Status = PinOperationsComponents['status']
+
+const NEXT = 'it was replaced, and is kept until its successor has its copies: see quorate-ctl pin why'
+
+/** Whether each pin with a superseded claim is listed. A client that reaches no server hides nothing, because its local status must still work. */
+async function replacedIn(pins: Pins, call: AbortOptions = {}): Promise<ReadonlyMap<CidString, boolean>> {
+  const replaced = new Map<CidString, boolean>()
+  try {
+    for await (const page of pins.replacements(call)) for (const { cid, isListed } of page) replaced.set(cid, isListed)
+  } catch {
+    call.signal?.throwIfAborted()
+  }
+  return replaced
+}
+
+async function hiddenIn(pins: Pins, call?: AbortOptions): Promise<ReadonlySet<CidString>> {
+  return new Set((await replacedIn(pins, call)).entries().flatMap(([cid, isListed]) => (isListed ? [] : [cid])))
+}
+
+export const listedPins = (pins: Pins): PinOperationsComponents['pins'] =>
+  forwardTo<PinOperationsComponents['pins']>(() => pins, {
+    get: (cid, call) => (call?.withHidden === true ? pins.get(cid) : pins.listed(cid)),
+    async *list(call: ListOptions = {}) {
+      const replaced = call.withHidden === true ? undefined : await replacedIn(pins, call)
+      for await (const stored of pins.list(call)) {
+        const isListed = replaced?.get(stored.cid)
+        const pin = isListed === undefined ? stored : isListed && (await pins.listed(stored.cid))
+        if (pin) yield pin
+      }
+    }
+  })
+
+export const listedStatus = (pins: Pins, status: Status): Status =>
+  forwardTo<Status>(() => status, {
+    async one(cid, scope, call) {
+      const [info, isHidden] = await Promise.all([status.one(cid, scope, call), pins.isHidden(cid)])
+      if (!isHidden) return info
+      const unpinned = ([id, copy]: [string, PinInfoShort]) => [
+        id,
+        synthesize(copy, 'unpinned', '', copy.timestampMs, NEXT)
+      ]
+      return globalOf(cid, undefined, Object.fromEntries(Object.entries(info.peerMap).map(unpinned)), Date.now())
+    },
+    async *all(query, call) {
+      const hidden = await hiddenIn(pins, call)
+      for await (const page of status.all(query, call))
+        yield hidden.size === 0 ? page : page.filter(({ cid }) => !hidden.has(cid))
+    },
+    async count(scope, call) {
+      const [count, hidden] = await Promise.all([status.count(scope, call), hiddenIn(pins, call)])
+      return { ...count, pins: Math.max(0, count.pins - hidden.size) }
+    }
+  })

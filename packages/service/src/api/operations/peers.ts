@@ -1,0 +1,214 @@
+/** The operations of the API on the members: list, add, drain and remove them, even out their disks, and transfer leadership. */
+
+import { type AbortOptions, errorCode, retry } from '@quorate/base'
+import { ApiError, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
+import type { Members, PeersApi, Pins, Servers } from '@quorate/ports'
+import type { PeerDirectory } from '../../cluster/members/peer-directory.ts'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { watchDrain } from '../../pins/placement/drain.ts'
+import type { HandOver } from '../../pins/placement/hand-over.ts'
+import { type RebalanceComponents, rebalance } from '../../pins/placement/rebalance.ts'
+import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
+import type { Holders } from './holders.ts'
+
+/** The members notice within this time that one has failed. */
+const FAILURE_TIMEOUT_MS = 10_000
+const ANSWER_TIMEOUT_MS = 1_000
+const ANSWER_INTERVAL_MS = 100
+
+/** Moves pins to other peers (`rebalance.ts`). */
+export type PinMover = Pick<RebalanceComponents, 'move' | 'zones'>
+
+export interface PeerOperationsComponents {
+  readonly members: Members
+  readonly servers: Servers
+  readonly directory: Pick<PeerDirectory, 'info' | 'infoOf' | 'peers'>
+  readonly pins: Pins
+  readonly status: ClusterStatus
+  readonly holders: Holders
+  readonly rpc: PeerRpc
+  /** Moves pins, or on a peer without consensus lets a server do all of `rebalance`. */
+  readonly mover: PinMover | PeersApi['rebalance']
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+}
+
+export interface PeerOperationsInit {
+  readonly id: PeerIdString
+  /** Whether a leader has confirmed that this peer is not a member any more. @default never */
+  readonly isRemoved?: (() => boolean) | undefined
+  /** Why no pin may be moved at the moment. @default never */
+  readonly pausedFor?: (() => string | undefined) | undefined
+  /** Begins the last step of a drain. @default there is none */
+  readonly handOver?: ((peer: PeerIdString, isDown: boolean) => HandOver) | undefined
+}
+
+export function peerOperations(components: PeerOperationsComponents, init: PeerOperationsInit): PeersApi {
+  const { members, servers, directory, pins, status, holders, rpc, refuseFollower } = components
+  const refuseWhilePaused = (what: string): void => {
+    const reason = init.pausedFor?.()
+    if (reason !== undefined) throw new ApiError('bad-request', `cannot ${what}: ${reason}`)
+  }
+  rpc.handle(rpcMethods.peer.info, (_request, { signal }) => directory.info({ signal }))
+  const api: PeersApi = {
+    info: (options = {}) => directory.info(options),
+    list: (options = {}) => directory.peers(options),
+    async add(peer, options = {}) {
+      refuseFollower()
+      await servers.add(peer, options)
+      return await directory.infoOf(peer, options)
+    },
+    async remove(peer, options = {}) {
+      refuseFollower()
+      await remove(api, components, init, peer, options)
+    },
+    async *drain(peer, options = {}) {
+      refuseFollower()
+      refuseWhilePaused(`move the pins of ${nameOfPeer(peer)}`)
+      await servers.drain(peer, true, options)
+      const isDown = !(await answers(components, init.id, peer, options))
+      yield* watchDrain(
+        {
+          members,
+          pins,
+          // A peer that is down removes its copies once it is back.
+          keptCopies: async (call) => (isDown ? 0 : await holders.keptCopies(peer, call)),
+          statuses: (call) => status.all({ local: false, filter: undefined }, call),
+          handOver: init.handOver?.(peer, isDown)
+        },
+        peer,
+        options
+      )
+    },
+    async undrain(peer, options = {}) {
+      refuseFollower()
+      await servers.drain(peer, false, options)
+    },
+    async *rebalance(options = {}) {
+      refuseFollower()
+      refuseWhilePaused('rebalance')
+      yield* evenOut(components, options)
+    },
+    raft: (options = {}) => servers.status(options),
+    async transfer(to, options = {}) {
+      refuseFollower()
+      return await servers.transfer(to, options)
+    }
+  }
+  return api
+}
+
+async function remove(
+  api: PeersApi,
+  components: PeerOperationsComponents,
+  init: PeerOperationsInit,
+  peer: PeerIdString,
+  options: AbortOptions
+): Promise<void> {
+  const { members, servers } = components
+  // Only a peer that answers is drained. The copies of a failed peer are replaced after its removal.
+  // No pin depends on a copy that does not count, and its holder must not be able to delay its removal.
+  const storing = members.list().find(({ id }) => id === peer)?.storing
+  if (members.ids().length > 1 && storing !== 'uncounted' && (await answers(components, init.id, peer, options))) {
+    try {
+      for await (const { stuck, removed = 0 } of api.drain(peer, options)) {
+        if (stuck === 0) continue
+        const trash =
+          removed === 0
+            ? ''
+            : `. ${removed} of them are in the trash, which keeps their content: "pin purge" gives it up`
+        throw new ApiError(
+          'peer-needed',
+          `cannot remove ${nameOfPeer(peer)}: ${stuck} pins have no copy elsewhere, and no other peer can hold them${trash}`
+        )
+      }
+    } catch (error) {
+      // It is still a member, so it may hold pins again, also if the caller has cancelled the request.
+      await api.undrain(peer).catch(() => undefined)
+      throw error
+    }
+  }
+  try {
+    await servers.remove(peer, options)
+  } catch (error) {
+    // A peer may learn of its own removal before this call has its answer, and it ends all requests then.
+    if (peer === init.id && init.isRemoved?.() === true) return
+    // It stays, so it may get new pins again.
+    if (errorCode(error) === 'peer-needed') await api.undrain(peer, options)
+    throw error
+  }
+}
+
+async function* evenOut(
+  { members, pins, holders, mover }: PeerOperationsComponents,
+  options: AbortOptions
+): AsyncIterable<RebalanceProgress> {
+  if (typeof mover === 'function') {
+    yield* mover(options)
+    return
+  }
+  // A storing member could attract the copies of all others with a false size of its disk.
+  const available = members
+    .list()
+    .filter(
+      ({ status, draining, holdsPins, storing }) =>
+        status === 'alive' && !draining && holdsPins && storing === undefined
+    )
+  yield* rebalance(
+    {
+      ...mover,
+      pins,
+      measure: (call) =>
+        Promise.all(
+          available.map(async ({ id: peer }) => {
+            const { repoSizeBytes, storageMaxBytes } = await holders.repoStat(peer, call)
+            return { peer, usedBytes: repoSizeBytes, totalBytes: storageMaxBytes }
+          })
+        ),
+      sizesAt: (peer, cids, call) => holders.pinSizes(peer, cids, call),
+      keptCopies: async (call) => {
+        // A peer that does not answer may have some.
+        const counts = available.map(({ id }) => holders.keptCopies(id, call).catch(() => 1))
+        const total = (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
+        call.signal?.throwIfAborted()
+        return total
+      },
+      collectGarbage: async (peer, call) => {
+        for await (const _cid of holders.collectGarbage(peer, call));
+      }
+    },
+    options
+  )
+}
+
+/**
+ * Whether a member answers now. One that has just stopped may still be listed as alive, and one that has just returned as failed. A busy one is
+ * asked until the others, too, say that it has failed.
+ */
+async function answers(
+  { members, rpc }: PeerOperationsComponents,
+  self: PeerIdString,
+  peer: PeerIdString,
+  options: AbortOptions
+): Promise<boolean> {
+  if (peer === self) return true
+  const find = () => members.list().find(({ id }) => id === peer)
+  // A member without addresses has never been active.
+  if (!find()?.addresses.length) return false
+  const isAlive = (): boolean => find()?.status === 'alive'
+  try {
+    await retry(() => rpc.call(peer, rpcMethods.tracker.count, null, { ...options, timeoutMs: ANSWER_TIMEOUT_MS }), {
+      ...options,
+      firstPauseMs: ANSWER_INTERVAL_MS,
+      timeoutMs: FAILURE_TIMEOUT_MS,
+      isTemporary: isAlive
+    })
+    return true
+  } catch (error) {
+    options.signal?.throwIfAborted()
+    if (isAlive()) throw error
+    return false
+  }
+}

@@ -1,0 +1,148 @@
+/** The operations of the API on the pinset and on the status of its copies. */
+
+import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
+import {
+  type CidString,
+  type Pin,
+  PinNotFoundError,
+  type PinPage,
+  type PinRequest,
+  type PinSearch
+} from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { DenyListSource } from '@quorate/ipfs/dag'
+import type { ListOptions, Pins, PinsApi, WarnOptions } from '@quorate/ports'
+import { resolvePath } from '../../content/resolve-path.ts'
+import { refusalOf, refuseDenied } from '../../features/takedown/deny/refusing-connector.ts'
+import { isExpired } from '../../pins/requests/local-pins.ts'
+import { MAX_BATCHES, pinLines } from '../../pins/requests/pin-lines.ts'
+import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
+import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
+import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
+import { approximateBytes } from '../../state/recent-list.ts'
+
+/** A search by status ends after this time, and the next one continues. */
+const SEARCH_STATUS_MS = 250
+
+const PINS_PER_TURN = 32
+
+export interface PinOperationsComponents {
+  readonly pins: Pick<
+    Pins,
+    'pin' | 'pinMany' | 'unpin' | 'protect' | 'search' | 'claims' | 'replacements' | 'refresh'
+  > & {
+    get(cid: CidString, call?: ListOptions): Promise<Pin | undefined>
+    list(call?: ListOptions): AsyncIterable<Pin>
+  }
+  readonly status: Pick<ClusterStatus, 'one' | 'all' | 'count' | 'recover' | 'recoverAll'>
+  /** As in `pinLines`. @default its own */
+  readonly batchSlots?: Semaphore
+  readonly connector: Pick<IpfsConnector, 'resolve'>
+  readonly denyList?: DenyListSource | undefined
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+  /** Returns the error, with a remedy in its message if there is one. */
+  readonly advised: (error: unknown) => unknown
+}
+
+export function pinOperations(components: PinOperationsComponents): PinsApi {
+  const { pins, status, connector, refuseFollower, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
+  const { denyList } = components
+  async function pinAllowed(requests: readonly PinRequest[], call: WarnOptions) {
+    const refusals = requests.map(({ cid }) => refusalOf(denyList, cid))
+    const allowed = requests.filter((_request, at) => refusals[at] === undefined)
+    const results = (allowed.length === 0 ? [] : await pins.pinMany(allowed, call)).values()
+    return refusals.map((refusal) => refusal ?? results.next().value)
+  }
+  const api: PinsApi = {
+    async pin(cid, options, call = {}) {
+      refuseFollower()
+      refuseDenied(denyList, cid)
+      try {
+        return await pins.pin(cid, options, call)
+      } catch (error) {
+        throw advised(error)
+      }
+    },
+    async *pinMany(lines, call = {}) {
+      refuseFollower()
+      yield* pinLines(lines, (requests, warn) => pinAllowed(requests, { ...call, warn }), batchSlots)
+    },
+    pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
+    async unpin(cid, call = {}) {
+      refuseFollower()
+      return await pins.unpin(cid, call)
+    },
+    unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
+    async protect(cid, isProtected, call = {}) {
+      refuseFollower()
+      const pin = await pins.protect(cid, isProtected, call)
+      if (isExpired(pin)) {
+        const expiry = new Date(pin.expireAtMs!).toISOString()
+        call.warn?.(
+          `${cid} expired at ${expiry}, so the cluster will now remove it. To keep it: quorate-ctl pin add ${cid}`,
+          cid
+        )
+      }
+      return pin
+    },
+    async allocation(cid, consistency, call = {}) {
+      const stale = await pins.refresh(consistency, call)
+      const pin = await pins.get(cid, call)
+      if (pin === undefined) throw new PinNotFoundError()
+      return { pin, stale }
+    },
+    async claims(cid, call = {}) {
+      await pins.refresh('default', call)
+      return await pins.claims(cid, call)
+    },
+    async *replacements(call = {}) {
+      await pins.refresh('default', call)
+      yield* pins.replacements(call)
+    },
+    async *allocations(consistency, call = {}) {
+      await pins.refresh(consistency, call)
+      yield* threadTurns.pace(pins.list(call), PINS_PER_TURN)
+    },
+    searchPins: (query, call = {}) => searchPins(components, query, call),
+    status: status.one.bind(status),
+    statusAll: status.all.bind(status),
+    statusCount: status.count.bind(status),
+    recover: status.recover.bind(status),
+    recoverAll: status.recoverAll.bind(status)
+  }
+  return api
+}
+
+/** Without a status, this reads only the pinset. Otherwise it looks through the copies that have the status. */
+async function searchPins(
+  { pins, status }: PinOperationsComponents,
+  query: PinSearch,
+  call: AbortOptions
+): Promise<PinPage> {
+  if (query.statuses === undefined) return await pins.search(query, call)
+  const matches = matcherOf(query)
+  const cids: CidString[] = []
+  let bytes = 0
+  const endMs = performance.now() + SEARCH_STATUS_MS
+  const asked = {
+    local: false,
+    filter: query.statuses,
+    ...(query.after && { after: idOfCid(cidToBytes(query.after)) })
+  }
+  let next: CidString | undefined
+  for await (const page of status.all(asked, call)) {
+    for (const { cid, name, metadata } of page) {
+      if (!matches.name(name) || matches.metadata?.(metadata) === false) continue
+      cids.push(cid)
+      bytes += approximateBytes({ name, metadata })
+      if (cids.length < query.limit && bytes < SEARCH_RESULT_BYTES) continue
+      next = cid
+      break
+    }
+    if (next === undefined && performance.now() > endMs) next = page.at(-1)?.cid
+    if (next !== undefined) break
+  }
+  const found = await Promise.all(cids.map((cid) => pins.get(cid)))
+  return { pins: found.filter((pin) => pin !== undefined), next }
+}

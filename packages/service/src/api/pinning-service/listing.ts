@@ -1,0 +1,229 @@
+/**
+ * `GET /pins` of the Pinning Service API: the newest pins that match a query. Called by `pinning-api.ts`.
+ *
+ * It asks the peers only for the copies that are not finished, and takes everything else from the pinset of this peer. So a page costs one walk over the
+ * local pinset, unless the query names the CIDs.
+ */
+
+import { errorMessage } from '@quorate/base'
+import { BadRequestError, type CidString, type Pin, PinNotFoundError, parseCid, parseTime } from '@quorate/client/api'
+import type { ClusterPeer } from '@quorate/ports'
+import { approximateBytes } from '../../state/recent-list.ts'
+import {
+  createdOf,
+  decidingCopies,
+  detailsOf,
+  jsonObject,
+  type RequestStatus,
+  readMeta,
+  requestStatuses,
+  requestStatusOf,
+  unfinishedStates,
+  withNanoseconds
+} from './objects.ts'
+
+const DEFAULT_LIMIT = 10
+const MAX_LIMIT = 1000
+/** The approximate size of the pins of one page. A thousand ordinary ones have half of it. */
+const PAGE_BYTES = 1024 * 1024
+
+interface ListTime {
+  readonly ms: number
+  /** As `createdOf` writes it. */
+  readonly text: string
+}
+
+export interface ListQuery {
+  readonly cids: ReadonlySet<CidString>
+  readonly hasName: (name: string) => boolean
+  readonly statuses: ReadonlySet<RequestStatus>
+  readonly before: ListTime | undefined
+  readonly after: ListTime | undefined
+  readonly limit: number
+  readonly meta: Readonly<Record<string, string>>
+}
+
+type ListedPin = Pick<Pin, 'cid' | 'type' | 'name' | 'origins' | 'metadata' | 'allocations' | 'timestampMs'>
+
+export interface Listed {
+  readonly pin: ListedPin
+  readonly created: string
+  readonly status: RequestStatus
+  readonly details?: string
+}
+
+/** The newest matches first. `count` includes those beyond the limit. @param isOwner - whether `peer` is the view of an owner */
+export async function listPins(
+  peer: ClusterPeer,
+  query: ListQuery,
+  isOwner: boolean,
+  signal: AbortSignal
+): Promise<{ readonly count: number; readonly page: readonly Listed[] }> {
+  const newest = new Newest(query.limit)
+  const candidates =
+    query.cids.size > 0 ? pinsOf(peer, query.cids, signal) : (isOwner ? ownedPins : allPins)(peer, signal)
+  for await (const candidate of candidates) {
+    const { pin, status } = candidate
+    if (pin.type === 'pin' && query.statuses.has(status) && matches(pin, query)) newest.add(candidate)
+  }
+  return { count: newest.count, page: newest.page() }
+}
+
+type Candidate = Omit<Listed, 'created'>
+
+async function* pinsOf(
+  peer: ClusterPeer,
+  cids: ReadonlySet<CidString>,
+  signal: AbortSignal
+): AsyncGenerator<Candidate> {
+  for (const cid of cids) {
+    try {
+      const { pin } = await peer.pins.allocation(cid, 'default', { signal })
+      const info = await peer.pins.status(cid, { local: false }, { signal })
+      yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
+    } catch (error) {
+      if (!(error instanceof PinNotFoundError)) throw error
+    }
+  }
+}
+
+/** For an owner, each list of statuses asks the peers about all of its pins. So one list must be enough. */
+async function* ownedPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
+  for await (const page of peer.pins.statusAll({ local: false, filter: undefined }, { signal }))
+    for (const info of page) {
+      const { cid, name, origins, metadata, allocations, createdMs: timestampMs } = info
+      const pin = { cid, type: 'pin' as const, name, origins, metadata, allocations, timestampMs }
+      yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
+    }
+}
+
+async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
+  const unfinished = new Map<CidString, RequestStatus>()
+  for await (const page of peer.pins.statusAll({ local: false, filter: unfinishedStates }, { signal }))
+    for (const info of page) if (decidingCopies(info).length > 0) unfinished.set(info.cid, requestStatusOf(info))
+  const { peerMap } = await peer.pins.statusCount({ local: false }, { signal })
+  const confirming = new Set(
+    Object.entries(peerMap).flatMap(([id, { error, copies }]) => (error === '' && !copies.cluster_error ? [id] : []))
+  )
+  for await (const pin of peer.pins.allocations('default', { signal })) {
+    // As for a single pin, `pinned` needs a holder that can confirm its copy.
+    const isConfirmed =
+      pin.allocations.length === 0 ? confirming.size > 0 : pin.allocations.some((id) => confirming.has(id))
+    yield { pin, status: unfinished.get(pin.cid) ?? (isConfirmed ? 'pinned' : 'queued') }
+  }
+}
+
+function matches(pin: ListedPin, { hasName, meta, before, after }: ListQuery): boolean {
+  if (before !== undefined && compareCreated(pin, before) >= 0) return false
+  if (after !== undefined && compareCreated(pin, after) <= 0) return false
+  return hasName(pin.name) && Object.entries(meta).every(([key, value]) => pin.metadata[key] === value)
+}
+
+/** The digits below a millisecond cost a hash, and are rarely needed. */
+function compareCreated(pin: ListedPin, { ms, text }: ListTime): number {
+  if (pin.timestampMs !== ms) return pin.timestampMs - ms
+  const created = createdOf(pin)
+  return created < text ? -1 : created > text ? 1 : 0
+}
+
+/** Keeps the newest items of a long list in little memory. */
+class Newest {
+  readonly #limit: number
+  #items: Listed[] = []
+  /** Of the items since the last call of `page`. */
+  #addedBytes = 0
+  /** When the last item was created, if there is already a full page. */
+  #oldestMs = Number.NEGATIVE_INFINITY
+  count = 0
+
+  constructor(limit: number) {
+    this.#limit = limit
+  }
+
+  add(candidate: Candidate): void {
+    const { pin } = candidate
+    this.count++
+    if (pin.timestampMs < this.#oldestMs) return
+    this.#items.push({ ...candidate, created: createdOf(pin) })
+    this.#addedBytes += approximateBytes(pin)
+    if (this.#items.length < 4 * this.#limit + 16 && this.#addedBytes < PAGE_BYTES) return
+    this.#items = this.page()
+    this.#addedBytes = 0
+  }
+
+  /**
+   * Ends at the limit, or sooner if the pins are large. The next page begins after the time of the last item, so all items of that time are
+   * on this one.
+   */
+  page(): Listed[] {
+    const sorted = this.#items.sort((a, b) => (a.created < b.created ? 1 : a.created > b.created ? -1 : 0))
+    let end = 0
+    for (let bytes = 0; end < sorted.length && end < this.#limit && bytes < PAGE_BYTES; end++)
+      bytes += approximateBytes(sorted[end]!.pin)
+    const isFull = end === this.#limit || end < sorted.length
+    while (end < sorted.length && sorted[end]!.created === sorted[end - 1]!.created) end++
+    if (isFull) this.#oldestMs = sorted[end - 1]!.pin.timestampMs
+    return sorted.slice(0, end)
+  }
+}
+
+/** @throws {BadRequestError} naming the parameter that is wrong */
+export function readListQuery(query: URLSearchParams): ListQuery {
+  const limit = Number(query.get('limit') || DEFAULT_LIMIT)
+  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT)
+    throw new BadRequestError(`limit must be a whole number from 1 to ${MAX_LIMIT}`)
+  const meta = query.get('meta') || '{}'
+  return {
+    cids: new Set(wordsOf(query, 'cid').map((text) => parameter('cid', () => parseCid(text)))),
+    hasName: nameTest(query.get('name') ?? '', query.get('match') || 'exact'),
+    statuses: readStatuses(wordsOf(query, 'status')),
+    before: readTime(query, 'before'),
+    after: readTime(query, 'after'),
+    limit,
+    meta: readMeta(jsonObject(meta, 'meta'))
+  }
+}
+
+/** The items of comma lists. The parameter may be repeated. */
+const wordsOf = (query: URLSearchParams, name: string): string[] =>
+  query.getAll(name).flatMap((list) => list.split(',').filter((word) => word !== ''))
+
+function readStatuses(words: readonly string[]): ReadonlySet<RequestStatus> {
+  const unknown = words.find((word) => !requestStatuses.includes(word as RequestStatus))
+  if (unknown !== undefined)
+    throw new BadRequestError(`status: ${JSON.stringify(unknown)} is none of ${requestStatuses.join(', ')}`)
+  return new Set(words.length === 0 ? ['pinned'] : (words as RequestStatus[]))
+}
+
+function nameTest(name: string, match: string): (other: string) => boolean {
+  if (name === '') return () => true
+  const lower = name.toLowerCase()
+  switch (match) {
+    case 'exact':
+      return (other) => other === name
+    case 'iexact':
+      return (other) => other.toLowerCase() === lower
+    case 'partial':
+      return (other) => other.includes(name)
+    case 'ipartial':
+      return (other) => other.toLowerCase().includes(lower)
+    default:
+      throw new BadRequestError(`match: ${JSON.stringify(match)} is none of exact, iexact, partial, ipartial`)
+  }
+}
+
+function readTime(query: URLSearchParams, name: string): ListTime | undefined {
+  const text = query.get(name) ?? ''
+  if (text === '') return undefined
+  const ms = parameter(name, () => parseTime(text)) ?? 0
+  const digits = /[.,]\d{3}(\d{0,6})/.exec(text)?.[1] ?? ''
+  return { ms, text: withNanoseconds(ms, digits.padEnd(6, '0')) }
+}
+
+function parameter<T>(name: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    throw new BadRequestError(`${name}: ${errorMessage(error)}`, { cause: error })
+  }
+}

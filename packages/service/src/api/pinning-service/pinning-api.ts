@@ -1,0 +1,286 @@
+/**
+ * The Pinning Service API, with which `ipfs pin remote` and other clients pin content in the cluster: registers its routes on an `HttpListener`. Created
+ * by `agent/listeners/endpoints.ts`.
+ *
+ * @see https://ipfs.github.io/pinning-services-api-spec/
+ */
+
+import { errorMessage, type Logger, Semaphore } from '@quorate/base'
+import {
+  type AccessRole,
+  ApiError,
+  type CidString,
+  type GlobalPinInfo,
+  type MultiaddrString,
+  type Pin,
+  type PinOptions,
+  parseCid
+} from '@quorate/client/api'
+import type { HttpApiSection } from '@quorate/config'
+import {
+  cleanLocation,
+  type EndpointContext,
+  type ErrorResponse,
+  type Gated,
+  HttpListener,
+  holdDuringStart,
+  type LimitRule,
+  markIfStale,
+  nameOfSender,
+  pathOf,
+  peerFor,
+  refusalOr,
+  requestSignal,
+  errorResponse as restErrorResponse,
+  senderOf,
+  userToken,
+  withWarning
+} from '@quorate/http'
+import { type AccessTokens, type ClusterPeer, refuseProtected, reserveMemory } from '@quorate/ports'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { delegatesOf } from './delegates.ts'
+import { listPins, readListQuery } from './listing.ts'
+import { createdOf, detailsOf, pinStatus, type RequestStatus, readPin, requestStatusOf } from './objects.ts'
+
+export interface PinningApiComponents extends Gated {
+  readonly peer: ClusterPeer
+  readonly tokens?: AccessTokens
+  readonly logger: Logger
+  /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
+  readonly notReady: () => string | undefined
+  /** The leader fetches the pins of owners first. @default unknown */
+  readonly leader?: () => string | undefined
+}
+
+interface Answer {
+  readonly status: number
+  readonly body?: unknown
+}
+
+interface Call {
+  readonly request: FastifyRequest
+  readonly signal: AbortSignal
+  /** As the sender may see it. */
+  readonly peer: ClusterPeer
+  readonly isOwner: boolean
+}
+
+interface PinningRoute extends LimitRule {
+  readonly method: 'GET' | 'POST' | 'DELETE'
+  readonly url: string
+}
+
+/** All routes that need credentials, by the method of `PinRoutes` that answers. */
+export const pinningRoutes: Readonly<Record<keyof PinRoutes, PinningRoute>> = {
+  list: { method: 'GET', url: '/pins', ownerRole: 'read' },
+  add: { method: 'POST', url: '/pins', ownerRole: 'pin' },
+  get: { method: 'GET', url: '/pins/:requestid', ownerRole: 'read' },
+  replace: { method: 'POST', url: '/pins/:requestid', ownerRole: 'pin' },
+  remove: { method: 'DELETE', url: '/pins/:requestid', ownerRole: 'pin' },
+  token: { method: 'POST', url: '/token' }
+}
+
+export function createPinningApi(parts: PinningApiComponents, section: HttpApiSection): HttpListener {
+  const endpoint = {
+    name: 'the Pinning Service API',
+    section: 'api.pinsvcapi',
+    tokens: parts.tokens,
+    roleFor,
+    ruleFor,
+    errorResponse,
+    register: (app: FastifyInstance, { stopping }: EndpointContext) => register(app, stopping, parts, section)
+  }
+  return new HttpListener(endpoint, section, parts.logger)
+}
+
+function roleFor({ raw }: FastifyRequest): AccessRole | 'none' {
+  const path = pathOf(raw)
+  if (raw.method === 'GET') return path === '/health' ? 'none' : 'read'
+  return path === '/token' ? 'read' : 'pin'
+}
+
+const ruleFor = ({ method, routeOptions }: FastifyRequest): LimitRule | undefined =>
+  Object.values(pinningRoutes).find((route) => route.method === method && route.url === routeOptions.url)
+
+/** The reason is the error code in capital letters, as the specification wants it. It has its own answer for a quota. */
+function errorResponse(error: unknown): ErrorResponse {
+  const answer = restErrorResponse(error)
+  const [status, reason] =
+    answer.code === 'over-quota'
+      ? [409, 'INSUFFICIENT_FUNDS']
+      : [answer.status, answer.code.replaceAll('-', '_').toUpperCase()]
+  return { ...answer, status, body: JSON.stringify({ error: { reason, details: errorMessage(error) } }) }
+}
+
+function register(
+  app: FastifyInstance,
+  stopping: AbortSignal,
+  parts: PinningApiComponents,
+  { basicAuthCredentials }: HttpApiSection
+): void {
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
+  holdDuringStart(app, parts, (request) => (pathOf(request) === '/health' ? undefined : 'pinset'))
+  const route = (method: string, url: string, run: (call: Call) => Promise<Answer>): void => {
+    app.route({
+      method,
+      url,
+      handler: async (request, reply) => {
+        stopping.throwIfAborted()
+        const reason = parts.notReady()
+        if (reason !== undefined) throw new ApiError('not-ready', reason)
+        if (method === 'GET') markIfStale(reply, parts)
+        const signal = requestSignal(reply, stopping, parts)
+        try {
+          signal.throwIfAborted()
+          const sender = senderOf(request.raw)
+          const [peer, isOwner] = [peerFor(parts.peer, sender), sender?.owner !== undefined]
+          return send(reply, await run({ request, signal, peer, isOwner }))
+        } catch (error) {
+          throw refusalOr(error, signal)
+        }
+      }
+    })
+  }
+  app.addHook('onRequest', async ({ raw }, reply) => {
+    const location = cleanLocation(raw)
+    return location === undefined ? undefined : reply.code(307).header('Location', location).send()
+  })
+  const routes = new PinRoutes(parts, basicAuthCredentials)
+  for (const [name, { method, url }] of Object.entries(pinningRoutes))
+    route(method, url, (call) => routes[name as keyof PinRoutes](call))
+  app.get('/health', async (_request, reply) => send(reply, { status: 204 }))
+}
+
+function send(reply: FastifyReply, { status, body }: Answer): FastifyReply {
+  reply.code(status)
+  return body === undefined
+    ? reply.send()
+    : reply.header('Content-Type', 'application/json').send(Buffer.from(JSON.stringify(body)))
+}
+
+/** A list needs memory for each pin that is not finished. */
+const MAX_LISTS = 4
+
+type Addresses = ReadonlyMap<string, readonly MultiaddrString[]>
+
+class PinRoutes {
+  readonly #parts: PinningApiComponents
+  readonly #passwords: HttpApiSection['basicAuthCredentials']
+  readonly #listSlots = new Semaphore(MAX_LISTS)
+  /** So that the operators do not wait for the lists of owners. */
+  readonly #ownerListSlots = new Semaphore(MAX_LISTS)
+
+  constructor(parts: PinningApiComponents, passwords: HttpApiSection['basicAuthCredentials']) {
+    this.#parts = parts
+    this.#passwords = passwords
+  }
+
+  /** Not in the specification, but IPFS Cluster has it: `ipfs pin remote` sends a token, and no user and password. */
+  async token({ request }: Call): Promise<Answer> {
+    return { status: 200, body: await userToken(senderOf(request.raw)?.user, this.#passwords) }
+  }
+
+  async list({ request, signal, peer, isOwner }: Call): Promise<Answer> {
+    const { searchParams } = new URL(request.raw.url ?? '/', 'http://localhost')
+    const query = readListQuery(searchParams)
+    // Before it takes a place for which other owners wait.
+    await reserveMemory('list', signal)
+    const slots = isOwner ? this.#ownerListSlots : this.#listSlots
+    const { count, page } = await slots.run(() => listPins(peer, query, isOwner, signal))
+    const addresses = page.length === 0 ? new Map() : await this.#ipfsAddresses(signal)
+    const results = page.map((item) =>
+      pinStatus(item.pin, item, this.#delegates(item.pin, item.status, isOwner, addresses))
+    )
+    return { status: 200, body: { count, results } }
+  }
+
+  async add(call: Call): Promise<Answer> {
+    const { request, signal, peer } = call
+    const { cid, options } = readPin(bodyOf(request))
+    const named = await keepingName(cid, options, call)
+    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { signal, warn }))
+    return { status: 202, body: await this.#describe(pin, call) }
+  }
+
+  async get(call: Call): Promise<Answer> {
+    const { request, signal, peer } = call
+    const { pin } = await peer.pins.allocation(requestIdOf(request), 'default', { signal })
+    return { status: 200, body: await this.#describe(pin, call) }
+  }
+
+  /** The old content is kept until the new content has its copies. */
+  async replace(call: Call): Promise<Answer> {
+    const { request, signal, peer, isOwner } = call
+    const old = requestIdOf(request)
+    const { cid, options } = readPin(bodyOf(request))
+    const { pin: replaced } = await peer.pins.allocation(old, 'default', { signal })
+    if (cid !== old && !isOwner) refuseProtected(replaced)
+    const named =
+      cid === old ? options : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
+    const replacing = { signal, replaces: cid === old ? undefined : old, by: nameOfSender(request.raw) }
+    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { ...replacing, warn }))
+    return { status: 202, body: await this.#describe(pin, call) }
+  }
+
+  async remove({ request, signal, peer }: Call): Promise<Answer> {
+    await peer.pins.unpin(requestIdOf(request), { signal, by: nameOfSender(request.raw) })
+    return { status: 202 }
+  }
+
+  async #describe(pin: Pin, { signal, peer, isOwner }: Call): Promise<object> {
+    const info = await peer.pins.status(pin.cid, { local: false }, { signal })
+    const state = {
+      created: createdOf(pin),
+      status: requestStatusOf(info),
+      details: detailsOf(info),
+      warning: pin.warning
+    }
+    const addresses = isOwner && state.status !== 'pinned' ? await this.#ipfsAddresses(signal) : addressesIn(info)
+    return pinStatus(pin, state, this.#delegates(pin, state.status, isOwner, addresses))
+  }
+
+  /** The leader fetches the content of an owner to measure it, also if it will not hold it. */
+  #delegates(
+    { allocations }: Pick<Pin, 'allocations'>,
+    status: RequestStatus,
+    isOwner: boolean,
+    addresses: Addresses
+  ): readonly MultiaddrString[] {
+    if (!isOwner || status === 'pinned') return delegatesOf(allocations, addresses)
+    return delegatesOf([this.#parts.leader?.() ?? '', ...addresses.keys()], addresses)
+  }
+
+  /** The addresses of the IPFS nodes, by peer. */
+  async #ipfsAddresses(signal: AbortSignal): Promise<Addresses> {
+    const addresses = new Map<string, readonly MultiaddrString[]>()
+    for await (const { id, ipfs } of this.#parts.peer.peers.list({ signal })) addresses.set(id, ipfs.addresses)
+    return addresses
+  }
+}
+
+/** A CID has one pin, and the first caller must still find it by its name and metadata. */
+async function keepingName(cid: CidString, options: PinOptions, { peer, signal }: Call): Promise<PinOptions> {
+  try {
+    const { pin } = await peer.pins.allocation(cid, 'default', { signal })
+    return { ...options, name: pin.name || options.name, metadata: { ...options.metadata, ...pin.metadata } }
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'pin-not-found') return options
+    throw error
+  }
+}
+
+const addressesIn = ({ peerMap }: GlobalPinInfo): Addresses =>
+  new Map(Object.entries(peerMap).map(([id, { ipfsPeerAddresses }]) => [id, ipfsPeerAddresses]))
+
+const bodyOf = ({ body }: FastifyRequest): string => (typeof body === 'string' ? body : '')
+
+/** @throws {ApiError} if it is not a CID, because then no pin has it */
+function requestIdOf({ params }: FastifyRequest): CidString {
+  const { requestid = '' } = params as { requestid?: string }
+  try {
+    return parseCid(requestid)
+  } catch {
+    throw new ApiError('pin-not-found', `no pin has the request ID ${JSON.stringify(requestid.slice(0, 80))}`)
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * `/add`: imports an upload while it arrives. With `stream-channels` the answer starts before the upload is complete, so a late error is sent in the
+ * trailer. Without it the answer is one array, or an error with its status.
+ *
+ * IPFS Cluster closes the connection after each answer. This route keeps it open, because closing it while the client is still sending would reset the
+ * connection, and the client would not see the error.
+ */
+
+import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import {
+  type AddAnswer,
+  type AddedOutput,
+  type AddOptions,
+  addedOutputCodec,
+  BadRequestError,
+  encodeJson,
+  encodeLine,
+  type Route,
+  routes
+} from '@quorate/client/api'
+import {
+  answerLines,
+  type Call,
+  headersOf,
+  isMultipart,
+  LineWriter,
+  linesOfItems,
+  mustHoldBack,
+  peerFor,
+  type RouteServer,
+  readUpload,
+  refusalOr,
+  trailerHeader,
+  withRootWarning
+} from '@quorate/http'
+import { type ClusterPeer, holdMemory } from '@quorate/ports'
+
+/** An error within this time is sent with its own status. After that the answer starts, because a client may wait for it. */
+const STATUS_DELAY_MS = 1_000
+/** Limit of the total length of names in an answer that is one array, because it is kept in memory. */
+const MAX_ARRAY_NAMES = 32 * 1024 * 1024
+/** The memory for an item of such an array, as an object and as text, besides its name. */
+const OUTPUT_BYTES = 600
+
+export function addRoute(server: RouteServer, peer: ClusterPeer): void {
+  uploadRoute(server, routes.add, (entries, { query, sender, signal }) =>
+    withRootWarning((warn) => peerFor(peer, sender).content.add(entries, query, { signal, warn }))
+  )
+}
+
+/** Serves a route that takes and answers what `/add` does. */
+export function uploadRoute<Params>(
+  server: RouteServer,
+  route: Route<Params, AddOptions, undefined, AddAnswer>,
+  add: (entries: ReturnType<typeof readUpload>, call: Call<Params, AddOptions, undefined>) => AsyncIterable<AddedOutput>
+): void {
+  server.raw(route, async (call, request, reply) => {
+    const { query, signal } = call
+    if (!isMultipart(request.raw)) {
+      const found = request.headers['content-type']
+      throw new BadRequestError(
+        `request Content-Type isn't multipart/form-data: ${found === undefined ? 'there is none' : found.slice(0, 80)}`
+      )
+    }
+    const response = reply.raw
+    const { codec, arrayCodec } = route.answer
+    reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
+    const outputs = add(readUpload(request.raw, signal), call)
+    try {
+      if (!query.streamChannels) {
+        const all = await collect(outputs, signal)
+        response.writeHead(200, headersOf(reply))
+        response.end(`${encodeJson(arrayCodec.encode(all))}\n`)
+        return
+      }
+      const headers = { ...headersOf(reply), 'X-Chunked-Output': '1' }
+      if (mustHoldBack(request.raw)) await answerLines(response, headers, linesOfItems(codec, outputs), signal)
+      else await answerEarly(response, headers, outputs, signal, (error) => server.report(request, error))
+    } finally {
+      // Discards the rest of the body, because the client would otherwise block while it sends.
+      request.raw.resume()
+    }
+  })
+}
+
+/** Starts the answer while the upload still arrives. */
+async function answerEarly(
+  response: ServerResponse,
+  headers: OutgoingHttpHeaders,
+  outputs: AsyncIterable<AddedOutput>,
+  signal: AbortSignal,
+  report: (error: unknown) => void
+): Promise<void> {
+  const steps = outputs[Symbol.asyncIterator]()
+  let step = steps.next()
+  await withinDelay(step)
+  response.writeHead(200, { ...headers, ...trailerHeader(response) })
+  response.flushHeaders()
+  const lines = new LineWriter(response, signal)
+  let failed: { readonly error: unknown } | undefined
+  try {
+    for (let output = await step; output.done !== true; output = await step) {
+      await lines.write(encodeLine(addedOutputCodec, output.value))
+      step = steps.next()
+    }
+  } catch (error) {
+    failed = { error: refusalOr(error, signal) }
+    report(failed.error)
+    await steps.return?.()
+  }
+  lines.end(failed)
+}
+
+async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal): Promise<readonly AddedOutput[]> {
+  const all: AddedOutput[] = []
+  let names = 0
+  for await (const output of outputs) {
+    names += output.name.length
+    if (names > MAX_ARRAY_NAMES) throw new BadRequestError('too many files for one array: use stream-channels=true')
+    await holdMemory(OUTPUT_BYTES + 4 * output.name.length, signal)
+    all.push(output)
+  }
+  return all
+}
+
+/** Waits a short time for the first item. @throws the error of the source if it fails by then */
+async function withinDelay(first: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined
+  const delay = new Promise((resolve) => {
+    timer = setTimeout(resolve, STATUS_DELAY_MS)
+  })
+  await Promise.race([first, delay]).finally(() => clearTimeout(timer))
+}

@@ -1,0 +1,81 @@
+/**
+ * `POST /pins`: pins the CID of each line of the body, and answers each line. The answers start while the client still sends. A client that does not
+ * read them is not read from either, so it should read while it sends.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import {
+  BadRequestError,
+  DecodeError,
+  encodeLine,
+  ndjsonType,
+  parseJson,
+  pinAnswerCodec,
+  pinRequestCodec,
+  routes,
+  splitLines,
+  statedOptions
+} from '@quorate/client/api'
+import { answerLines, headersOf, peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
+import type { ClusterPeer, PinLine } from '@quorate/ports'
+
+/** More than a pin can have within `pinLimits`, in any usual spelling. */
+const MAX_LINE_BYTES = 512 * 1024
+
+export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
+  server.raw(routes.pinMany, async ({ sender, signal, query }, request, reply) => {
+    const type = request.headers['content-type']
+    if (type?.split(';')[0]?.trim().toLowerCase() !== ndjsonType) {
+      throw new BadRequestError(
+        `request Content-Type isn't ${ndjsonType}: ${type === undefined ? 'there is none' : type.slice(0, 80)}`
+      )
+    }
+    try {
+      // The client may send lines for days.
+      const answers = peerFor(peer, sender).pins.pinMany(
+        whileAdmitted(sender, readPinLines(request.raw, query.merge === true)),
+        {
+          signal
+        }
+      )
+      const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
+      if (failed !== undefined) server.report(request, failed.error)
+    } finally {
+      // Discards the rest of the body, because the client would otherwise block while it sends.
+      request.raw.resume()
+    }
+  })
+}
+
+async function* readPinLines(request: IncomingMessage, merge: boolean): AsyncGenerator<readonly PinLine[]> {
+  let line = 0
+  try {
+    for await (const texts of splitLines(request.iterator({ destroyOnReturn: false }), MAX_LINE_BYTES)) {
+      const lines: PinLine[] = []
+      for (const text of texts) {
+        line++
+        if (text.trim() !== '') lines.push({ line, request: readPinLine(text, merge) })
+      }
+      yield lines
+    }
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
+    throw new BadRequestError(`cannot read line ${line + 1}: ${error.message}`, { cause: error })
+  }
+}
+
+function readPinLine(text: string, merge: boolean): PinLine['request'] {
+  try {
+    const json = parseJson(text, 'the line')
+    const request = pinRequestCodec.decode(json)
+    const stated = statedOptions(json as object)
+    // A line without options only asks that the CID is pinned.
+    return merge || stated.length === 0 ? { ...request, stated } : request
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error))
+  }
+}
+
+async function* textOf(answers: ReturnType<ClusterPeer['pins']['pinMany']>): AsyncGenerator<string> {
+  for await (const some of answers) yield some.map((answer) => encodeLine(pinAnswerCodec, answer)).join('')
+}

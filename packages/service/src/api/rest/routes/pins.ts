@@ -1,0 +1,80 @@
+/** The pinset and its status: `/allocations`, `/pins`, recover (step 2 of `docs/design/architecture.md`). */
+
+import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
+import {
+  type DeniedPathsComponents,
+  peerFor,
+  type RouteServer,
+  refuseWithTargets,
+  type Sender,
+  withWarning
+} from '@quorate/http'
+import { type ClusterPeer, type PinsApi, reserveMemory } from '@quorate/ports'
+
+/** How many CIDs of one request are looked up at a time. Concurrent calls to the IPFS node and to other peers share messages. */
+const CONCURRENT_CIDS = 16
+
+export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
+  const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
+  server.stream(routes.allocations, ({ query, sender, signal }) =>
+    ofTypes(pins(sender).allocations(query.consistency, { signal, withHidden: sender?.isMirror }), query.filter)
+  )
+  server.object(routes.allocation, async ({ params, query, sender, signal, setHeader }) => {
+    const { pin, stale } = await pins(sender).allocation(params.cid, query.consistency, {
+      signal,
+      withHidden: sender?.isMirror
+    })
+    if (stale) setHeader(staleHeader, 'true')
+    return pin
+  })
+
+  server.object(routes.pin, ({ params, query, sender, signal }) =>
+    withWarning((warn) => pins(sender).pin(params.cid, query, { signal, warn }))
+  )
+  for (const route of [routes.pinIpfs, routes.pinIpns, routes.pinIpld]) {
+    server.object(route, async ({ params, query, sender, signal }) => {
+      await refuseWithTargets(rules, params.path, { signal })
+      return await withWarning((warn) => pins(sender).pinPath(params.path, query, { signal, warn }))
+    })
+  }
+  server.object(routes.unpin, ({ params, sender, signal, by }) => pins(sender).unpin(params.cid, { signal, by }))
+  for (const route of [routes.unpinIpfs, routes.unpinIpns, routes.unpinIpld]) {
+    server.object(route, ({ params, sender, signal, by }) => pins(sender).unpinPath(params.path, { signal, by }))
+  }
+
+  server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(params.cid, { signal }))
+  server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
+  server.pages(routes.replacements, ({ signal }) => peer.pins.replacements({ signal }))
+  server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))
+  server.object(routes.unprotect, ({ params, sender, signal }) =>
+    withWarning((warn) => pins(sender).protect(params.cid, false, { signal, warn }))
+  )
+
+  server.object(routes.statusCount, ({ query, sender, signal }) => pins(sender).statusCount(query, { signal }))
+  server.object(routes.search, ({ query, sender, signal }) => pins(sender).searchPins(query, { signal }))
+  server.object(routes.status, ({ params, query, sender, signal }) =>
+    pins(sender).status(params.cid, query, { signal })
+  )
+  server.pages(routes.statusAll, ({ query: { cids, ...options }, sender, signal }) =>
+    cids.length > 0 ? statusOf(pins(sender), cids, options.local, signal) : pins(sender).statusAll(options, { signal })
+  )
+  server.object(routes.recover, ({ params, query, sender, signal }) =>
+    pins(sender).recover(params.cid, query, { signal })
+  )
+  server.stream(routes.recoverAll, ({ query, sender, signal }) => pins(sender).recoverAll(query, { signal }))
+}
+
+async function* ofTypes(pins: AsyncIterable<Pin>, types: ReadonlySet<Pin['type']> | undefined): AsyncIterable<Pin> {
+  for await (const pin of pins) if (types === undefined || types.has(pin.type)) yield pin
+}
+
+async function* statusOf(
+  pins: PinsApi,
+  cids: readonly CidString[],
+  local: boolean,
+  signal: AbortSignal
+): AsyncIterable<readonly GlobalPinInfo[]> {
+  if (cids.length > CONCURRENT_CIDS) await reserveMemory('list', signal)
+  for (let at = 0; at < cids.length; at += CONCURRENT_CIDS)
+    yield await Promise.all(cids.slice(at, at + CONCURRENT_CIDS).map((cid) => pins.status(cid, { local }, { signal })))
+}

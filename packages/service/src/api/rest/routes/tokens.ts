@@ -1,0 +1,25 @@
+/** The access tokens of the cluster, `/tokens`, and the JSON Web Tokens of IPFS Cluster, `/token`. */
+
+import { accessTokenId, routes } from '@quorate/client/api'
+import { type RouteServer, userToken } from '@quorate/http'
+import { type AccessTokens, checkLabel, checkPlainLabel } from '@quorate/ports'
+
+/** @param passwords - by user */
+export function userTokenRoute(server: RouteServer, passwords: Readonly<Record<string, string>> | undefined): void {
+  server.object(routes.userToken, async ({ sender }) => userToken(sender?.user, passwords))
+}
+
+export function tokenRoutes(server: RouteServer, tokens: AccessTokens): void {
+  server.stream(routes.tokens, async function* () {
+    yield* tokens.list()
+  })
+  server.object(routes.tokenCreate, ({ body, signal }) => {
+    for (const label of body.names ?? []) (body.owner === undefined ? checkLabel : checkPlainLabel)(label)
+    return tokens.create(body, { signal })
+  })
+  server.none(routes.tokenRevoke, ({ params, sender, signal }) => {
+    const id = accessTokenId(params.name)
+    // The signal of a token that revokes itself aborts before the answer.
+    return tokens.revoke(id, id === sender?.tokenId ? {} : { signal })
+  })
+}

@@ -1,0 +1,22 @@
+/** The removed pins: `/trash`. */
+
+import { BadRequestError, routes, type TrashSelection } from '@quorate/client/api'
+import { peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
+import type { ClusterPeer } from '@quorate/ports'
+
+export function trashRoutes(server: RouteServer, peer: ClusterPeer): void {
+  server.pages(routes.removedPins, ({ query, sender, signal }) => peerFor(peer, sender).trash.list(query, { signal }))
+  server.pages(routes.restorePins, ({ query, sender, signal }) =>
+    whileAdmitted(sender, peerFor(peer, sender).trash.restore(stated(query), { signal }))
+  )
+  server.pages(routes.purgePins, ({ query, sender, signal }) =>
+    whileAdmitted(sender, peerFor(peer, sender).trash.purge(stated(query), { signal }))
+  )
+}
+
+/** @throws {BadRequestError} if a change would apply to everything only because a parameter is missing */
+function stated(selection: TrashSelection): TrashSelection {
+  const { cids, sinceMs, by, all } = selection
+  if (all === true || cids.length > 0 || sinceMs !== undefined || by !== undefined) return selection
+  throw new BadRequestError('no removed pins are selected: give the parameter cids, since or by, or all=true')
+}

@@ -1,0 +1,192 @@
+/**
+ * Upload URLs: `/upload-urls` creates one, and a web page of any origin sends its files to `/upload/<secret>`. The secret is used up through the log before
+ * the body is read, so it works once in the whole cluster, also if that upload fails.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import {
+  type AddedOutput,
+  ApiError,
+  accessTokenId,
+  BadRequestError,
+  blockFramesType,
+  encodeLine,
+  routes,
+  UnauthorizedError,
+  type UploadUrlRequest
+} from '@quorate/client/api'
+import { baseOf } from '@quorate/config'
+import {
+  abortWithToken,
+  checkRole,
+  clientOf,
+  confirmAdmitted,
+  headersOf,
+  linkShare,
+  pacerOf,
+  peerFor,
+  type RouteServer,
+  readUpload,
+  refusalOr,
+  rememberSender,
+  requestBudget,
+  type Sender
+} from '@quorate/http'
+import type { AddEntry } from '@quorate/ipfs'
+import { type AccessTokens, type ClusterPeer, clusterClock, type StoredToken, type TokenRequest } from '@quorate/ports'
+import type { FastifyRequest } from 'fastify'
+
+const DEFAULT_BYTES = 100_000_000
+const DEFAULT_MS = 600_000
+const LONGEST_MS = 24 * 3_600_000
+/** The client has computed the time with its own clock. */
+const CLOCK_MARGIN_MS = 60_000
+/** Empty files and folders take space too. */
+const MAX_PARTS = 1000
+/** Names, folders and the links between blocks may take as much again as the files, and this much more. */
+const STRUCTURE_BYTES = 16_384
+
+export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
+const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
+
+/** @param publicUrl - of this API. Empty: the URLs have the address that the caller has used */
+export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens, publicUrl: string): void {
+  server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
+    const request = termsFor(sender!, body)
+    const { token, expireAtMs } = await tokens.create(request, { signal })
+    const { isHttps, prefix = '' } = clientOf(raw)
+    const path = routes.upload.path.replace(':name', token)
+    const called = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}`
+    const url = (publicUrl ? baseOf(publicUrl) : called) + path
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: request.upload!.maxBytes, expireAtMs }))
+  })
+
+  server.app.addHook('onRequest', (request, _reply, done) => {
+    // With any other type, fastify would read a plain body into memory.
+    if (isUploadUrl(request) && !isForm(request.raw)) request.raw.headers['content-type'] = blockFramesType
+    done()
+  })
+  server.raw(routes.upload, async ({ params, query, signal: gone }, { raw }, reply) => {
+    const ended = new AbortController()
+    const signal = AbortSignal.any([gone, ended.signal])
+    const admit = ({ owner }: StoredToken): void =>
+      requestBudget.begin(owner === undefined ? 'upload URLs' : `the owner ${owner}`, reply.raw)
+    try {
+      // A busy peer refuses before the URL is used up, unless it has not heard of the URL yet.
+      const known = tokens.get(accessTokenId(params.name))
+      if (known?.upload !== undefined) admit(known)
+      const record = await tokens.spend(params.name, { signal })
+      if (record?.upload === undefined)
+        throw new UnauthorizedError('unauthorized: this upload URL is wrong, was used, or has ended')
+      const sender = senderFor(record, tokens)
+      admit(record)
+      rememberSender(raw, sender)
+      abortWithToken(raw, reply.raw, ended)
+      const parts = isForm(raw)
+        ? readUpload(raw, signal)
+        : plainBody(raw, query.name, signal, () => confirmAdmitted(sender, signal))
+      const entries = within(record.upload.maxBytes, query.wrapWithDirectory, parts)
+      const onBlock = limitStored(record.upload.maxBytes)
+      let root: AddedOutput | undefined
+      for await (const output of peerFor(peer, sender).content.add(entries, query, { signal, onBlock })) root = output
+      reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+      reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
+    } catch (error) {
+      throw refusalOr(error, signal)
+    } finally {
+      // A browser reads the answer only after it has sent its body.
+      raw.resume()
+    }
+  })
+}
+
+/** @throws {ApiError} if the sender may not have such a URL */
+function termsFor(sender: Sender, request: UploadUrlRequest): TokenRequest {
+  const nowMs = clusterClock.now()
+  const { owner = sender.owner, maxBytes = DEFAULT_BYTES, expireAtMs = nowMs + DEFAULT_MS } = request
+  // This cluster would not learn when the token of the caller ends.
+  if (sender.datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create an upload URL')
+  if (owner !== sender.owner) checkRole(sender, 'admin')
+  if (maxBytes < 1) throw new BadRequestError(`the size of an upload must be at least 1 byte, not ${maxBytes}`)
+  if (expireAtMs > nowMs + LONGEST_MS + CLOCK_MARGIN_MS)
+    throw new BadRequestError(`an upload URL lasts at most 24h, not until ${new Date(expireAtMs).toISOString()}`)
+  return {
+    name: '',
+    role: 'pin',
+    ...(owner !== undefined && { owner }),
+    expireAtMs: Math.min(expireAtMs, sender.token?.expireAtMs ?? expireAtMs),
+    upload: { maxBytes, issuer: sender.tokenId }
+  }
+}
+
+/** The upload ends with the token that has issued its URL. */
+function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Sender {
+  const sender = { name: `upload URL ${id}`, role: 'pin', owner } as const
+  const issuer = upload?.issuer
+  if (issuer === undefined) return sender
+  const expireAtMs = tokens.get(issuer)?.expireAtMs
+  return {
+    ...sender,
+    token: { id: issuer, tokens, expireAtMs },
+    hasValidToken: () =>
+      tokens.get(issuer) !== undefined && clusterClock.now() < (expireAtMs ?? Number.POSITIVE_INFINITY)
+  }
+}
+
+async function* plainBody(
+  request: IncomingMessage,
+  name: string,
+  signal: AbortSignal,
+  confirm: () => Promise<void>
+): AsyncGenerator<AddEntry> {
+  const pace = pacerOf(linkShare(request, signal), signal)
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    for await (const piece of request.iterator({ destroyOnReturn: false })) {
+      await pace(piece.length)
+      yield piece
+    }
+  }
+  const content = { [Symbol.asyncIterator]: pieces }
+  yield { path: name.replaceAll('/', '_').replace(/^\.{0,2}$/, 'file'), type: 'file', content }
+  await confirm()
+}
+
+/** Returns a function that counts the blocks of an upload, and throws before too many bytes are stored. */
+function limitStored(maxBytes: number): (blockBytes: number) => void {
+  const most = 2 * maxBytes + STRUCTURE_BYTES
+  let bytes = 0
+  return (blockBytes) => {
+    bytes += blockBytes
+    if (bytes > most)
+      throw new ApiError(
+        'too-large',
+        `this upload URL takes ${maxBytes} bytes of files, and ${most} with their names and folders`
+      )
+  }
+}
+
+/** Passes on the files of an upload while they are within its limits. The text fields of a form count, but are not stored. */
+async function* within(maxBytes: number, isWrapped: boolean, parts: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+  let [bytes, count] = [0, 0]
+  let top: string | undefined
+  async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      bytes += piece.length
+      if (bytes > maxBytes) throw new ApiError('too-large', `this upload URL takes at most ${maxBytes} bytes`)
+      yield piece
+    }
+  }
+  for await (const { path, type, content } of parts) {
+    if (++count > MAX_PARTS) throw new ApiError('too-large', `an upload URL takes at most ${MAX_PARTS} files`)
+    if (path === '') {
+      for await (const _piece of counted(content));
+      continue
+    }
+    if (top !== undefined && !isWrapped && !path.startsWith(`${top}/`))
+      throw new BadRequestError('several files need ?wrap-with-directory=true')
+    top ??= path.split('/')[0]
+    yield { path, type, content: counted(content) }
+  }
+  if (top === undefined) throw new BadRequestError('the form has no file')
+}

@@ -1,0 +1,93 @@
+/**
+ * The access tokens of the cluster. A server reads them from the replicated state, and a client gets them from its server, so both can check a token
+ * without asking anybody, and a revoked token is refused everywhere. `http/src/authenticate.ts` checks tokens, and the routes `/tokens` manage them.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import { type AccessTokens, clusterClock, idOfToken, isTokenOf, type StoredToken } from '@quorate/ports'
+import { createToken } from '../../state/access-token.ts'
+import type { TokenTable } from '../../state/token-table.ts'
+
+type Records = Pick<TokenTable, 'get' | 'has'> & { values(): Iterable<StoredToken> }
+
+export interface TokenStore {
+  /** By ID. Undefined while this node does not know them yet. */
+  readonly records: () => Records | undefined
+  /** Resolves once this node can read the token. */
+  readonly create: (record: StoredToken, options: AbortOptions) => Promise<void>
+  readonly revoke: (id: string, options: AbortOptions) => Promise<void>
+  /** As in `AccessTokens`. @default there are no upload URLs */
+  readonly spend?: (text: string, options: AbortOptions) => Promise<StoredToken | undefined>
+  /** Brings the record of a token up to date. @default the records are never behind */
+  readonly refresh?: (id: string, options: AbortOptions) => Promise<unknown>
+}
+
+export interface ClusterTokens extends AccessTokens {
+  /** The owner of the store calls it after the records have changed. */
+  readonly changed: () => void
+}
+
+export function clusterTokens(store: TokenStore): ClusterTokens {
+  const watchers = new Set<{ readonly id: string; readonly listener: () => void }>()
+  const changed = (): void => {
+    for (const { id, listener } of watchers) if (store.records()?.has(id) === false) listener()
+  }
+  /** A client of this API would take another error for the answer that its token is invalid, and not try again. */
+  const records = (): Records => {
+    const known = store.records()
+    if (known === undefined)
+      throw new ApiError('not-ready', 'this peer does not know the access tokens yet: it has no connection to a server')
+    return known
+  }
+  return {
+    get: (id) => records().get(id),
+    list: () =>
+      [...records().values()].filter(({ upload }) => upload === undefined).sort((a, b) => a.createdMs - b.createdMs),
+    async create(request, options = {}) {
+      const { text, record } = createToken(request, clusterClock.now())
+      await store.create(record, options)
+      return { ...record, token: text }
+    },
+    spend: async (text, options = {}) =>
+      idOfToken(text) === undefined ? undefined : await store.spend?.(text, options),
+    async revoke(id, options = {}) {
+      if (!records().has(id)) throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
+      await store.revoke(id, options)
+      changed()
+    },
+    onRevoked(id, listener) {
+      const watcher = { id, listener }
+      watchers.add(watcher)
+      return () => void watchers.delete(watcher)
+    },
+    async refresh(id, options = {}) {
+      await store.refresh?.(id, options)
+      changed()
+    },
+    changed
+  }
+}
+
+export interface SpendComponents {
+  readonly tokens: () => Records
+  readonly consensus: {
+    readBarrier(options: AbortOptions): Promise<unknown>
+    spendUpload(id: string, options: AbortOptions): Promise<boolean>
+  }
+}
+
+/** `AccessTokens.spend` on a server. A wrong secret writes nothing to the log. */
+export async function spendOnServer(
+  { tokens, consensus }: SpendComponents,
+  text: string,
+  options: AbortOptions
+): Promise<StoredToken | undefined> {
+  const id = idOfToken(text) ?? ''
+  // Another server may just have created it.
+  if (!tokens().has(id)) await consensus.readBarrier(options)
+  const record = tokens().get(id)
+  if (record?.upload === undefined || !isTokenOf(text, record) || (record.expireAtMs ?? 0) <= clusterClock.now())
+    return undefined
+  return (await consensus.spendUpload(id, options)) ? record : undefined
+}

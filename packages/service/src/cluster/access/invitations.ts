@@ -1,0 +1,207 @@
+/**
+ * Invitations, with which a new machine joins the cluster although nobody has copied the secret to it. `ctl peers invite` gets one from a peer, and
+ * `quorate-service join` uses it on the new machine (`accept-invitation.ts`).
+ *
+ * An invitation names the inviting peer, its addresses and a random secret of its own. The new machine connects to the port of the cluster network and
+ * begins a Noise handshake instead of the greeting (`private-network.ts` of `@quorate/wire`). Noise proves the ID of the inviting peer, so no other node can answer.
+ * It also encrypts the connection. The new machine then sends the secret of the invitation, and gets that of the cluster.
+ *
+ * Invitations are only in the memory of the inviting peer. So each can be used once, by one machine, and none is valid after a restart. The same machine
+ * may ask again until the invitation expires, because the first answer may have been lost.
+ */
+
+import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { noise } from '@chainsafe/libp2p-noise'
+import type { MultiaddrConnection, PrivateKey } from '@libp2p/interface'
+import { defaultLogger } from '@libp2p/logger'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { lpStream } from '@libp2p/utils'
+import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
+import { ApiError, BadRequestError, formatDuration, type Invitation } from '@quorate/client/api'
+import { DEFAULT_DATACENTER, type ServiceConfig } from '@quorate/config'
+import * as z from 'zod'
+import { formatInvitation } from './invitation-text.ts'
+
+const MAX_INVITATIONS = 100
+const MAX_ADDRESSES = 4
+const MAX_SERVERS = 64
+const MAX_VALID_MS = 24 * 60 * 60 * 1_000
+export const MAX_MESSAGE_BYTES = 16 * 1024
+
+/** What a new machine takes from the inviting peer, because the defaults would publish its content, or give its pins other numbers of copies. */
+const settingsSchema = z.object({
+  isPrivate: z.boolean(),
+  replicationFactorMin: z.int().min(-1),
+  replicationFactorMax: z.int().min(-1)
+})
+export type SharedSettings = z.infer<typeof settingsSchema>
+
+export const welcomeSchema = z.union([
+  z.object({
+    /** `cluster.secret`, in hexadecimal. */
+    secret: z.string().regex(/^[0-9a-f]{64}$/),
+    /** Empty if the cluster knows nothing of datacenters. A server that names its datacenter opens a port for the others. */
+    datacenter: z.string().max(256),
+    addresses: z.array(z.string().max(1024)).min(1).max(64),
+    /** Set if the cluster admits by invitation only: the members that the new machine believes until it has the state. */
+    members: z.array(z.string().max(128)).optional(),
+    onlyStores: z.boolean().optional(),
+    settings: settingsSchema.optional()
+  }),
+  z.object({ error: z.string().max(1024) })
+])
+type Welcome = z.infer<typeof welcomeSchema>
+
+const requestSchema = z.object({ secret: z.string().max(128) })
+
+/** What an invitation needs in a cluster that admits by invitation only. */
+export interface InvitationTerms {
+  readonly onlyStores: boolean
+  /** Records the rights of the machine in the replicated state. @returns the servers */
+  readonly admit: (peer: string, options: AbortOptions) => Promise<readonly string[]>
+}
+
+interface StoredInvitation {
+  readonly terms: InvitationTerms | undefined
+  readonly hash: Buffer
+  readonly expireAtMs: number
+  /** The machine that has used it. */
+  usedBy: string | undefined
+  admitting?: Promise<readonly string[]> | undefined
+}
+
+export interface InvitationsInit {
+  readonly privateKey: PrivateKey
+  readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
+  /** The addresses of this peer, each ending in its ID, the best one first. */
+  readonly addresses: () => readonly string[]
+  readonly settings?: SharedSettings
+  /** @default never */
+  readonly isInviteOnly?: () => boolean
+  readonly logger: Logger
+}
+
+const hashOf = (secret: string): Buffer => createHash('sha256').update(secret).digest()
+
+export class Invitations {
+  readonly #init: InvitationsInit
+  #open: StoredInvitation[] = []
+
+  constructor(init: InvitationsInit) {
+    this.#init = init
+  }
+
+  /** @throws {BadRequestError} if the new machine could not join */
+  create(validMs: number, terms?: InvitationTerms): Invitation {
+    const { config, addresses } = this.#init
+    if (validMs < 1_000 || validMs > MAX_VALID_MS)
+      throw new BadRequestError(`an invitation must be valid for 1s to 24h, not ${formatDuration(validMs)}`)
+    if (config.secret === undefined)
+      throw new BadRequestError(
+        'this cluster has no secret: start the new peer with --bootstrap, without an invitation'
+      )
+    if (!config.trustedPeers.includes('*') && !this.#needsAdmission(terms))
+      throw new BadRequestError(
+        'cluster.trusted_peers names the peers that may join, so an invitation cannot admit another one: add the ID of the new peer to it'
+      )
+    this.#forgetExpired()
+    if (this.#open.length >= MAX_INVITATIONS)
+      throw new ApiError('bad-request', `there are already ${MAX_INVITATIONS} invitations that have not expired`)
+    const secret = randomBytes(32)
+    const expireAtMs = Date.now() + validMs
+    this.#open.push({ terms, hash: hashOf(secret.toString('base64url')), expireAtMs, usedBy: undefined })
+    return { token: formatInvitation({ secret, addresses: addresses().slice(0, MAX_ADDRESSES) }), expireAtMs }
+  }
+
+  /** Whether a machine has used an invitation that has not expired. */
+  wasUsedBy(peer: string): boolean {
+    return this.#open.some(({ usedBy, expireAtMs }) => usedBy === peer && Date.now() < expireAtMs)
+  }
+
+  #needsAdmission(terms: InvitationTerms | undefined): boolean {
+    return terms?.onlyStores === true || this.#init.isInviteOnly?.() === true
+  }
+
+  /**
+   * The number of connections is limited as for those that have not proved yet that they know the secret (`cluster/network/connection-limits.ts`).
+   *
+   * @returns answers a machine that has an invitation; undefined while there is none
+   */
+  answerer(): ((connection: MultiaddrConnection, options: AbortOptions) => Promise<void>) | undefined {
+    this.#forgetExpired()
+    if (this.#open.length === 0) return undefined
+    return (connection, options) => this.#answer(connection, options)
+  }
+
+  async #answer(connection: MultiaddrConnection, options: AbortOptions): Promise<void> {
+    const secured = await encrypter(this.#init.privateKey).secureInbound(connection, {
+      ...options,
+      skipStreamMuxerNegotiation: true
+    })
+    const messages = lpStream(secured.connection, { maxDataLength: MAX_MESSAGE_BYTES })
+    const peer = secured.remotePeer.toString()
+    const closed = new Promise<void>((resolve) => connection.addEventListener('close', () => resolve(), { once: true }))
+    const request: unknown = JSON.parse(Buffer.from((await messages.read(options)).subarray()).toString())
+    const welcome = await this.#welcome(
+      requestSchema.parse(request).secret,
+      peer,
+      connection.remoteAddr.toString(),
+      options
+    )
+    await messages.write(Buffer.from(JSON.stringify(welcome)), options)
+    // The other side closes the connection once it has the answer.
+    await Promise.race([closed, new Promise((resolve) => options.signal?.addEventListener('abort', resolve))])
+  }
+
+  async #welcome(secret: string, peer: string, address: string, options: AbortOptions): Promise<Welcome> {
+    const { config, logger, addresses, settings } = this.#init
+    const hash = hashOf(secret)
+    const invitation = this.#open.find((one) => timingSafeEqual(one.hash, hash))
+    if (invitation === undefined || config.secret === undefined) {
+      logger.warn({ peer, address }, 'refused a machine: its invitation is unknown or has expired')
+      return { error: 'the invitation is unknown or has expired. Get a new one: quorate-ctl peers invite' }
+    }
+    if (invitation.usedBy !== undefined && invitation.usedBy !== peer) {
+      logger.warn(
+        { peer, address, usedBy: invitation.usedBy },
+        'refused a machine: another one has used its invitation. If that was no machine of yours, change the secret of the cluster'
+      )
+      return { error: `the invitation was already used, by peer ${invitation.usedBy}` }
+    }
+    invitation.usedBy = peer
+    const { terms } = invitation
+    if (terms !== undefined && this.#needsAdmission(terms)) {
+      // Only once, because a machine that was removed in the meantime could otherwise admit itself again.
+      invitation.admitting ??= terms.admit(peer, options)
+      try {
+        await invitation.admitting
+      } catch (error) {
+        invitation.admitting = undefined
+        return { error: errorMessage(error).slice(0, 1024) }
+      }
+    }
+    const servers = await invitation.admitting
+    const self = peerIdFromPrivateKey(this.#init.privateKey).toString()
+    const isAlone = config.datacenter === DEFAULT_DATACENTER && config.wan.listenMultiaddress.length === 0
+    logger.info({ peer, address }, 'gave the secret of the cluster to an invited machine')
+    return {
+      secret: Buffer.from(config.secret).toString('hex'),
+      datacenter: isAlone ? '' : config.datacenter,
+      addresses: addresses().slice(0, MAX_ADDRESSES),
+      ...(settings && { settings }),
+      ...(servers && { members: [self, ...servers.slice(0, MAX_SERVERS)], onlyStores: terms?.onlyStores })
+    }
+  }
+
+  #forgetExpired(): void {
+    const nowMs = Date.now()
+    this.#open = this.#open.filter(({ expireAtMs }) => nowMs < expireAtMs)
+  }
+}
+
+/** Noise without the rest of libp2p. */
+export function encrypter(privateKey: PrivateKey) {
+  const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger() }
+  // The upgrader is needed only to choose a stream muxer.
+  return noise()({ ...components, upgrader: undefined as never })
+}

@@ -1,0 +1,125 @@
+/**
+ * Decides what rights a peer has. Members that only store know the secret, so in their cluster the secret gives none: rights come from the replicated
+ * state, and from the configuration of this node. Nothing here depends on what a peer says of itself.
+ *
+ * @see docs/decisions/0049-members-that-only-store.md
+ */
+
+import { errorMessage, type Logger } from '@quorate/base'
+import type { PeerIdString, StoringCopies } from '@quorate/client/api'
+import type { ClusterSection, ServiceConfig } from '@quorate/config'
+import { readInviteOnly, writeInviteOnly } from '../../node/data-folder/invite-only-file.ts'
+import type { PeerLimit } from '../rpc/allow-lists.ts'
+
+/** How often the file is compared with the state. */
+const SAVE_INTERVAL_MS = 1_000
+
+/** `full`: those of a server or a client. */
+export type Rights = 'full' | StoringCopies
+
+/** The replicated state, as a server has it or a client has received it. */
+export interface RightsSource {
+  /** Of members, and of peers that were admitted. */
+  rightsOf(peer: PeerIdString): Rights | undefined
+  /** The full members; undefined unless the state says that the cluster admits by invitation only. */
+  invitedMembers(): readonly PeerIdString[] | undefined
+  isInviteOnly(): boolean
+}
+
+export interface TrustInit {
+  readonly config: ServiceConfig
+  /** The peers that the operator has named to start with. Like those of the file, they count only until the state is known. */
+  readonly firstPeers: readonly PeerIdString[]
+  /** Called when peers may have lost rights. */
+  readonly onChange: () => void
+  readonly logger: Logger
+}
+
+export const configuresInviteOnly = ({ inviteOnly, storingPeers, role }: ClusterSection): boolean =>
+  inviteOnly || storingPeers.length > 0 || role === 'storing'
+
+export class Trust {
+  readonly #init: TrustInit
+  readonly #first: ReadonlySet<PeerIdString>
+  #isInviteOnly: boolean
+  #source: RightsSource | undefined
+  /** The members in the file, as text. */
+  #saved: string | undefined
+  #saving: Promise<void> | undefined
+  #isFailing = false
+  #timer: NodeJS.Timeout | undefined
+
+  private constructor(init: TrustInit, remembered: readonly PeerIdString[] | undefined) {
+    this.#init = init
+    this.#first = new Set([...init.firstPeers, ...(remembered ?? [])])
+    this.#isInviteOnly = remembered !== undefined || configuresInviteOnly(init.config.cluster)
+    this.#saved = remembered?.join()
+  }
+
+  static async open(init: TrustInit): Promise<Trust> {
+    const remembered = await readInviteOnly(init.config.folder).catch((error: unknown) => {
+      init.logger.warn(`${errorMessage(error)}. The cluster will tell its members again`)
+      return []
+    })
+    return new Trust(init, remembered)
+  }
+
+  follow(source: RightsSource): void {
+    this.#source = source
+    this.#timer ??= setInterval(() => this.#save(), SAVE_INTERVAL_MS).unref()
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer)
+    await this.#saving
+    this.#save()
+    await this.#saving
+  }
+
+  /** Once true, it stays true, because former storing members still know the secret. */
+  isInviteOnly(): boolean {
+    this.#isInviteOnly ||= this.#source?.isInviteOnly() === true
+    return this.#isInviteOnly
+  }
+
+  rightsOf(peer: PeerIdString): Rights | undefined {
+    const { storingPeers, countStoringPeers, trustedPeers } = this.#init.config.cluster
+    const replicated = this.#source?.rightsOf(peer)
+    if (replicated !== undefined) return replicated
+    if (storingPeers.includes(peer)) return countStoringPeers ? 'counted' : 'uncounted'
+    const isFirst = this.#first.has(peer) && this.#source?.isInviteOnly() !== true
+    return isFirst || trustedPeers.includes(peer) ? 'full' : undefined
+  }
+
+  /** Undefined for a peer with full rights, and for every peer of a cluster that the secret admits to. */
+  limitOf(peer: PeerIdString): PeerLimit | undefined {
+    const rights = this.rightsOf(peer)
+    if (rights === undefined) return this.isInviteOnly() ? 'uninvited' : undefined
+    return rights === 'full' ? undefined : 'storing'
+  }
+
+  #save(): void {
+    const { config, logger, onChange } = this.#init
+    const members = this.#source?.invitedMembers()
+    if (members === undefined || members.join() === this.#saved || this.#saving !== undefined) return
+    onChange()
+    this.#saving = writeInviteOnly(config.folder, members)
+      .then(
+        () => {
+          this.#saved = members.join()
+          this.#isFailing = false
+        },
+        (error: unknown) => {
+          if (!this.#isFailing) logger.error({ error: errorMessage(error) }, 'cannot write invite-only.json')
+          this.#isFailing = true
+        }
+      )
+      .finally(() => {
+        this.#saving = undefined
+      })
+  }
+}
+
+/** For a peer that knows the secret and has no rights. */
+export const notInvited = (peer: PeerIdString): string =>
+  `this cluster admits by invitation only, and ${peer} has none. On a member, run: quorate-ctl peers invite --peer ${peer}`

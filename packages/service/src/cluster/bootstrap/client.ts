@@ -1,0 +1,128 @@
+/** Finds the cluster of a client, and decides whether the client has to join it. The join itself is its first call to a server. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage } from '@quorate/base'
+import { isLookup, peerIdOf, resolveJoinAddress } from '@quorate/config'
+import { StartError } from '@quorate/config/errors'
+import { readClientFile } from '../../node/data-folder/client-file.ts'
+import { readGroup } from '../../node/data-folder/group-file.ts'
+import type { ServerAddresses } from '../members/pool.ts'
+import { backUpData } from './back-up-data.ts'
+import { clientWaitsFor } from './bootstrap-expect-plan.ts'
+import type { BootstrapContext } from './context.ts'
+import { findServers } from './find-servers.ts'
+import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
+
+/** How often to look for servers. A change of the members ends the pause. */
+const LOOK_INTERVAL_MS = 1_000
+const ASK_INTERVAL_MS = 3_000
+
+export interface ClientBootstrap {
+  readonly clusterId: string
+  /** The servers that the client knows from its join or its last run. */
+  readonly servers: readonly ServerAddresses[]
+  /** Whether this node is a client of the cluster already. */
+  readonly joined: boolean
+}
+
+/** @throws {StartError} when the client cannot join */
+export async function bootstrapClient(context: BootstrapContext): Promise<ClientBootstrap> {
+  const found = await findCluster(context)
+  await context.pool.setCluster(found.clusterId)
+  context.setStep(found.joined ? 'it is starting' : 'it is joining a cluster')
+  return found
+}
+
+async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> {
+  const { config, options, network, logger, stop } = context
+  const { cluster, consensus } = config
+  const { dataFolder } = consensus.raft
+  const log = logger('cluster')
+  if ((await readGroup(dataFolder)) !== undefined) {
+    throw new StartError(
+      `this peer is a server: ${dataFolder} has its consensus data. Start it as a server: with --server, or \`quorate-service daemon\` without --client. To make it a client, remove it from the cluster first (quorate-ctl peers rm ${network.id})`
+    )
+  }
+  const stored = await readClientFile(config.folder)
+  if (stored?.removed === false) {
+    const { clusterId } = stored
+    const answers = await askNamedPeers(context)
+    const own = answers.filter((answer) => answer.clusterId === clusterId)
+    const mustJoin = own.length === 0 ? answers.length > 0 : own.some(({ confirmed, client }) => confirmed && !client)
+    if (!mustJoin) {
+      await useNamedPeers(own, context)
+      const servers = new Map([...stored.servers, ...own.flatMap(({ peers }) => peers)].map((one) => [one.id, one]))
+      return { clusterId, servers: [...servers.values()], joined: true }
+    }
+  }
+  const isToldToJoin = options.bootstrap.length + cluster.startJoin.length + cluster.retryJoin.length > 0
+  if (stored?.removed === true && !isToldToJoin) {
+    throw new StartError(
+      `this peer was removed from cluster ${stored.clusterId}. To join again, start it with --join <address of a node of the cluster>`
+    )
+  }
+  let found: ClientBootstrap
+  if (options.bootstrap.length > 0) {
+    const { dialPeerTimeoutMs: dialTimeoutMs } = cluster
+    const init = { addresses: options.bootstrap, dialTimeoutMs, logger: log, signal: stop }
+    const { clusterId, peers, client } = await findServers(network, init)
+    found = { clusterId, servers: peers, joined: client === true }
+  } else {
+    context.announceWaiting()
+    found = await (cluster.role === 'storing' ? askForServers(context) : waitForServers(context))
+  }
+  // Of its old cluster, it still knows which pins it holds, and deletes those that are gone.
+  if (!found.joined && found.clusterId !== stored?.clusterId) await backUpData(config, log)
+  return found
+}
+
+/** A member that only stores has no gossip, and asks the nodes whose addresses it has. There is no time limit. */
+async function askForServers(context: BootstrapContext): Promise<ClientBootstrap> {
+  const { config, options, network, peerstore, pool, logger, stop: signal } = context
+  const { startJoin, retryJoin, peerAddresses, dialPeerTimeoutMs: dialTimeoutMs } = config.cluster
+  const log = logger('cluster')
+  const isBelieved = (address: string): boolean => {
+    const peer = peerIdOf(address)
+    return peer === undefined || network.trust.limitOf(peer) === undefined
+  }
+  const known = [...peerAddresses, ...(await peerstore.read()).addresses].filter(isBelieved)
+  const named = [...startJoin, ...retryJoin].filter((entry) => !isLookup(entry))
+  if (known.length + named.length === 0) {
+    throw new StartError(
+      'cluster.role is "storing", and this peer has no address of a peer in cluster.trusted_peers. Start it with --bootstrap <address of a member>'
+    )
+  }
+  for (let reason = ''; ; await delay(ASK_INTERVAL_MS, undefined, { signal })) {
+    try {
+      const resolved = await Promise.all(
+        named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => []))
+      )
+      const init = {
+        addresses: [...known, ...resolved.flat()],
+        dialTimeoutMs,
+        logger: { warn: log.debug.bind(log) },
+        signal
+      }
+      const { clusterId, peers, client } = await findServers(network, init)
+      return { clusterId, servers: peers, joined: client === true }
+    } catch (error) {
+      signal.throwIfAborted()
+      if (errorMessage(error) !== reason) log.warn(`will keep trying: ${errorMessage(error)}`)
+      reason = errorMessage(error)
+      pool.setWaitingFor(reason)
+    }
+  }
+}
+
+/** Waits until gossip has found a server that is in a cluster. There is no time limit. */
+async function waitForServers({ pool, logger, stop }: BootstrapContext): Promise<ClientBootstrap> {
+  for (let logged = ''; ; ) {
+    const clusterId = pool.otherServers().find((server) => server.clusterId !== undefined)?.clusterId
+    if (clusterId !== undefined) return { clusterId, servers: pool.serversIn(clusterId), joined: false }
+    const reason = clientWaitsFor(pool.otherServers())
+    if (reason !== logged) logger('cluster').info(reason)
+    logged = reason
+    pool.setWaitingFor(reason)
+    await pool.changed(LOOK_INTERVAL_MS, stop)
+  }
+}

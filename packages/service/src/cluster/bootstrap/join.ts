@@ -1,0 +1,189 @@
+/**
+ * Joins a cluster for `daemon --bootstrap`: asks the peers at the given addresses, one after the other. Nothing on this peer changes before
+ * one of them agrees. Then the peer moves its old data to a backup and starts as a learner. The members run
+ * `cluster/consensus/membership.ts`.
+ */
+
+import { multiaddr } from '@multiformats/multiaddr'
+import { errorCode, errorMessage, type Logger } from '@quorate/base'
+import { peerIdOf } from '@quorate/config'
+import { StartError } from '@quorate/config/errors'
+import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
+import {
+  type Group,
+  nameIn,
+  newGroup,
+  newIncarnation,
+  readGroup,
+  writeGroup,
+  writeMembership
+} from '../../node/data-folder/group-file.ts'
+import { CLOSED_AT_ONCE, dialFailure } from '../network/address-book.ts'
+import type { ClusterHost } from '../network/host.ts'
+import type { Network } from '../network/network.ts'
+import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { backUpData, backUpImport } from './back-up-data.ts'
+import type { BootstrapContext, ServerData } from './context.ts'
+import { listOldPins } from './old-pins.ts'
+import type { Plan } from './plan.ts'
+import { keepContentOfServer } from './rebuilt-cluster.ts'
+
+/** An answer to a join comes after the target has found its leader and committed a change. */
+export const JOIN_MARGIN_MS = 5_000
+
+export type JoinAnswer = RpcResponse<typeof rpcMethods.cluster.join>
+
+export interface JoinComponents {
+  readonly libp2p: ClusterHost
+  readonly rpc: PeerRpc
+  readonly logger: Logger
+}
+
+export interface JoinInit {
+  /** In the order to try. */
+  readonly addresses: readonly string[]
+  readonly peername: string
+  readonly datacenter: string
+  readonly session: string
+  /** Names the data folder that a join would begin. */
+  readonly incarnation: string
+  /** The sound data that is there: its cluster, and this peer's name in it. */
+  readonly current: { readonly clusterId: string; readonly name: string } | undefined
+  readonly dialTimeoutMs: number
+  /** How long the target may look for its leader and commit the change. */
+  readonly answerTimeoutMs: number
+  readonly signal: AbortSignal
+}
+
+const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not in a cluster itself yet'
+
+/**
+ * @throws {StartError} when no peer agrees; the message lists each address with the reason
+ */
+export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: JoinInit): Promise<JoinAnswer> {
+  const self = libp2p.peerId.toString()
+  const failures: string[] = []
+  for (const address of init.addresses) {
+    init.signal.throwIfAborted()
+    try {
+      if (peerIdOf(address) === self) throw new Error('this is the address of this peer itself')
+      const signal = AbortSignal.any([init.signal, AbortSignal.timeout(init.dialTimeoutMs)])
+      const connection = await libp2p.dial(multiaddr(address), { signal })
+      const target = connection.remotePeer.toString()
+      logger.info({ address, peer: target }, 'asking to join')
+      const request = {
+        peername: init.peername,
+        datacenter: init.datacenter,
+        session: init.session,
+        addresses: libp2p.getMultiaddrs().map(String),
+        incarnation: init.incarnation,
+        ...(init.current === undefined ? {} : { current: init.current })
+      }
+      const options = { signal: init.signal, timeoutMs: init.answerTimeoutMs }
+      return await rpc.call(target, rpcMethods.cluster.join, request, options).catch((error: unknown) => {
+        // Only a server that has its cluster answers this call.
+        if (errorCode(error) === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
+        // libp2p may take the connection for open before the other side has decided.
+        const refused = (error as Error).name === 'RpcUnreachableError' && connection.status !== 'open'
+        throw refused ? new Error(CLOSED_AT_ONCE, { cause: error }) : error
+      })
+    } catch (error) {
+      if (init.signal.aborted) throw error
+      failures.push(`${address}: ${dialFailure(error)}`)
+      logger.warn({ address, reason: dialFailure(error) }, 'cannot join the cluster through this address')
+    }
+  }
+  throw new StartError(`cannot join a cluster; nothing on this peer was changed. ${failures.join('; ')}`)
+}
+
+/** @throws {StartError} when no peer agrees */
+export async function joinCluster(
+  plan: Omit<Extract<Plan, { type: 'join' }>, 'type'>,
+  context: BootstrapContext
+): Promise<ServerData> {
+  const { config, network, peerstore, logger, stop } = context
+  const log = logger('cluster')
+  const { raft } = config.consensus
+  const incarnation = newIncarnation()
+  const { current } = plan
+  const { addresses: known } = await peerstore.read()
+  const remember = (addresses: readonly string[]): Promise<void> =>
+    peerstore
+      .write(addresses)
+      .catch((error: unknown) => log.warn({ error: errorMessage(error) }, 'cannot write the peerstore file'))
+  // If this process ends before it gets the answer, it may be a member. The next start then asks these peers, and forms no cluster of its own.
+  if (current === undefined) await remember([...known, ...plan.addresses])
+  const answer = await askToJoin(
+    { libp2p: network.libp2p, rpc: network.rpc, logger: log },
+    {
+      addresses: plan.addresses,
+      peername: config.cluster.peername,
+      datacenter: config.cluster.datacenter,
+      session: network.sessions.session,
+      incarnation,
+      current: current && { clusterId: current.clusterId, name: nameIn(current, network.id) },
+      dialTimeoutMs: config.cluster.dialPeerTimeoutMs,
+      answerTimeoutMs: raft.waitForLeaderTimeoutMs + JOIN_MARGIN_MS,
+      signal: stop
+    }
+  ).catch(async (error: unknown) => {
+    if (!stop.aborted) await remember(known)
+    throw error
+  })
+  if (answer.alreadyMember && current !== undefined) {
+    const knownPeers = await meet(answer, network)
+    log.info(
+      { clusterId: answer.clusterId },
+      'this peer is a member already: --bootstrap is not needed, and nothing was changed'
+    )
+    return { group: current, fresh: false, bootstrap: undefined, knownPeers, forming: false }
+  }
+  await backUpImport(config, log)
+  return await startAsLearner(answer, incarnation, context)
+}
+
+/** Starts a new data folder after a join, as a learner. The old data is moved to a backup. */
+export async function startAsLearner(
+  answer: JoinAnswer,
+  incarnation: string,
+  { config, network, logger }: BootstrapContext
+): Promise<ServerData> {
+  const log = logger('cluster')
+  const { clusterId } = answer
+  const knownPeers = await meet(answer, network)
+  const backup = await backUpData(config, log)
+  const group: Group = {
+    ...newGroup(clusterId, network.id, incarnation),
+    joined: {
+      index: answer.index,
+      peers: answer.peers.map(({ id }) => id),
+      proof: Buffer.from(answer.proof).toString('base64')
+    }
+  }
+  await writeMembership(config.folder, { clusterId, state: 'member' })
+  await writeGroup(config.consensus.raft.dataFolder, group)
+  if (backup !== undefined) await tellOldPins(backup, clusterId, log)
+  await keepContentOfServer(config, answer, log).catch((error: unknown) => {
+    log.warn({ error: errorMessage(error) }, 'pins that were removed while this peer was not a member stay on its disk')
+  })
+  await writeFoundingId(config.folder, answer.founding?.id)
+  log.info({ clusterId, peers: knownPeers.length }, 'joined as a learner: this peer votes once it has caught up')
+  return { group, fresh: true, bootstrap: undefined, knownPeers, forming: false }
+}
+
+/** Lists the pins of a peer that was in another cluster. A failure does not stop the join, because the old data is kept. */
+async function tellOldPins(backup: string, clusterId: string, log: Logger): Promise<void> {
+  try {
+    const old = await readGroup(backup)
+    if (old !== undefined && old.clusterId !== clusterId) await listOldPins(backup, log)
+  } catch (error) {
+    log.warn({ backup, error: errorMessage(error) }, 'cannot list the pins of the old cluster; its data is kept')
+  }
+}
+
+/** Learns the addresses of the members. @returns the others' IDs */
+async function meet(answer: JoinAnswer, network: Network): Promise<readonly string[]> {
+  for (const { id, addresses } of answer.peers) await network.addressBook.learn({ id, addresses })
+  return answer.peers.map(({ id }) => id).filter((id) => id !== network.id)
+}

@@ -1,0 +1,51 @@
+/**
+ * Decides what a leader with a full disk still appends: everything except pins, so that an operator can remove content and members can restart. Used by
+ * `raft-consensus.ts`.
+ */
+
+import { errorCode } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import type { Committed, Raft } from '@quorate/raft'
+import type { OpResult } from '../../state/ops.ts'
+import { decodeOperation } from '../../state/read-op.ts'
+
+/** A peer that has not answered for so long cannot take over. */
+const SILENT_MS = 2000
+
+/**
+ * Proposes an operation on this peer.
+ *
+ * @throws {ApiError} `disk-full` if it adds pins, the disk is full, and no other server can lead instead
+ * @throws the errors of `Raft.propose`
+ */
+export async function proposeHere(
+  raft: Raft<OpResult>,
+  op: Uint8Array,
+  signal: AbortSignal
+): Promise<Committed<OpResult>> {
+  try {
+    return await raft.propose(op, { signal })
+  } catch (error) {
+    if (errorCode(error) !== 'disk-full') throw error
+    if (!addsPins(op)) return await raft.propose(op, { signal, usesReserve: true })
+    const { role, peers } = raft.status()
+    const hasSuccessor = peers.some(
+      ({ voter, health, lastContactAgoMs }) => voter && health === 'good' && lastContactAgoMs < SILENT_MS
+    )
+    // The caller tries again at the next leader.
+    if (role !== 'leader' || hasSuccessor) throw error
+    throw new ApiError(
+      'disk-full',
+      'the disk is full on the leader, and no other server can take over: new pins are refused. Free some space, for example with `pin rm` and `ipfs gc`. With cluster.keep_removed, `pin purge` releases removed content',
+      { cause: error }
+    )
+  }
+}
+
+function addsPins(op: Uint8Array): boolean {
+  const operation = decodeOperation(op)
+  // A root that is to be removed first gets its claims on shards that are pinned already.
+  if (operation.scope?.holder.startsWith('root:') === true) return false
+  if (operation.kind === 'batch') return operation.changes.some(({ kind }) => kind === 'pin')
+  return operation.kind === 'pin' || operation.kind === 'owner-claim' || operation.kind === 'reallocate'
+}

@@ -1,0 +1,274 @@
+/**
+ * Shows the consensus status of each member, and transfers leadership when an operator asks for it (dissertation §3.10). Works on any peer: a
+ * transfer is forwarded to the leader, and the status is collected from all members. Called by `api/operations/peers.ts`.
+ *
+ * Operators use peer IDs, so this file translates them to and from the names of Raft nodes.
+ */
+
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import {
+  ApiError,
+  type PeerIdString,
+  type RaftFollower,
+  type RaftPeer,
+  type RaftRole,
+  type RaftVoice
+} from '@quorate/client/api'
+import { type AdmissionRequest, clusterClock, type OwnRaftState, type Servers } from '@quorate/ports'
+import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
+import type { OpResult } from '../../state/ops.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { CLOCK_NOTE } from './clock-watch.ts'
+import { peersOf } from './member-names.ts'
+import type { RaftConsensus } from './raft-consensus.ts'
+
+/**
+ * Under a heavy load of writes, a healthy successor needs longer than one attempt for the rest of the log. No writes are added during an attempt, so the next one
+ * has less to do.
+ */
+const MAX_ATTEMPTS = 5
+/** After this time without an answer, a peer gets no further attempt. A busy one may take a second for an answer. */
+const SILENCE_MS = 3_000
+/** A peer that does not answer within this time is listed with an error. */
+const STATUS_TIMEOUT_MS = 3_000
+
+export interface LeadershipComponents {
+  readonly raft: Raft<OpResult>
+  readonly rpc: PeerRpc
+  readonly consensus: Pick<RaftConsensus, 'peers' | 'leader' | 'withLeader' | 'addPeer' | 'removePeer' | 'drainPeer'>
+  /** The name of a member; empty if it is not known. */
+  readonly peernameOf: (peer: PeerIdString) => string
+  readonly admit: Servers['admit']
+}
+
+export class Leadership implements Servers {
+  readonly #parts: LeadershipComponents
+  readonly #id: PeerIdString
+
+  /** @param id - of this peer */
+  constructor(components: LeadershipComponents, id: PeerIdString) {
+    this.#parts = components
+    this.#id = id
+    components.rpc.handle(rpcMethods.consensus.transfer, async ({ to }, { signal }) => ({
+      leader: await this.#transferHere(to, signal)
+    }))
+    components.rpc.handle(rpcMethods.consensus.status, async () => this.#ownStatus())
+  }
+
+  add(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.consensus.addPeer(peer, options)
+  }
+
+  admit(request: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.admit(request, options)
+  }
+
+  drain(peer: PeerIdString, draining: boolean, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.consensus.drainPeer(peer, draining, options)
+  }
+
+  remove(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.consensus.removePeer(peer, options)
+  }
+
+  /**
+   * Transfers leadership to a voter, or without `to` to the voter that can take over soonest.
+   *
+   * @returns the new leader
+   * @throws {ApiError} `transfer-refused` when `to` leads already or does not vote; `transfer-failed` when it did not take over in time
+   * @throws {NoLeaderError} when there is no leader
+   */
+  async transfer(to: PeerIdString | undefined, options: AbortOptions = {}): Promise<PeerIdString> {
+    let asked: PeerIdString | undefined
+    return await this.#parts.consensus.withLeader('hand leadership over', options, async (leader, signal) => {
+      if (asked !== undefined && leader !== asked) return confirmed(leader, to)
+      asked = leader
+      if (leader === this.#id) return await this.#transferHere(to, signal)
+      return (
+        await this.#parts.rpc.call(leader, rpcMethods.consensus.transfer, to === undefined ? {} : { to }, { signal })
+      ).leader
+    })
+  }
+
+  /** The status of every member as the member itself reports it, sorted by ID. `error` is set if a member does not answer. */
+  async *status(options: AbortOptions = {}): AsyncIterable<RaftPeer> {
+    yield* await Promise.all(this.#parts.consensus.peers().map((peer) => this.#statusOf(peer, options)))
+  }
+
+  /** The time that the cluster's clock has certainly reached, in milliseconds since the Unix epoch. Waits until it is known. */
+  async commonTime({ signal }: AbortOptions = {}): Promise<number> {
+    await clusterClock.whenKnown(signal)
+    return clusterClock.earliest()
+  }
+
+  async #statusOf(peer: PeerIdString, options: AbortOptions): Promise<RaftPeer> {
+    if (peer === this.#id) return this.#ownStatus()
+    const { rpc, raft, peernameOf } = this.#parts
+    try {
+      const call = { ...options, timeoutMs: STATUS_TIMEOUT_MS }
+      return { ...(await rpc.call(peer, rpcMethods.consensus.status, null, call)), id: peer }
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      const message = errorMessage(error)
+      const suffrage = suffrageOf(raft.status().config, (name) => peerOf(name) === peer)
+      return {
+        ...unknownPeer,
+        id: peer,
+        peername: peernameOf(peer),
+        error: message || 'it does not answer',
+        voice: suffrage
+      }
+    }
+  }
+
+  #ownStatus(): RaftPeer {
+    const { raft, peernameOf } = this.#parts
+    const { count, sum } = raft.metrics().commitLatency
+    return { ...describePeer(raft.status(), this.#id, peernameOf(this.#id)), commits: { count, totalMs: sum } }
+  }
+
+  /** Runs on the leader. @throws {NotLeaderError} on any other peer */
+  async #transferHere(to: PeerIdString | undefined, signal: AbortSignal): Promise<PeerIdString> {
+    const { raft, consensus } = this.#parts
+    const { role, config } = raft.status()
+    let node: NodeId | undefined
+    if (to !== undefined && role === 'leader') {
+      if (to === this.#id) throw refused(to, 'it is already the leader')
+      const suffrage = suffrageOf(config, (name) => peerOf(name) === to)
+      if (suffrage !== 'voter') throw refused(to, whyNot[suffrage])
+      node = config.voters.find((name) => peerOf(name) === to)
+    }
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await raft.transferLeadership(node, { signal })
+        return confirmed(consensus.leader(), to)
+      } catch (error) {
+        const isLate = (error as { reason?: unknown }).reason === 'transfer-failed'
+        // The election is under way, and `transfer` waits for its result.
+        if (isLate && raft.status().role !== 'leader') throw new NotLeaderError(raft.status().leader)
+        if (!isLate || attempt === MAX_ATTEMPTS || !this.#answers(node)) throw translate(error, to)
+      }
+    }
+  }
+
+  /** Whether this leader has heard a node just now, or any if none is given. */
+  #answers(node: NodeId | undefined): boolean {
+    const { peers } = this.#parts.raft.status()
+    return peers.some(
+      ({ id, lastContactAgoMs }) => (node === undefined || id === node) && lastContactAgoMs <= SILENCE_MS
+    )
+  }
+}
+
+const whyNot: Readonly<Record<Exclude<RaftVoice, 'voter'>, string>> = {
+  learner: 'it is a learner',
+  leaving: 'it is leaving',
+  '': 'it is not a member'
+}
+
+const refused = (to: PeerIdString, why: string): ApiError =>
+  new ApiError('transfer-refused', `cannot hand leadership to ${nameOfPeer(to)}: ${why}`)
+
+/** Checks the result of a transfer. @returns the leader. @throws {ApiError} when it is not the peer that should lead */
+function confirmed(leader: PeerIdString | undefined, to: PeerIdString | undefined): PeerIdString {
+  if (leader !== undefined && (to === undefined || leader === to)) return leader
+  const who = leader === undefined ? 'there is no leader at the moment' : `${nameOfPeer(leader)} leads now`
+  throw new ApiError(
+    'transfer-failed',
+    `leadership was not handed to ${to === undefined ? 'another peer' : nameOfPeer(to)}: ${who}`
+  )
+}
+
+/** The API error for a failed transfer. Other errors are returned unchanged, and `withLeader` decides whether to retry. */
+function translate(error: unknown, to: PeerIdString | undefined): unknown {
+  const { name, reason, message } = error as Error & { reason?: unknown }
+  const whom = to === undefined ? 'another peer' : nameOfPeer(to)
+  if (name === 'OutcomeUnknownError') {
+    return new ApiError('transfer-failed', `it is not known whether ${whom} leads: ${message}`, { cause: error })
+  }
+  if (name !== 'ProposalRefusedError' || reason === 'stopped') return error
+  const code = reason === 'illegal-change' ? 'transfer-refused' : 'transfer-failed'
+  return new ApiError(code, `leadership was not handed to ${whom}: ${message}`, { cause: error })
+}
+
+/** The consensus state of a peer of which nothing is known. */
+export const unknownPeer: Omit<RaftPeer, 'id'> = {
+  peername: '',
+  error: '',
+  role: '',
+  voice: '',
+  term: 0,
+  leader: undefined,
+  baseIndex: 0,
+  lastIndex: 0,
+  durableIndex: 0,
+  commitIndex: 0,
+  appliedIndex: 0,
+  voters: [],
+  learners: [],
+  outgoing: [],
+  followers: [],
+  notes: []
+}
+
+/**
+ * @param isIt - matches the name of one node, or all names of a peer. A peer that rejoins has two names, and counts as a learner
+ *   (`member-names.ts`)
+ */
+function suffrageOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: NodeId) => boolean): RaftVoice {
+  if (learners.some(isIt)) return 'learner'
+  if (voters.some(isIt)) return 'voter'
+  return outgoing.some(isIt) ? 'leaving' : ''
+}
+
+/** Answers from memory. The name of the peer is left empty. */
+export const ownRaftState = (status: CoreStatus): OwnRaftState => ({
+  ...describePeer(status, peerOf(status.id), ''),
+  lastTerm: status.lastTerm,
+  configIndex: status.configIndex
+})
+
+/** Converts a node's status to the format of the API. */
+function describePeer(status: CoreStatus, id: PeerIdString, peername: string): RaftPeer {
+  const role: RaftRole = status.role
+  return {
+    id,
+    peername,
+    error: '',
+    role,
+    voice: suffrageOf(status.config, (name) => name === status.id),
+    term: status.term,
+    leader: status.leader === undefined ? undefined : peerOf(status.leader),
+    baseIndex: status.baseIndex,
+    lastIndex: status.lastIndex,
+    durableIndex: status.durableIndex,
+    commitIndex: status.commitIndex,
+    appliedIndex: status.appliedIndex,
+    voters: peersOf(status.config.voters),
+    learners: peersOf(status.config.learners),
+    outgoing: peersOf(status.config.outgoing),
+    followers: status.peers.map(
+      (peer): RaftFollower => ({
+        id: peerOf(peer.id),
+        state: peer.state,
+        matchIndex: peer.matchIndex,
+        nextIndex: peer.nextIndex,
+        inflightMessages: peer.inflightMessages,
+        lastContactMs: Number.isFinite(peer.lastContactAgoMs) ? Math.round(peer.lastContactAgoMs) : undefined
+      })
+    ),
+    notes: notesOf(status)
+  }
+}
+
+/** Further details for operators. Normal values are left out. */
+function notesOf({ level, supportedLevel, health, priority }: CoreStatus): string[] {
+  const notes = [`feature level: ${level}${supportedLevel === level ? '' : `; its version knows ${supportedLevel}`}`]
+  if (health !== 'good') notes.push(`health: ${health}`)
+  if (priority !== 0) notes.push(`priority: ${priority}`)
+  // `clock-watch.ts` and `quorate-ctl doctor` compare the clocks.
+  notes.push(`${CLOCK_NOTE}${new Date().toISOString()}`)
+  return notes
+}

@@ -1,0 +1,323 @@
+/**
+ * Adds and removes members. Runs on every peer, but only the leader changes the configuration.
+ *
+ * A new peer joins as a learner, and the leader makes it a voter once it has caught up (dissertation §4.2.1). So a slow or unreachable peer
+ * never costs the quorum.
+ *
+ * A peer that rejoins without its data gets a new name. It is a learner under that name until it has caught up, and then replaces its old name
+ * in one joint configuration change. It never votes under the old name again, and the number of voters never drops.
+ *
+ * `raft-consensus.ts` forwards requests to the leader. The joining peer runs `cluster/bootstrap/join.ts`.
+ */
+
+import type { AbortOptions, Logger } from '@quorate/base'
+import { Lock, retry } from '@quorate/base'
+import { ApiError, type Founding, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
+import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
+import { encodeOperation, type OpResult } from '../../state/ops.ts'
+import type { PeerRecord } from '../../state/peer-record.ts'
+import { notInvited, type Trust } from '../access/trust.ts'
+import { IdentityInUseError } from '../identity-in-use.ts'
+import type { Sessions } from '../network/sessions.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import { foundingIn } from './founding-id.ts'
+import type { Grants } from './grants.ts'
+import { namesIn, namesOf, peersOf } from './member-names.ts'
+import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'
+
+/** How often the leader checks whether a learner has caught up. */
+const PROMOTION_INTERVAL_MS = 100
+/** How long a removal waits until enough other voters answer. A new leader has not heard from any of them yet. */
+const ANSWERS_TIMEOUT_MS = 2_000
+const ANSWERS_INTERVAL_MS = 50
+
+export interface MembershipComponents {
+  readonly raft: Raft<OpResult>
+  readonly logger: Logger
+  readonly sessions: Pick<Sessions, 'duplicatesOf'>
+  /** The replicated records of all members. */
+  readonly records: () => readonly PeerRecord[]
+  /** Asks a peer, which need not be a member, for the ID of its cluster. */
+  readonly clusterOf: (peer: PeerIdString, options: AbortOptions) => Promise<string>
+  readonly grants: Pick<Grants, 'issue'>
+  /** @default the secret admits */
+  readonly trust?: Pick<Trust, 'limitOf'>
+}
+
+export interface JoinRequest {
+  readonly peer: PeerIdString
+  readonly peername: string
+  readonly addresses: readonly MultiaddrString[]
+  /** The session ID of the joining process (`cluster/network/sessions.ts`). */
+  readonly session: string
+  /** Identifies the new data folder of the joining peer: random hex digits. */
+  readonly incarnation: string
+  /** The cluster of the joining peer's valid data, and its node name in that cluster. */
+  readonly current?: { readonly clusterId: string; readonly name: NodeId } | undefined
+  /** True if the peer was a member and rejoins automatically. The leader refuses this if the peer was removed in the meantime. */
+  readonly returns?: boolean | undefined
+}
+
+export interface JoinAnswer {
+  readonly clusterId: string
+  readonly founding?: Founding | undefined
+  /** True if the joining peer already is a member and has its data. Nothing was changed. */
+  readonly alreadyMember: boolean
+  readonly peers: { id: string; peername: string; addresses: string[] }[]
+  /** The index of the committed configuration that contains the joining peer and `peers`. */
+  readonly index: number
+  /** Proves to other members that the joining peer was admitted (`cluster/consensus/grants.ts`). */
+  readonly proof: Uint8Array
+}
+
+const without = (names: readonly NodeId[], peer: PeerIdString): NodeId[] =>
+  names.filter((name) => peerOf(name) !== peer)
+
+export class Membership {
+  private readonly parts: MembershipComponents
+  private readonly clusterId: string
+  private timer: NodeJS.Timeout | undefined
+  private promoting = false
+  private readonly choice = new VoterChoice()
+  /** Changes run one at a time, because each is computed from the configuration that the previous one has produced. */
+  private readonly lock = new Lock()
+
+  constructor(components: MembershipComponents, clusterId: string) {
+    this.parts = components
+    this.clusterId = clusterId
+  }
+
+  start(): void {
+    this.timer = setInterval(() => void this.promote(), PROMOTION_INTERVAL_MS)
+    this.timer.unref()
+  }
+
+  stop(): void {
+    clearInterval(this.timer)
+  }
+
+  /**
+   * Leader only. Adds the calling peer as a learner, and resolves once this is committed.
+   *
+   * @throws {ApiError} `bad-request` if the peer rejoins automatically but was removed
+   * @throws {IdentityInUseError} if another process uses its identity
+   */
+  async join(request: JoinRequest, options: AbortOptions = {}): Promise<JoinAnswer> {
+    await this.refuseDuplicateIdentity(request)
+    await this.parts.raft.readBarrier(options)
+    const { peer, peername, addresses, current } = request
+    this.refuseLimited(peer)
+    const names = namesOf(this.parts.raft.status().config, peer)
+    const alreadyMember = current?.clusterId === this.clusterId && names.includes(current.name)
+    if (!alreadyMember) {
+      if (request.returns === true && names.length === 0) {
+        throw new ApiError(
+          'bad-request',
+          `${nameOfPeer(peer)} was removed from cluster ${this.clusterId}: start it with --bootstrap to join again`
+        )
+      }
+      const admitted = this.parts.records().find(({ peerId }) => peerId === peer)?.admitted
+      await this.propose({ peerId: peer, peername, addresses, ...(admitted && { admitted }) }, options)
+      // The record of an earlier membership may still exist.
+      if (
+        names.length === 0 &&
+        this.parts.records().some(({ peerId, draining }) => peerId === peer && draining === true)
+      ) {
+        await this.parts.raft.propose(encodeOperation({ kind: 'peer-drain', peerId: peer, draining: false }), options)
+      }
+      await this.addLearner(peer, nodeNameOf(peer, request.incarnation), options)
+      this.parts.logger.info(
+        { peer, peername },
+        names.length > 0
+          ? 'a member rejoins without its data: it is a learner until it has caught up'
+          : `added peer ${peername}, starting replication: it is a learner until it has caught up`
+      )
+    }
+    const index = this.parts.raft.status().commitIndex
+    const proof = await this.parts.grants.issue(peer, index)
+    const founding = this.founding()
+    return {
+      clusterId: this.clusterId,
+      ...(founding && { founding }),
+      alreadyMember,
+      peers: this.members(),
+      index,
+      proof
+    }
+  }
+
+  /** According to the state of this server. */
+  founding(): Founding | undefined {
+    return foundingIn({ get: (id) => this.parts.records().find(({ peerId }) => peerId === id) })
+  }
+
+  /**
+   * Refuses a joiner if another process uses the same identity.
+   * @throws {IdentityInUseError}
+   */
+  async refuseDuplicateIdentity({ peer, session }: Pick<JoinRequest, 'peer' | 'session'>): Promise<void> {
+    const [duplicate] = await this.parts.sessions.duplicatesOf(peer, session)
+    if (duplicate === undefined) return
+    throw new IdentityInUseError(peer, duplicate.address)
+  }
+
+  /**
+   * Leader only. Adds a peer that did not ask to join. It is promoted later, like any other learner.
+   *
+   * @throws {ApiError} if the peer could never catch up: `peer-unreachable`, or `bad-request` if it belongs to another cluster
+   */
+  async addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
+    if (namesOf(this.parts.raft.status().config, peer).length > 0) return
+    this.refuseLimited(peer)
+    if (this.isClient(peer)) {
+      throw new ApiError(
+        'bad-request',
+        `cannot add peer ${nameOfPeer(peer)} as a server, because it runs as a client. Stop it, and start it without --client and with --bootstrap <address of a server>`
+      )
+    }
+    const advice = 'The members are as before. To let a peer join, start it with --bootstrap <address of a member>'
+    const clusterId = await this.parts.clusterOf(peer, options).catch((error: unknown) => {
+      options.signal?.throwIfAborted()
+      const reason = error instanceof Error ? error.message : String(error)
+      throw new ApiError(
+        'peer-unreachable',
+        `cannot add peer ${nameOfPeer(peer)}, because it does not answer: ${reason}. ${advice}`
+      )
+    })
+    if (clusterId !== this.clusterId) {
+      const reason = `it belongs to cluster ${clusterId}, and this is cluster ${this.clusterId}`
+      throw new ApiError('bad-request', `cannot add peer ${nameOfPeer(peer)}, because ${reason}. ${advice}`)
+    }
+    await this.addLearner(peer, peer, options)
+  }
+
+  /**
+   * Leader only. Removes a server, a client or an admission. Does nothing if the peer is not a member.
+   *
+   * @throws {LastPeerError}
+   * @throws {ApiError} `peer-needed` if the other voters could not elect a leader, because too few of them answer
+   */
+  async removePeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
+    let known = false
+    const remove = (): Promise<void> =>
+      this.change(options, ({ voters, learners }) => {
+        known = [...voters, ...learners].some((name) => peerOf(name) === peer)
+        if (!known) return undefined
+        const left = without(voters, peer)
+        if (left.length === 0) throw new LastPeerError()
+        if (left.length < voters.length) this.refuseLossOfQuorum(peer, left)
+        return { voters: left, learners: without(learners, peer) }
+      })
+    await retry(remove, {
+      ...options,
+      firstPauseMs: ANSWERS_INTERVAL_MS,
+      timeoutMs: ANSWERS_TIMEOUT_MS,
+      isTemporary: (error) => error instanceof ApiError && error.code === 'peer-needed'
+    })
+    const isAdmitted = this.parts.records().some(({ peerId, admitted }) => peerId === peer && admitted === true)
+    if ((!known && !this.isClient(peer) && !isAdmitted) || this.parts.raft.status().role !== 'leader') return
+    await this.parts.raft
+      .propose(encodeOperation({ kind: 'peer-forget', peerId: peer }), { ...options, usesReserve: true })
+      .catch((error: unknown) => {
+        this.parts.logger.warn({ peer, error: String(error) }, 'removed a peer, but cannot delete its address record')
+      })
+  }
+
+  /** All members with their names and addresses. */
+  members(): { id: string; peername: string; addresses: string[] }[] {
+    const records = new Map(this.parts.records().map((record) => [record.peerId, record]))
+    return peersOf(namesIn(this.parts.raft.status().config)).map((id) => {
+      const record = records.get(id)
+      return { id, peername: record?.peername ?? '', addresses: [...(record?.addresses ?? [])] }
+    })
+  }
+
+  /** The removal itself needs a majority of the voters that stay, so without one, the cluster could not even take the peer back. */
+  private refuseLossOfQuorum(peer: PeerIdString, staying: readonly NodeId[]): void {
+    const silent = this.parts.raft
+      .status()
+      .peers.filter(({ id, lastContactAgoMs }) => staying.includes(id) && lastContactAgoMs > MAX_SILENCE_MS)
+    const [answering, needed] = [staying.length - silent.length, Math.floor(staying.length / 2) + 1]
+    if (answering >= needed) return
+    throw new ApiError(
+      'peer-needed',
+      `cannot remove ${nameOfPeer(peer)}: ${answering} of the ${staying.length} other voters answer, and ${needed} are needed. ` +
+        `Start the missing ones or remove them first: ${peersOf(silent.map(({ id }) => id))
+          .map(nameOfPeer)
+          .join(', ')}`
+    )
+  }
+
+  /** @throws {ApiError} if the peer may not become a server */
+  private refuseLimited(peer: PeerIdString): void {
+    const limit = this.parts.trust?.limitOf(peer)
+    if (limit === undefined) return
+    const reason = limit === 'storing' ? `${nameOfPeer(peer)} only stores, and cannot be a server` : notInvited(peer)
+    throw new ApiError('bad-request', reason)
+  }
+
+  private isClient(peer: PeerIdString): boolean {
+    return this.parts.records().some(({ peerId, session }) => peerId === peer && session !== undefined)
+  }
+
+  /**
+   * Adds a learner. If the same peer has a learner under another name, this replaces it, because that learner never voted and its data is
+   * lost.
+   */
+  private async addLearner(peer: PeerIdString, name: NodeId, options: AbortOptions): Promise<void> {
+    await this.change(options, ({ voters, learners }) =>
+      voters.includes(name) || learners.includes(name)
+        ? undefined
+        : { voters: [...voters], learners: [...without(learners, peer), name].sort() }
+    )
+  }
+
+  private async propose(record: PeerRecord, options: AbortOptions): Promise<void> {
+    await this.parts.raft.propose(encodeOperation({ kind: 'peer-record', record }), { ...options, usesReserve: true })
+  }
+
+  /** Changes the configuration once earlier changes are done. `next` returns undefined if nothing has to change. */
+  private change(
+    options: AbortOptions,
+    next: (config: MembershipChange) => MembershipChange | undefined
+  ): Promise<void> {
+    return this.lock.run(async () => {
+      options.signal?.throwIfAborted()
+      const { voters, learners } = this.parts.raft.status().config
+      const target = next({ voters, learners })
+      if (target !== undefined) await this.parts.raft.changeMembers(target, options)
+    })
+  }
+
+  /** Gives or takes a vote when it is time. If a learner already has a voter under an old name, the same change removes that one. */
+  private async promote(): Promise<void> {
+    const next = this.choice.next(this.parts.raft.status(), performance.now())
+    if (this.promoting || next === undefined) return
+    const node = next.type === 'promote' ? next.learner : next.voter
+    const peer = peerOf(node)
+    this.promoting = true
+    try {
+      await this.change({ signal: AbortSignal.timeout(10_000) }, ({ voters, learners }) => {
+        if (next.type === 'demote') {
+          return voters.includes(node)
+            ? { voters: voters.filter((name) => name !== node), learners: [...learners, node].sort() }
+            : undefined
+        }
+        return learners.includes(node)
+          ? { voters: [...without(voters, peer), node].sort(), learners: learners.filter((name) => name !== node) }
+          : undefined
+      })
+      if (next.type === 'promote') this.parts.logger.info({ peer }, 'a learner has caught up and is a voter now')
+      else {
+        this.parts.logger.warn(
+          { peer },
+          'a voter does not answer, and others have taken its place: it votes again when it is back and stable'
+        )
+      }
+    } catch (error) {
+      this.parts.logger.debug({ peer, error: String(error) }, 'cannot change the votes yet')
+    } finally {
+      this.promoting = false
+    }
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * Lets peers into a cluster that admits by invitation only, and makes a cluster one when it gets its first member that only stores. Runs on each server.
+ * Created by `agent/server/replicated-state.ts`.
+ */
+
+import { type AbortOptions, errorMessage, type Logger, retry } from '@quorate/base'
+import { ApiError, BadRequestError, type PeerIdString } from '@quorate/client/api'
+import type { AdmissionRequest, Members } from '@quorate/ports'
+import type { Raft } from '@quorate/raft'
+import { INVITE_ONLY_ID, type OpResult } from '../../state/ops.ts'
+import type { PeerRecords } from '../../state/pinset-state.ts'
+import type { RightsSource, Trust } from '../access/trust.ts'
+import { FEATURE_LEVELS } from '../consensus/feature-levels.ts'
+import type { RaftConsensus } from '../consensus/raft-consensus.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+
+const ASK_TIMEOUT_MS = 5_000
+const RECORD_PAUSE_MS = 1_000
+
+export const isInviteOnlyIn = (records: PeerRecords): boolean => records.get(INVITE_ONLY_ID) !== undefined
+
+/** The rights of the peers on a server. */
+export function rightsInState(
+  records: PeerRecords,
+  isServer: (peer: PeerIdString) => boolean,
+  servers: () => readonly PeerIdString[]
+): RightsSource {
+  return {
+    isInviteOnly: () => isInviteOnlyIn(records),
+    rightsOf(peer) {
+      const record = records.get(peer)
+      if (record?.storing !== undefined) return record.storing
+      // The record of a removed server may still exist, and gives no rights.
+      return isServer(peer) || record?.session !== undefined || record?.admitted === true ? 'full' : undefined
+    },
+    invitedMembers() {
+      if (!isInviteOnlyIn(records)) return undefined
+      const clients = records.list().filter(({ session, storing }) => session !== undefined && storing === undefined)
+      return [...servers(), ...clients.map(({ peerId }) => peerId)]
+    }
+  }
+}
+
+/** @throws {ApiError} `not-ready` while a server does not know storing members, because it would give them all rights */
+export function requireStoringLevel(raft: Pick<Raft<OpResult>, 'status'>): void {
+  if (raft.status().level >= FEATURE_LEVELS.storingMembers) return
+  throw new ApiError(
+    'not-ready',
+    'the cluster cannot have members that only store yet: a server runs an older version, or is down'
+  )
+}
+
+export interface AdmissionsComponents {
+  readonly id: PeerIdString
+  readonly raft: Pick<Raft<OpResult>, 'status' | 'readBarrier'>
+  readonly consensus: Pick<RaftConsensus, 'commit' | 'peers' | 'withLeader'>
+  readonly records: PeerRecords
+  readonly members: Members
+  readonly trust: Pick<Trust, 'isInviteOnly'>
+  readonly rpc: Pick<PeerRpc, 'call'>
+  /** Why the secret of this cluster gives rights in other datacenters; undefined if it gives none. */
+  readonly sharedSecret: () => string | undefined
+  readonly logger: Logger
+}
+
+export class Admissions {
+  readonly #parts: AdmissionsComponents
+
+  constructor(components: AdmissionsComponents) {
+    this.#parts = components
+  }
+
+  /** See `Servers.admit`. */
+  async admit({ peer, storing }: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
+    const { raft, consensus, trust, sharedSecret, logger } = this.#parts
+    await consensus.withLeader('admit a peer', options, (_leader, signal) => raft.readBarrier({ signal }))
+    if (storing === undefined && !trust.isInviteOnly())
+      throw new BadRequestError(
+        'this cluster needs no admission by ID: the secret and cluster.trusted_peers admit peers'
+      )
+    if (peer !== undefined && consensus.peers().includes(peer)) {
+      if (storing === undefined) return
+      throw new BadRequestError(
+        `${nameOfPeer(peer)} is a server. To give it another role, remove it first: quorate-ctl peers rm`
+      )
+    }
+    requireStoringLevel(raft)
+    const shared = storing === undefined ? undefined : sharedSecret()
+    if (shared !== undefined) throw new BadRequestError(`a member that only stores gets cluster.secret, and ${shared}`)
+    if (!trust.isInviteOnly()) await this.#requireMembers(options)
+    // First, because it may be refused, and the next step is permanent.
+    if (peer !== undefined) await this.#commit(peer, storing, options)
+    await this.#recordInviteOnly(options)
+    if (peer !== undefined) logger.info({ peer, rights: storing ?? 'full' }, 'admitted a peer')
+  }
+
+  /** Writes the setting of this server into the log, as soon as all servers know the command. @returns stops it */
+  recordSetting(): () => void {
+    const stopping = new AbortController()
+    const { signal } = stopping
+    const record = async (): Promise<void> => {
+      requireStoringLevel(this.#parts.raft)
+      await this.#recordInviteOnly({ signal })
+    }
+    retry(record, { firstPauseMs: RECORD_PAUSE_MS, signal }).catch(() => undefined)
+    return () => stopping.abort()
+  }
+
+  async #recordInviteOnly(options: AbortOptions): Promise<void> {
+    if (isInviteOnlyIn(this.#parts.records)) return
+    await this.#commit(INVITE_ONLY_ID, undefined, options)
+    this.#parts.logger.info('this cluster admits by invitation only from now on')
+  }
+
+  async #commit(peerId: string, storing: AdmissionRequest['storing'], options: AbortOptions): Promise<void> {
+    const record = { peerId, peername: '', addresses: [], ...(storing && { storing }) }
+    const { result } = await this.#parts.consensus.commit({ kind: 'peer-admit', record }, options)
+    if (!result.ok && result.code !== 'RESULT_GONE') throw new BadRequestError(result.message)
+  }
+
+  /** A member that misses the change would believe every peer with the secret. Clients may be away for long, so only those that answer count. */
+  async #requireMembers(options: AbortOptions): Promise<void> {
+    const { id: self, members, rpc } = this.#parts
+    const asked = members
+      .list()
+      .filter(({ id, role, status }) => id !== self && (role === 'server' || status === 'alive'))
+      .map(async ({ id, role }) => {
+        try {
+          const answer = await rpc.call(id, rpcMethods.cluster.membership, null, {
+            ...options,
+            timeoutMs: ASK_TIMEOUT_MS
+          })
+          return answer.knowsStoring === true ? [] : [`${nameOfPeer(id)} runs an older version`]
+        } catch (error) {
+          return role === 'server' ? [`${nameOfPeer(id)} does not answer (${errorMessage(error)})`] : []
+        }
+      })
+    const blockers = (await Promise.all(asked)).flat()
+    options.signal?.throwIfAborted()
+    if (blockers.length > 0)
+      throw new BadRequestError(
+        `the cluster cannot have members that only store yet: ${blockers.slice(0, 10).join('; ')}`
+      )
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Handlers for calls about membership: whether the caller is a member, whether another process uses its identity, and requests to join, add
+ * or remove a peer. Most of them also answer peers that are not members. Registered by `agent/server/replicated-state.ts`.
+ */
+
+import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { type PeersSeen, peerOf, type Raft } from '@quorate/raft'
+import type { OpResult } from '../../state/ops.ts'
+import { notInvited, type Trust } from '../access/trust.ts'
+import { namesOf } from '../consensus/member-names.ts'
+import type { JoinAnswer, Membership } from '../consensus/membership.ts'
+import type { RaftConsensus } from '../consensus/raft-consensus.ts'
+import type { Sessions } from '../network/sessions.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_DUPLICATES } from '../rpc/schemas.ts'
+
+/** Time limit for the leader to confirm an answer about membership. */
+const CONFIRM_TIMEOUT_MS = 2_000
+
+/** What decides who may join, as a server or as a client. */
+export interface Admission {
+  /** Whether `cluster.trusted_peers` of this peer lets a peer join. */
+  readonly isTrusted: (peer: PeerIdString) => boolean
+  /** @default the secret admits */
+  readonly trust?: Pick<Trust, 'limitOf'>
+  /** The name of this one. */
+  readonly datacenter: string
+}
+
+/** @throws {ApiError} if the peer may not join */
+export function checkApplicant(
+  { isTrusted, trust, datacenter }: Admission,
+  self: PeerIdString,
+  peer: PeerIdString,
+  applicant: { readonly peername: string; readonly datacenter?: string | undefined }
+): void {
+  if (trust?.limitOf(peer) === 'uninvited') throw new ApiError('bad-request', notInvited(peer))
+  if (!isTrusted(peer)) {
+    const reason = 'its cluster.trusted_peers does not name it'
+    throw new ApiError('bad-request', `Peer ${nameOfPeer(self)} does not let ${peer} join: ${reason}`)
+  }
+  const { peername, datacenter: theirs = datacenter } = applicant
+  if (theirs !== datacenter) throw new ApiError('bad-request', wrongDatacenter(peername, theirs, datacenter))
+}
+
+export const wrongDatacenter = (name: string, theirs: string, ours: string): string =>
+  `member '${name}' part of wrong datacenter '${theirs}': this one is '${ours}'`
+
+export interface IntroductionsComponents {
+  readonly rpc: PeerRpc
+  readonly raft: Raft<OpResult>
+  readonly consensus: RaftConsensus
+  readonly membership: Membership
+  readonly sessions: Sessions
+  readonly seen: PeersSeen
+  readonly admission: Admission
+  readonly isClient: (peer: PeerIdString) => boolean
+}
+
+export function answerStrangers(components: IntroductionsComponents, self: PeerIdString, clusterId: string): void {
+  const { rpc, raft, consensus, membership, sessions, seen } = components
+
+  rpc.handle(rpcMethods.peer.duplicates, async ({ session }, { peer }) => ({
+    duplicates: (await sessions.duplicatesOf(peer, session)).slice(0, MAX_DUPLICATES)
+  }))
+
+  rpc.handle(rpcMethods.cluster.membership, async (request, { peer, signal }) => {
+    const objection =
+      request?.life === undefined || peerOf(request.name) !== peer
+        ? undefined
+        : seen.objection(request.name, { ...request.life, lastIndex: request.life.lastIndex })
+    const confirmed =
+      consensus.leader() !== undefined &&
+      (await raft.readBarrier({ signal: AbortSignal.any([signal, AbortSignal.timeout(CONFIRM_TIMEOUT_MS)]) }).then(
+        () => true,
+        () => false
+      ))
+    const names = namesOf(raft.status().config, peer)
+    const peers = membership.members()
+    // A member writes its record, with addresses, when it first takes part.
+    const tookPart = seen.knowsPeer(peer) || peers.some(({ id, addresses }) => id === peer && addresses.length > 0)
+    const client = components.isClient(peer)
+    const founding = membership.founding()
+    const answer = {
+      clusterId,
+      ...(founding && { founding }),
+      confirmed,
+      member: names.length > 0,
+      names,
+      client,
+      tookPart,
+      peers,
+      knowsStoring: true
+    }
+    return objection === undefined ? answer : { ...answer, objection }
+  })
+
+  rpc.handle(rpcMethods.cluster.join, async (request, { peer, signal }) => {
+    checkApplicant(components.admission, self, peer, request)
+    // The leader checks this again. Only a peer to which both processes are connected can see the duplicate.
+    await membership.refuseDuplicateIdentity({ peer, session: request.session })
+    return await consensus.withLeader(
+      'join',
+      { signal },
+      async (leader, signal): Promise<JoinAnswer> =>
+        leader === self
+          ? await membership.join({ ...request, peer }, { signal })
+          : await rpc.call(leader, rpcMethods.consensus.join, { ...request, peer }, { signal })
+    )
+  })
+  rpc.handle(rpcMethods.consensus.join, async (request, { signal }) => {
+    checkApplicant(components.admission, self, request.peer, request)
+    return await membership.join(request, { signal })
+  })
+  rpc.handle(rpcMethods.consensus.addPeer, async ({ peer }, { signal }) => {
+    await membership.addPeer(peer, { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.consensus.removePeer, async ({ peer }, { signal }) => {
+    await membership.removePeer(peer, { signal })
+    return null
+  })
+}

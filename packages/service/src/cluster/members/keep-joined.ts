@@ -1,0 +1,208 @@
+/**
+ * Joins other nodes when a daemon starts, and again when it has lost them: `start_join` and `retry_join`, and the members of its cluster. Called by
+ * `agent/open-node.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
+import type { JoinOutcome, PeerIdString } from '@quorate/client/api'
+import { type ClusterSection, isLookup, lookupLabel } from '@quorate/config'
+import { StartError } from '@quorate/config/errors'
+import { type JoinReport, othersIn } from './join-groups.ts'
+import type { Pool } from './pool.ts'
+
+const MEET_INTERVAL_MS = 2_000
+/** Pause before a member that could not be joined is tried again. */
+const MEET_PAUSE_MS = 60_000
+/** The same for a member that gossip has known as alive. It is connected, so it has probably been overloaded, and is back. */
+const MEET_AGAIN_MS = 4_000
+/** Members that are joined at the same time. One that hangs must not hold up the others. */
+const MAX_MEETINGS = 4
+/** Failed joins are logged again after this time if their reasons have changed, */
+const CHANGED_WARNING_MS = 10_000
+/** and otherwise after this time. */
+const SAME_WARNING_MS = 5 * 60_000
+
+/** How a node refuses one of another cluster (`cluster-filter.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
+const REFUSAL = /Two clusters cannot be merged|part of wrong datacenter|cluster\.secret differs/
+
+type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'> & {
+  /** Gets the outcome of each `provider=` and `exec=`. */
+  noteLookup?(label: string, outcome: JoinReport): void
+}
+
+export interface Joining {
+  /** Aborts with a {@link StartError} when the daemon must stop, because it could not join. */
+  readonly failed: AbortSignal
+  /** Replaces the nodes of `retry_join`. */
+  setRetryJoin(addresses: readonly string[]): void
+  stop(): Promise<void>
+}
+
+/**
+ * Begins to join. Nothing waits for it.
+ *
+ * @param isMember - this node has a cluster from an earlier run, so it goes on if the named nodes do not answer
+ */
+export function keepJoined(
+  pool: JoinPool,
+  {
+    startJoin,
+    retryJoin,
+    retryIntervalMs,
+    retryMax
+  }: Pick<ClusterSection, 'startJoin' | 'retryJoin' | 'retryIntervalMs' | 'retryMax'>,
+  logger: Logger,
+  isMember = false
+): Joining {
+  const failed = new AbortController()
+  const tasks = new Tasks()
+  const { signal } = tasks
+  let addresses = retryJoin
+
+  /** A node that is in its own list may be the first one, which the others will join. */
+  const mustStop = (outcome: JoinReport): boolean =>
+    outcome.hasSelf !== true && (!isMember || REFUSAL.test(reasons(outcome.errors)))
+
+  let warned = { text: '', atMs: Number.NEGATIVE_INFINITY }
+  const warnOf = (outcome: JoinReport): void => {
+    const hasMet = othersIn(outcome) > 0
+    const isWaiting = pool.clusterId() === undefined
+    const failures = isWaiting ? [...outcome.errors, ...(outcome.warnings ?? [])] : outcome.errors
+    if (failures.length === 0 || (hasMet && !isWaiting)) return
+    const text = `${hasMet ? 'some nodes cannot be joined' : 'join failed'}, retrying in ${Math.round(retryIntervalMs / 1_000)}s: ${reasons(failures)}`
+    if (performance.now() - warned.atMs < (text === warned.text ? SAME_WARNING_MS : CHANGED_WARNING_MS)) return
+    warned = { text, atMs: performance.now() }
+    logger.warn(text)
+  }
+
+  const joinOnce = async (): Promise<void> => {
+    if (startJoin.length === 0) return
+    const outcome = await pool.join(startJoin, { signal })
+    const why = reasons(outcome.errors)
+    if (othersIn(outcome) > 0) logger.info(`join completed, synced with ${othersIn(outcome)} initial agents`)
+    else if (why === '') logger.info('there is no node to join but this one')
+    else if (mustStop(outcome)) throw new StartError(`cannot join any node: ${why}`)
+    else
+      logger.warn(
+        `join failed, but this node is ${isMember ? 'a member of a cluster already' : 'among the named nodes'}, and goes on: ${why}`
+      )
+  }
+  const joinAgain = async (): Promise<void> => {
+    for (let attempts = 0; ; await delay(retryIntervalMs, undefined, { signal })) {
+      // Without a cluster, the group of this node may be one part of several that have not met yet.
+      if (addresses.length === 0 || (attempts === 0 && !pool.isAlone() && pool.clusterId() !== undefined)) continue
+      const outcome = await joinEntries(pool, addresses, signal)
+      if (othersIn(outcome) > 0) logger.debug(`join completed, synced with ${othersIn(outcome)} initial agents`)
+      attempts = outcome.joined > 0 || outcome.hasSelf === true ? 0 : attempts + 1
+      if (retryMax > 0 && attempts > retryMax && mustStop(outcome)) {
+        throw new StartError(`max join retry exhausted, exiting: ${reasons(outcome.errors)}`)
+      }
+      warnOf(outcome)
+    }
+  }
+  const fail = (error: unknown): void => {
+    if (!signal.aborted) failed.abort(error)
+  }
+  for (const run of [joinOnce, joinAgain]) tasks.run(() => run().catch(fail))
+  return {
+    failed: failed.signal,
+    setRetryJoin: (next) => {
+      addresses = next
+    },
+    stop: () => tasks.stop()
+  }
+}
+
+/** Joins the entries of `retry_join`, all at the same time. This is the only place that carries out `provider=` and `exec=`. */
+async function joinEntries(pool: JoinPool, entries: readonly string[], signal: AbortSignal): Promise<JoinReport> {
+  const addresses = entries.filter((entry) => !isLookup(entry))
+  const attempts = entries.filter(isLookup).map(async (entry) => {
+    const { joinFound } = await import('./lookup/join-found.ts')
+    const outcome = await joinFound(pool, entry, { signal, env: process.env })
+    pool.noteLookup?.(lookupLabel(entry), outcome)
+    return outcome
+  })
+  if (addresses.length > 0) attempts.unshift(pool.join(addresses, { signal }))
+  const outcomes = await Promise.all(attempts)
+  return {
+    joined: outcomes.reduce((sum, { joined }) => sum + joined, 0),
+    errors: outcomes.flatMap(({ errors }) => errors),
+    others: outcomes.reduce((sum, outcome) => sum + othersIn(outcome), 0),
+    hasSelf: outcomes.some(({ hasSelf }) => hasSelf),
+    warnings: outcomes.flatMap(({ warnings = [] }) => warnings)
+  }
+}
+
+const reasons = (errors: JoinOutcome['errors']): string =>
+  errors
+    .map(({ address, error }) => `${address}: ${error}`)
+    .sort()
+    .join('; ')
+
+export interface MeetComponents {
+  readonly pool: Pick<Pool, 'join' | 'isAlive'>
+  /** The members of the cluster. */
+  readonly members: () => readonly PeerIdString[]
+  readonly connected: () => ReadonlySet<PeerIdString>
+  readonly addressesOf: (peer: PeerIdString) => Promise<readonly string[]>
+  readonly logger: Logger
+  /** Milliseconds between two looks at the members. */
+  readonly intervalMs?: number
+}
+
+/** Lets members that know each other only through consensus find each other by gossip too. @returns stops it */
+export function keepMeeting({
+  pool,
+  members,
+  connected,
+  addressesOf,
+  logger,
+  intervalMs = MEET_INTERVAL_MS
+}: MeetComponents): () => Promise<void> {
+  const tasks = new Tasks()
+  const { signal } = tasks
+  const notBeforeMs = new Map<PeerIdString, number>()
+  const wasAlive = new Set<PeerIdString>()
+  const meeting = new Set<PeerIdString>()
+  const report = (error: unknown): void => {
+    if (!signal.aborted) logger.error({ error: errorMessage(error) }, 'cannot find the members by gossip')
+  }
+  const meet = async (peer: PeerIdString): Promise<void> => {
+    meeting.add(peer)
+    try {
+      for (const address of await addressesOf(peer)) if (othersIn(await pool.join([address], { signal })) > 0) break
+    } finally {
+      meeting.delete(peer)
+      notBeforeMs.set(peer, performance.now() + (wasAlive.has(peer) ? MEET_AGAIN_MS : MEET_PAUSE_MS))
+    }
+  }
+  const meetAll = (): void => {
+    const reachable = connected()
+    const ids = members()
+    for (const known of [notBeforeMs, wasAlive])
+      for (const peer of known.keys()) if (!ids.includes(peer)) known.delete(peer)
+    const dueMs = (peer: PeerIdString): number => notBeforeMs.get(peer) ?? 0
+    for (const peer of ids.toSorted((a, b) => dueMs(a) - dueMs(b))) {
+      if (pool.isAlive(peer)) {
+        wasAlive.add(peer)
+        notBeforeMs.delete(peer)
+      } else if (
+        reachable.has(peer) &&
+        performance.now() >= dueMs(peer) &&
+        !meeting.has(peer) &&
+        meeting.size < MAX_MEETINGS
+      )
+        tasks.run(() => meet(peer).catch(report))
+    }
+  }
+  tasks.run(async () => {
+    try {
+      do meetAll()
+      while (await pause(intervalMs, signal))
+    } catch (error) {
+      report(error)
+    }
+  })
+  return () => tasks.stop()
+}

@@ -1,0 +1,83 @@
+/**
+ * Tells the servers which lost members this peer replaces, so that the leader can remove them (`pins/placement/retirement.ts`, decision 0078).
+ *
+ * An equal name alone proves nothing, because all peers of one machine have its host name by default. So a peer replaces only the members with its name and
+ * role that were down when it first joined. It withdraws this permanently if it ever sees such a member running. The list is kept in `replaces.json`.
+ */
+
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { PeerIdString } from '@quorate/client/api'
+import type { Informer, Member, Members } from '@quorate/ports'
+import * as z from 'zod'
+import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
+
+/** Its value is a list of peer IDs, separated by commas. Only a peer that has replaced a member reports it. */
+export const REPLACES_METRIC = 'replaces'
+const FILE = 'replaces.json'
+const MAX_PREDECESSORS = 16
+const JOIN_INTERVAL_MS = 250
+
+const schema = z.object({ peers: z.array(z.string().max(128)).max(MAX_PREDECESSORS) })
+
+/** The other full members that have the name and the role of `member`. Like gossip, this ignores case. */
+export function namesakesOf(member: Member, members: readonly Member[]): readonly Member[] {
+  if (member.storing !== undefined || member.peername === '') return []
+  const name = member.peername.toLowerCase()
+  return members.filter(
+    ({ id, peername, role, storing }) =>
+      id !== member.id && role === member.role && storing === undefined && peername.toLowerCase() === name
+  )
+}
+
+export interface PredecessorsComponents {
+  readonly id: PeerIdString
+  readonly folder: string
+  readonly members: Pick<Members, 'list'>
+  /** Gossip refuses a node whose name is taken, so a member that has returned may be connected although it is listed as failed. */
+  readonly connected: () => ReadonlySet<PeerIdString>
+  /** Called once, when this peer knows the members. @returns whether it has just joined for the first time */
+  readonly isFirstJoin: () => boolean
+}
+
+export function createPredecessorsInformer(components: PredecessorsComponents, ttlMs: number): Informer {
+  const { id, folder, members, connected, isFirstJoin } = components
+  let replaced: readonly PeerIdString[] | undefined
+  let saved: readonly PeerIdString[] = []
+  let isReported = false
+
+  async function namesakes(signal: AbortSignal | undefined): Promise<readonly Member[]> {
+    for (; ; await delay(JOIN_INTERVAL_MS, undefined, { signal, ref: false })) {
+      const all = members.list()
+      const self = all.find((member) => member.id === id)
+      // A peer that has its own record also has the records of all who joined before it.
+      if (self !== undefined && self.addresses.length > 0) return namesakesOf(self, all)
+    }
+  }
+
+  return {
+    name: REPLACES_METRIC,
+    ttlMs,
+    async measure({ signal } = {}) {
+      const others = await namesakes(signal)
+      const ids = others.map((member) => member.id)
+      const isShared = others.some((member) => member.status === 'alive' || connected().has(member.id))
+      if (replaced === undefined) {
+        // A damaged file counts as missing, so the old member stays.
+        saved = (await readChecked(join(folder, FILE), schema).catch(() => undefined))?.peers ?? []
+        replaced = isFirstJoin() ? ids.slice(0, MAX_PREDECESSORS) : saved
+      }
+      replaced = isShared ? [] : replaced.filter((peer) => ids.includes(peer))
+      if (replaced.join() !== saved.join()) {
+        if (replaced.length === 0) await rm(join(folder, FILE), { force: true })
+        else await writeChecked(folder, FILE, { peers: replaced })
+        saved = replaced
+      }
+      isReported ||= replaced.length > 0
+      return isReported
+        ? [{ name: REPLACES_METRIC, value: replaced.join(), weight: 0, partitionable: false, valid: true }]
+        : []
+    }
+  }
+}

@@ -1,0 +1,32 @@
+/** Completes the list of gossip, in which members that only store take no part. Called by `agent/node/local-agent.ts`. */
+
+import type { GroupMember, PeerIdString } from '@quorate/client/api'
+import type { Member } from '@quorate/ports'
+import { hostAndPort } from './best-address.ts'
+
+/** Adds the storing members. On such a member, adds all others too. */
+export function withStoringMembers(
+  gossiped: readonly GroupMember[],
+  members: readonly Member[],
+  self: PeerIdString
+): readonly GroupMember[] {
+  const storing = members.filter((member) => member.storing !== undefined)
+  const added = storing.some(({ id }) => id === self) ? members : storing
+  const ids = new Set(added.map(({ id }) => id))
+  return [...gossiped.filter(({ id }) => !ids.has(id)), ...added.map(asGroupMember)]
+}
+
+function asGroupMember({
+  id,
+  peername,
+  addresses: given,
+  status,
+  role,
+  datacenter,
+  tags,
+  storing
+}: Member): GroupMember {
+  const addresses = given.map((address) => address.replace(`/p2p/${id}`, ''))
+  const known = { id, name: peername, address: hostAndPort(addresses), addresses, status, role, datacenter, tags }
+  return { ...known, build: tags.build ?? '', protocol: '', ...(storing && { storing }) }
+}

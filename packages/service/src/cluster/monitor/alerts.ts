@@ -1,0 +1,205 @@
+/**
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, a denylist file cannot be used, a mirror has orphaned copies, or the cluster has no leader. The
+ * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
+ * can ask any of them. Read by `health.ts`.
+ */
+
+import type { Logger } from '@quorate/base'
+import { type BackupSchedule, backupsFail, describeBackups } from '@quorate/client'
+import type { Alert, PeerIdString } from '@quorate/client/api'
+import type { Members, PeerMonitor } from '@quorate/ports'
+import { DENYLISTS_METRIC } from '../../features/takedown/deny/denylists-informer.ts'
+import { systemClock, type TrackerClock } from '../../node/clock.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import { COLLECTION_METRIC } from './informers/collection.ts'
+import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
+import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
+
+const CHECK_INTERVAL_MS = 1_000
+/** Shorter problems raise no alert, because restarts and elections are normal. */
+const RAISE_AFTER_MS = 3_000
+/** The same for a peer that this one has never reached. It may have joined just now, and still be starting. */
+const RAISE_UNMET_AFTER_MS = 15_000
+/** The disk is almost full when the free part of its storage is below this. */
+const LOW_SPACE = 0.05
+
+const LOST_WRITES =
+  'it has acknowledged writes that the other servers have lost, and takes no more changes. See quorate-ctl doctor'
+
+export interface Problem {
+  readonly name:
+    | 'ping'
+    | 'ipfs'
+    | 'disk'
+    | 'failed_disks'
+    | 'collection'
+    | 'pin_errors'
+    | 'missing_copies'
+    | 'lost_writes'
+    | 'unusable_denylists'
+    | 'leader'
+    | 'recovered'
+    | 'backup'
+    | 'mirror'
+  /** The affected peer. */
+  readonly peer: PeerIdString
+  readonly reason: string
+}
+
+export interface AlertsComponents {
+  /** This peer. */
+  readonly id: PeerIdString
+  readonly members: Members
+  readonly monitor: Pick<PeerMonitor, 'lastOf' | 'unexpired'>
+  /** Whether a peer answers now. This one does. */
+  readonly isAlive: (peer: PeerIdString) => boolean
+  readonly leader: () => PeerIdString | undefined
+  /** What keeps the peers from electing one, and what to do. Empty if it is unknown. */
+  readonly electionProblem: () => string
+  /** Set if another server has been recovered, so that this one must join its new cluster. */
+  readonly recovery?: () => { readonly peer: PeerIdString; readonly message: string } | undefined
+  /** Undefined if no server has a schedule. */
+  readonly backups?: () => BackupSchedule | undefined
+  /** What the mirrors need from an operator, according to the metric of a peer. Empty if nothing. */
+  readonly mirrorAlertOf?: (peer: PeerIdString) => string
+  readonly logger: Logger
+  /** @default the system's */
+  readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
+}
+
+/** Returns all current problems. */
+export function findProblems(components: AlertsComponents): Problem[] {
+  const { id, members, monitor, isAlive, leader, electionProblem, backups } = components
+  const problems: Problem[] = []
+  if (leader() === undefined)
+    problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
+  const recovery = components.recovery?.()
+  if (recovery !== undefined) problems.push({ name: 'recovered', peer: recovery.peer, reason: recovery.message })
+  for (const peer of members.ids()) {
+    if (!isAlive(peer)) problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
+    else for (const [name, reason] of reportedProblems(peer, monitor)) problems.push({ name, peer, reason })
+  }
+  const leading = leader()
+  const ofMirrors = leading && components.mirrorAlertOf?.(leading)
+  if (ofMirrors) problems.push({ name: 'mirror', peer: leading, reason: ofMirrors })
+  const schedule = backups?.()
+  if (schedule !== undefined && backupsFail(schedule)) {
+    // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
+    const { peer } = schedule.good ?? schedule.servers[0]!
+    problems.push({ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) })
+  }
+  return problems
+}
+
+/** The names and reasons of the problems that the metrics of a peer show. */
+function* reportedProblems(
+  peer: PeerIdString,
+  monitor: AlertsComponents['monitor']
+): Generator<[Problem['name'], string]> {
+  const value = (name: string): number | undefined => {
+    const metric = monitor.unexpired(name, peer)
+    return metric && Number(metric.value)
+  }
+  const [free, used] = [value('freespace'), value('reposize')]
+  if (free === undefined && monitor.lastOf('freespace', peer) !== undefined)
+    yield ['ipfs', 'the IPFS node of the peer does not answer']
+  if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
+    yield ['disk', `${free} bytes of its IPFS storage are free, of ${free + used}`]
+  const failed = value(FAILED_DISKS_METRIC) ?? 0
+  if (failed > 0)
+    yield [FAILED_DISKS_METRIC, `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`]
+  const refusal = monitor.unexpired(COLLECTION_METRIC, peer)?.value ?? ''
+  if (refusal !== '') yield [COLLECTION_METRIC, `it collects no garbage: ${refusal}`]
+  const errors = value('pin_errors') ?? 0
+  const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
+  if (errors > 0) yield ['pin_errors', `${failing}: status --filter error`]
+  const missing = value('missing_copies') ?? 0
+  const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
+  if (missing > 0) yield ['missing_copies', `${which} should`]
+  const unusable = value(DENYLISTS_METRIC) ?? 0
+  if (unusable > 0)
+    yield [
+      DENYLISTS_METRIC,
+      `${unusable} of its denylist files cannot be used. Run quorate-ctl workers there to see why`
+    ]
+  if ((value(LOST_WRITES_METRIC) ?? 0) > 0) yield [LOST_WRITES_METRIC, LOST_WRITES]
+}
+
+interface Raised {
+  readonly problem: Problem
+  /** Milliseconds since the Unix epoch. */
+  readonly sinceMs: number
+  /** The same time on the clock that does not jump. */
+  readonly beganMs: number
+  /** Whether the alert is raised. */
+  readonly isRaised: boolean
+}
+
+export class Alerts {
+  readonly #parts: AlertsComponents
+  readonly #clock: Pick<TrackerClock, 'now' | 'elapsed'>
+  #known = new Map<string, Raised>()
+  /** Members that this peer has reached. */
+  #met: ReadonlySet<PeerIdString> = new Set()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(components: AlertsComponents) {
+    this.#parts = components
+    this.#clock = components.clock ?? systemClock
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.check(), CHECK_INTERVAL_MS)
+    this.#timer.unref()
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+  }
+
+  /** Updates the alerts. Called by the timer. */
+  check(): void {
+    const elapsedMs = this.#clock.elapsed()
+    const known = new Map<string, Raised>()
+    const { members, isAlive } = this.#parts
+    this.#met = new Set(members.ids().filter((peer) => isAlive(peer) || this.#met.has(peer)))
+    for (const problem of findProblems(this.#parts)) {
+      const key = `${problem.name} ${problem.peer}`
+      const before = this.#known.get(key)
+      const sinceMs = before?.sinceMs ?? this.#clock.now()
+      const beganMs = before?.beganMs ?? elapsedMs
+      const isUnmet = problem.name === 'ping' && !this.#met.has(problem.peer)
+      const due =
+        problem.name === 'recovered' || elapsedMs - beganMs >= (isUnmet ? RAISE_UNMET_AFTER_MS : RAISE_AFTER_MS)
+      if (due && before?.isRaised !== true)
+        this.#parts.logger.warn({ alert: problem.name, peer: problem.peer }, `alert: ${problem.reason}`)
+      known.set(key, { problem, sinceMs, beganMs, isRaised: due })
+    }
+    for (const [key, { problem, isRaised }] of this.#known) {
+      if (isRaised && !known.has(key))
+        this.#parts.logger.info({ alert: problem.name, peer: problem.peer }, `alert cleared: ${problem.reason}`)
+    }
+    this.#known = known
+  }
+
+  /** The raised alerts, newest first. */
+  list(): readonly Alert[] {
+    return [...this.#known.values()]
+      .filter(({ isRaised }) => isRaised)
+      .sort((a, b) => b.beganMs - a.beganMs)
+      .map(({ problem, sinceMs }) => {
+        const metric = this.#parts.monitor.lastOf(problem.name, problem.peer)
+        return {
+          name: problem.name,
+          peer: problem.peer,
+          value: problem.reason,
+          weight: 0,
+          partitionable: false,
+          valid: false,
+          receivedAtMs: metric?.receivedAtMs ?? sinceMs,
+          expireAtMs: metric?.expireAtMs ?? sinceMs,
+          triggeredAtMs: sinceMs
+        }
+      })
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Lets the members check each other's ports, and report their stalled pins. `doctor` reads the result (`/health/checks`), and `add` uses it to
+ * explain a copy that does not come.
+ *
+ * A port must be checked from outside, so this node asks the others, and one server of each other datacenter. The work grows only linearly with the
+ * cluster, because each of them checks a few nodes.
+ */
+
+import { type AbortOptions, errorCode, errorMessage, retry } from '@quorate/base'
+import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
+import type { Datacenters, Member, Members } from '@quorate/ports'
+import { nameOfPeer } from '../peer-names.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_CHECKED_PEERS, MAX_STALLED_PINS } from '../rpc/schemas.ts'
+import type { PortChecks } from './port-checks.ts'
+
+/** In a larger cluster, each run takes a sample of the clients. */
+const MAX_NODES = 64
+const MAX_DATACENTERS = 16
+/** Each node checks so many of the nodes that follow it in the list, besides the servers and the node that asks. */
+const NEIGHBOURS = 4
+const LINKS_TIMEOUT_MS = 3_000
+/** A connection whose packets are dropped is replaced within this time, if the group is small and the peer is not slow (`cluster/network/stale-connections.ts`). */
+const RECONNECT_MS = 7_000
+/** A member that is alive may take so long for each answer. A call over a dead connection ends earlier, when that is replaced. */
+const SLOW_MEMBER_MS = 10_000
+const CHECK_TIMEOUT_MS = 9_000
+/** For the whole run. `doctor` must finish within 30 s, and has more to ask. */
+const RUN_TIMEOUT_MS = 16_000
+
+export interface ChecksComponents {
+  readonly id: PeerIdString
+  readonly members: Members
+  readonly rpc: PeerRpc
+  readonly ports: Pick<PortChecks, 'members' | 'datacenters' | 'own'>
+  readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client'> | undefined
+  readonly stalledPins: () => readonly StalledPin[]
+  readonly anonymousApis?: readonly string[]
+  readonly browserHosts?: { readonly pageHosts: string[]; readonly contentHosts: string[] }
+  readonly hasFaultyDenylist?: () => boolean
+}
+
+type Observed = Pick<
+  NodeCheck,
+  'ports' | 'stalledPins' | 'anonymousApis' | 'pageHosts' | 'contentHosts' | 'hasFaultyDenylist'
+>
+
+export class Checks {
+  readonly #parts: ChecksComponents
+  /** Callers share a run, so that many of them cannot flood the other nodes. By `local`. */
+  readonly #runs = new Map<boolean, Promise<readonly NodeCheck[]>>()
+
+  constructor(components: ChecksComponents) {
+    this.#parts = components
+    components.rpc.handle(rpcMethods.health.check, async ({ peers, withDatacenters }, { signal }) => {
+      const { ports, stalledPins, hasFaultyDenylist = false } = await this.#observe(peers, withDatacenters, signal)
+      return {
+        ports: ports.map((port) => ({ ...port, addresses: [...port.addresses] })),
+        stalledPins: [...stalledPins],
+        anonymousApis: [...(components.anonymousApis ?? [])],
+        ...components.browserHosts,
+        hasFaultyDenylist
+      }
+    })
+  }
+
+  /** This node comes first. @param options - `local`: ask no other node */
+  async run({ local }: { readonly local: boolean }, call: AbortOptions = {}): Promise<readonly NodeCheck[]> {
+    const run = this.#runs.get(local) ?? this.#run(local).finally(() => this.#runs.delete(local))
+    this.#runs.set(local, run)
+    const found = await run
+    call.signal?.throwIfAborted()
+    return found
+  }
+
+  /** Why blocks cannot get from this node to a member; undefined if no reason was found. */
+  async blockerTo(peer: PeerIdString, signal: AbortSignal): Promise<string | undefined> {
+    const { id, members, ports } = this.#parts
+    const servers = members.list().flatMap((member) => (member.role === 'server' ? [member.id] : []))
+    // Two clients may both be behind routers, and then need a server.
+    const isDirect = servers.includes(id) || servers.includes(peer)
+    const via = servers.slice(0, MAX_CHECKED_PEERS)
+    const [here, there] = await Promise.all([
+      ports.members(isDirect ? [peer] : via, signal),
+      this.#ask(peer, isDirect ? [id] : via, false, signal).then(
+        (observed) => observed?.ports ?? [],
+        () => undefined
+      )
+    ])
+    const failure = (from: PeerIdString, checks: Observed['ports'], network: string): string[] => {
+      const some = checks.filter((check) => check.network === network)
+      const hasFailed = some.every(({ state }) => state === 'closed' || state === 'unconnected')
+      return hasFailed && some[0] !== undefined ? [describePortCheck(nameOfPeer(from), some[0])] : []
+    }
+    const reasons =
+      there === undefined
+        ? failure(id, here, 'cluster')
+        : [...failure(peer, there, 'ipfs'), ...failure(id, here, 'ipfs')]
+    return reasons.length === 0 ? undefined : reasons.join(', and ')
+  }
+
+  async #run(local: boolean): Promise<readonly NodeCheck[]> {
+    const { id, members, ports } = this.#parts
+    const signal = AbortSignal.timeout(RUN_TIMEOUT_MS)
+    const others = chooseNodes(members.list().filter((member) => member.id !== id))
+    const ids = others.map((member) => member.id)
+    const [own, observed, answers, far] = await Promise.all([
+      ports.own(),
+      this.#observe(ids, true, signal),
+      Promise.all(local ? [] : others.map((member) => this.#checkAt(member, targetsOf(member, others, id), signal))),
+      local ? [] : this.#checkFromOutside(signal)
+    ])
+    const self = { id, name: nameOfPeer(id), state: 'checked', error: '' } as const
+    return [{ ...self, ...observed, ports: [...observed.ports, ...own] }, ...answers, ...far]
+  }
+
+  async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
+    const { ports, stalledPins, anonymousApis } = this.#parts
+    const found = await Promise.all([ports.members(peers, signal), withDatacenters ? ports.datacenters() : []])
+    return {
+      ports: found.flat(),
+      stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
+      ...(anonymousApis && { anonymousApis }),
+      ...this.#parts.browserHosts,
+      ...(this.#parts.hasFaultyDenylist?.() === true && { hasFaultyDenylist: true })
+    }
+  }
+
+  async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {
+    const node = { id, name: nameOfPeer(id) }
+    const patienceMs = status === 'alive' ? SLOW_MEMBER_MS : 0
+    const untilMs = performance.now() + patienceMs
+    const ask = () => this.#ask(id, peers, true, signal, Math.ceil(untilMs - performance.now()))
+    try {
+      const observed = await retry(ask, {
+        signal,
+        firstPauseMs: 250,
+        timeoutMs: Math.max(RECONNECT_MS, patienceMs),
+        isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
+      })
+      if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
+      return { ...node, state: 'checked', error: '', ...observed }
+    } catch (error) {
+      return unchecked(node, 'silent', signal.aborted ? `no answer in ${RUN_TIMEOUT_MS / 1000} s` : errorMessage(error))
+    }
+  }
+
+  /** @returns undefined if the release of the peer has no checks */
+  async #ask(
+    peer: PeerIdString,
+    peers: PeerIdString[],
+    withDatacenters: boolean,
+    signal: AbortSignal,
+    patienceMs = 0
+  ): Promise<Observed | undefined> {
+    const { rpc } = this.#parts
+    const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, {
+      signal,
+      timeoutMs: Math.max(patienceMs, LINKS_TIMEOUT_MS)
+    })
+    if (hasChecks !== true) return undefined
+    const options = { signal, timeoutMs: Math.max(patienceMs, CHECK_TIMEOUT_MS) }
+    const {
+      anonymousApis = [],
+      pageHosts = [],
+      contentHosts = [],
+      hasFaultyDenylist,
+      ...found
+    } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
+    return {
+      ...found,
+      ...(pageHosts.length > 0 && { pageHosts }),
+      ...(contentHosts.length > 0 && { contentHosts }),
+      ...(anonymousApis.length > 0 && { anonymousApis }),
+      ...(hasFaultyDenylist && { hasFaultyDenylist })
+    }
+  }
+
+  /** Asks each other datacenter whether it reaches the servers of this one. */
+  async #checkFromOutside(signal: AbortSignal): Promise<readonly NodeCheck[]> {
+    const { datacenters, members } = this.#parts
+    if (datacenters === undefined) return []
+    const ours = new Set(members.ids())
+    const ask = async (name: string): Promise<NodeCheck> => {
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)])
+      for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
+        // Its APIs give no access to the owners of this datacenter.
+        const {
+          anonymousApis: _theirs,
+          hasFaultyDenylist: _faulty,
+          pageHosts: _page,
+          contentHosts: _content,
+          ...own
+        } = node
+        const ports = node.ports.filter(({ peer }) => ours.has(peer))
+        return { ...own, name: `${node.name}.${name}`, ports, stalledPins: [] }
+      }
+      throw new Error('its answer is empty')
+    }
+    const isRefusal = (error: unknown): boolean => error instanceof ApiError && error.code !== 'datacenter-unreachable'
+    const isTemporary = (error: unknown): boolean => !isRefusal(error)
+    const known = await datacenters.list({ signal }).catch(() => [])
+    const names = known.map(({ name }) => name).filter((name) => name !== datacenters.local)
+    return await Promise.all(
+      names
+        .slice(0, MAX_DATACENTERS)
+        .map((name) =>
+          retry(() => ask(name), { signal, firstPauseMs: 1_000, timeoutMs: RECONNECT_MS, isTemporary }).catch((error) =>
+            unchecked(
+              { id: undefined, name: `datacenter ${name}` },
+              isRefusal(error) ? 'unsupported' : 'silent',
+              errorMessage(error)
+            )
+          )
+        )
+    )
+  }
+}
+
+const unchecked = (node: Pick<NodeCheck, 'id' | 'name'>, state: NodeCheck['state'], error: string): NodeCheck => ({
+  ...node,
+  state,
+  error,
+  ports: [],
+  stalledPins: []
+})
+
+/** The servers, then the clients that have failed, then others at random. Members that were stopped are left out. */
+function chooseNodes(members: readonly Member[]): readonly Member[] {
+  const rank = ({ role, status }: Member): number =>
+    role === 'server' ? 0 : status === 'failed' ? 1 : 2 + Math.random()
+  return members
+    .filter(({ status }) => status !== 'left')
+    .map((member) => ({ member, rank: rank(member) }))
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, MAX_NODES)
+    .map(({ member }) => member)
+}
+
+/** The nodes that `member` should check. @param nodes - in the order of `chooseNodes` */
+function targetsOf(member: Member, nodes: readonly Member[], asking: PeerIdString): PeerIdString[] {
+  const at = nodes.indexOf(member)
+  const neighbours = [...nodes.slice(at + 1), ...nodes.slice(0, at)].slice(0, NEIGHBOURS)
+  const servers = nodes.filter((node) => node.role === 'server' && node !== member)
+  return [...new Set([asking, ...[...neighbours, ...servers].map(({ id }) => id)])].slice(0, MAX_CHECKED_PEERS)
+}

@@ -1,0 +1,50 @@
+/** Reports whether the public IPFS network can find the content of this node. Only a public embedded node has this informer. */
+
+import { type PublicDetails, publicDetailsMetric, publicReachMetric } from '@quorate/client'
+import type { IpfsConnector, PublicStatus } from '@quorate/ipfs'
+import type { Informer } from '@quorate/ports'
+import { measured } from './measured.ts'
+
+/** Keeps the metric below the size that other nodes accept. */
+const MAX_ITEMS = 32
+
+export function createPublicReachInformer({ embedded }: Pick<IpfsConnector, 'embedded'>, ttlMs: number): Informer {
+  return {
+    name: publicReachMetric,
+    ttlMs,
+    measure: async (options) => {
+      const status = await embedded?.publicStatus?.(options)
+      if (status === undefined) return []
+      return [
+        measured(publicReachMetric, stateOf(status)),
+        measured(publicDetailsMetric, JSON.stringify(detailsOf(status)))
+      ]
+    }
+  }
+}
+
+/** A node that can be reached is not found unless the DHT has its records. */
+function stateOf({ state, announcing }: PublicStatus): string {
+  const hasAddress = state === 'reached' || state === 'announced' || state === 'local'
+  return hasAddress && announcing !== undefined && announcing.state !== 'confirmed' ? announcing.state : state
+}
+
+function detailsOf({
+  state,
+  closedAddress,
+  privateNames,
+  silentBootstrapNodes,
+  silentRouters
+}: PublicStatus): PublicDetails {
+  // These two only explain a problem. A node that is reached at another address has none.
+  const isUnreached = state === 'no-address' || state === 'closed'
+  const lists: Required<PublicDetails> = {
+    closed: isUnreached && closedAddress !== undefined ? [closedAddress] : [],
+    names: isUnreached ? privateNames : [],
+    bootstrap: silentBootstrapNodes,
+    routers: silentRouters
+  }
+  return Object.fromEntries(
+    Object.entries(lists).flatMap(([key, list]) => (list.length === 0 ? [] : [[key, list.slice(0, MAX_ITEMS)]]))
+  )
+}

@@ -1,0 +1,293 @@
+/** The calls with which clients read and change the replicated state at a server. They are a part of the table in `methods.ts`. */
+
+import { backupLimits, maxTrashCids, rebalanceSteps, versionLimits } from '@quorate/client/api'
+import * as z from 'zod'
+import { announcement, bytes, ownName, savedName } from '../../features/names/calls.ts'
+import { stream, unary } from './method.ts'
+import {
+  cid,
+  contentState,
+  count,
+  encoded,
+  followed,
+  MAX_CIDS,
+  MAX_PINS_AT_ONCE,
+  nothing,
+  peerId,
+  pinMode,
+  pinOptions,
+  pinPart,
+  pinRecord,
+  raftPeer,
+  roots,
+  stamp,
+  statedOptions,
+  storingCopies,
+  tokenRecord,
+  warnings
+} from './schemas.ts'
+
+/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
+const after = count
+
+const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
+/** Servers up to 0.9.0 ignore it. */
+const isLimited = z.boolean().optional()
+const which = z.string()
+const label = z.string()
+const asker = z.string().optional()
+const seriesPin = z.object({ pin: encoded, index: count })
+const writtenPin = z.object({ pin: pinRecord, index: count })
+const savedClaim = z.object({ owner: z.string().max(64), pin: pinRecord, bytes: count })
+const restoreResult = z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()])
+const trashRequest = z.object({
+  selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
+  after
+})
+
+export const clientMethods = {
+  /** The pinset, for clients (`client-role/remote-pins.ts`). */
+  pins: {
+    /** `kept`: the peers keep content of a removed pin of this CID. */
+    get: unary(
+      'Pins.get',
+      'member',
+      { cid, after },
+      {
+        pin: pinRecord.optional(),
+        kept: z.object({ untilMs: count, mode: pinMode }).optional(),
+        isHidden: z.boolean().optional(),
+        /** Only if the API lists the pin with other options, because it also has a superseded claim. */
+        listed: pinRecord.optional()
+      }
+    ),
+    /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */
+    list: stream('Pins.list', 'member', { after, own: z.boolean() }, pinRecord),
+    replacements: stream(
+      'Pins.replacements',
+      'member',
+      { after },
+      { cid, name: z.string(), successor: cid, owner: z.string(), isListed: z.boolean() }
+    ),
+    search: unary(
+      'Pins.search',
+      'member',
+      {
+        query: z.object({
+          name: z.string(),
+          prefix: z.string(),
+          metadata: z.record(z.string(), z.string()),
+          limit: z.number().int().min(1).max(1000),
+          after: cid.optional()
+        }),
+        after
+      },
+      { pins: z.array(pinRecord), next: cid.optional() }
+    ),
+    /** All changes after a log index. Does not end. */
+    changes: stream('Pins.changes', 'member', { after: after.optional() }, followed),
+    refresh: unary(
+      'Pins.refresh',
+      'member',
+      { consistency: z.enum(['default', 'linearizable']), after, tokenId: z.string().optional() },
+      // Servers up to 0.9.0 say nothing about the token.
+      { stale: z.boolean(), index: count, isRevoked: z.boolean().optional() }
+    ),
+    /** The replication factors and allocations that a pin with these options would get. */
+    plan: unary(
+      'Pins.plan',
+      'member',
+      { options: pinOptions, after },
+      {
+        replicationFactorMin: z.number().int(),
+        replicationFactorMax: z.number().int(),
+        allocations: z.array(peerId)
+      }
+    ),
+    /**
+     * `again`: an earlier attempt may have been applied, with other allocations. The answer has the stored pin.
+     * Servers up to 0.12.2 ignore `replaces`, and their answer lacks `hasReplaced`.
+     */
+    pin: unary(
+      'Pins.pin',
+      'member',
+      { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by: asker },
+      writtenPin.extend({ hasReplaced: z.boolean().optional(), warnings })
+    ),
+    /** Who needs a CID, in the JSON of `pinClaimsCodec`. */
+    claims: unary('Pins.claims', 'member', { cid, after }, { json: z.string() }),
+    /** One command for all. Returns the reason of each refusal, by the position of the request. `isUpload`: the claims are those of an upload. */
+    pinMany: unary(
+      'Pins.pinMany',
+      'member',
+      {
+        requests: z
+          .array(z.object({ cid, options: pinOptions, part: pinPart.optional(), stated: statedOptions.optional() }))
+          .max(MAX_PINS_AT_ONCE),
+        isUpload: z.boolean().optional(),
+        stamp,
+        after
+      },
+      {
+        refusals: z.array(z.object({ at: count, code: z.string(), message: z.string() })),
+        warnings,
+        index: count
+      }
+    ),
+    unpin: unary(
+      'Pins.unpin',
+      'member',
+      { cid, stamp, after, by: z.string().optional(), isUpload: z.boolean().optional() },
+      writtenPin
+    ),
+    /** Protects a pin against removal, or removes the protection. */
+    protect: unary('Pins.protect', 'member', { cid, protected: z.boolean(), stamp, after }, writtenPin)
+  },
+  /** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
+  series: {
+    list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
+    stage: unary(
+      'Series.stage',
+      'member',
+      { which, cid, options: pinOptions, by: asker, bytes: count.optional() },
+      seriesPin
+    ),
+    switchTo: unary(
+      'Series.switchTo',
+      'member',
+      { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker, isLimited },
+      { json: z.string(), revision: count, index: count }
+    ),
+    follows: stream('Series.follows', 'member', nothing, z.string()),
+    follow: unary('Series.follow', 'member', { path: z.string(), options: pinOptions, by: asker }, seriesPin),
+    unfollow: unary('Series.unfollow', 'member', { path: z.string(), by: asker }, { index: count })
+  },
+  /** The removed pins, for clients (`client-role/remote-trash.ts`). Entries are encoded as in `state/removed-pin.ts`. */
+  trash: {
+    /** `last`: only the entries after this ID. */
+    list: stream('Trash.list', 'member', trashRequest.extend({ last: z.string().optional() }), encoded),
+    restore: stream('Trash.restore', 'member', trashRequest, {
+      cid,
+      name: z.string(),
+      content: contentState,
+      hadExpired: z.boolean(),
+      error: z.string(),
+      index: count
+    }),
+    purge: stream('Trash.purge', 'member', trashRequest, encoded),
+    /** The entries whose content is kept, with shards, and with those that were pinned again. */
+    kept: stream('Trash.kept', 'member', nothing, roots)
+  },
+  /** The operations of `Servers`, for clients. */
+  servers: {
+    add: unary('Servers.add', 'member', { peer: peerId }, nothing),
+    /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one. */
+    admit: unary('Servers.admit', 'member', { peer: peerId.optional(), storing: storingCopies.optional() }, nothing),
+    remove: unary('Servers.remove', 'member', { peer: peerId }, nothing),
+    drain: unary('Servers.drain', 'member', { peer: peerId, draining: z.boolean() }, nothing),
+    transfer: unary('Servers.transfer', 'member', { to: peerId.optional() }, { leader: peerId }),
+    status: stream('Servers.status', 'member', nothing, raftPeer),
+    /** Moves pins from full disks to emptier ones. */
+    rebalance: stream('Servers.rebalance', 'member', nothing, {
+      step: z.enum(rebalanceSteps),
+      movedPins: z.number(),
+      movedBytes: z.number(),
+      keptCopies: z.number(),
+      disks: z.array(z.object({ peer: peerId, usedBytes: z.number(), totalBytes: z.number() }))
+    })
+  },
+  /** The access tokens, for clients. */
+  tokens: {
+    create: unary('Tokens.create', 'member', { record: tokenRecord }, nothing),
+    /** For a record that servers up to 0.9.0 cannot read. */
+    createLimited: unary('Tokens.createLimited', 'member', { record: tokenRecord }, nothing),
+    spend: unary('Tokens.spend', 'member', { text: z.string().max(128) }, { record: tokenRecord.optional() }),
+    revoke: unary('Tokens.revoke', 'member', { id: z.string().max(64) }, nothing)
+  },
+  /** `OwnNames`, for clients (`features/names/own/remote-names.ts`). */
+  names: {
+    list: stream('Names.list', 'member', nothing, ownName.extend({ announcement: announcement.optional() })),
+    get: unary('Names.get', 'member', { which }, ownName),
+    create: unary(
+      'Names.create',
+      'member',
+      { label, keyType: z.enum(['ed25519', 'rsa']).optional(), bits: z.number().optional() },
+      ownName
+    ),
+    publish: unary(
+      'Names.publish',
+      'member',
+      {
+        which,
+        value: z.string(),
+        ttlMs: z.number().optional(),
+        lifetimeMs: z.number().optional(),
+        ifValue: z.string().optional(),
+        isLimited
+      },
+      ownName
+    ),
+    rename: unary('Names.rename', 'member', { which, label }, ownName),
+    remove: unary('Names.remove', 'member', { which }, ownName),
+    importKey: unary('Names.importKey', 'member', { label, key: bytes }, ownName),
+    sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
+    publicKey: unary('Names.publicKey', 'member', { which }, bytes),
+    restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
+    /** Leader only: what it has announced of each name. */
+    announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))
+  },
+  /** `BackupState`, for clients (`features/backups/state/remote-state.ts`), and the services of each node. */
+  backup: {
+    /** The head, then the records, then the claims of owners. A client up to 0.10.0 fails at the first claim. */
+    pinset: stream(
+      'Backup.pinset',
+      'member',
+      nothing,
+      z.union([pinRecord, savedClaim, z.object({ cluster: z.string(), index: count, count, version: z.string() })])
+    ),
+    /** Those of the pins that exist. */
+    pins: stream('Backup.pins', 'member', { cids: z.array(cid).max(MAX_CIDS) }, pinRecord),
+    /** For each pin, the one that the cluster has or why it was refused. Safe to repeat. */
+    restorePins: stream(
+      'Backup.restorePins',
+      'member',
+      { pins: z.array(pinRecord).max(backupLimits.pins) },
+      restoreResult
+    ),
+    claimed: stream(
+      'Backup.claimed',
+      'member',
+      { asked: z.array(z.object({ owner: savedClaim.shape.owner, cid })).max(MAX_CIDS) },
+      { pin: pinRecord.optional() }
+    ),
+    restoreClaims: stream(
+      'Backup.restoreClaims',
+      'member',
+      { claims: z.array(savedClaim).max(backupLimits.pins) },
+      restoreResult
+    ),
+    owners: stream('Backup.owners', 'member', nothing, z.string()),
+    restoreOwners: unary(
+      'Backup.restoreOwners',
+      'member',
+      { json: z.string().max(backupLimits.ownersBytes) },
+      z.array(z.string())
+    ),
+    tokens: stream('Backup.tokens', 'member', nothing, tokenRecord),
+    restoreToken: unary(
+      'Backup.restoreToken',
+      'member',
+      { record: tokenRecord },
+      z.enum(['restored', 'present', 'revoked', 'no-owner'])
+    ),
+    series: stream('Backup.series', 'member', nothing, z.string()),
+    restoreSeries: unary(
+      'Backup.restoreSeries',
+      'member',
+      { json: z.string().max(backupLimits.seriesBytes), isPartial: z.boolean() },
+      z.array(z.string())
+    ),
+    services: unary('Backup.services', 'member', nothing, savedServices),
+    restoreServices: unary('Backup.restoreServices', 'member', savedServices, z.array(z.string()))
+  }
+} as const

@@ -1,0 +1,68 @@
+/**
+ * `ipfs-nodes.json` contains the IPFS nodes that may read here. With it, a peer that restarts without a majority serves the members whose metrics it cannot
+ * get. The metrics replace all of it, so a peer starts without a file that is missing or damaged. Used by `swarm-keeper.ts`.
+ */
+
+import { join } from 'node:path'
+import { errorMessage, Lock, type Logger } from '@quorate/base'
+import * as z from 'zod'
+import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
+
+const FILE = 'ipfs-nodes.json'
+
+const schema = z.object({
+  /** The addresses of the node of each member, by the ID of the member. */
+  members: z.record(z.string(), z.array(z.string()).readonly()),
+  /** The IDs of the nodes in the datacenters that may read here. */
+  readers: z.array(z.string()).readonly().optional()
+})
+
+export type KnownNodes = z.infer<typeof schema>
+
+export class KnownNodesFile {
+  readonly #folder: string
+  readonly #logger: Logger
+  /** The content of the file. */
+  #saved = JSON.stringify({ members: {} })
+  readonly #saving = new Lock()
+  #isFailing = false
+
+  constructor(folder: string, logger: Logger) {
+    this.#folder = folder
+    this.#logger = logger
+  }
+
+  /** Never rejects. */
+  async read(): Promise<KnownNodes | undefined> {
+    try {
+      const nodes = await readChecked(join(this.#folder, FILE), schema)
+      if (nodes !== undefined) this.#saved = JSON.stringify(nodes)
+      return nodes
+    } catch (error) {
+      this.#logger.warn(`${errorMessage(error)}. The members will tell the addresses of their IPFS nodes again`)
+      this.#saved = ''
+      return undefined
+    }
+  }
+
+  /** Writes the nodes if they have changed. Never rejects: a failure is logged once, and the next call tries again. */
+  write(nodes: KnownNodes): Promise<void> {
+    return this.#saving.run(async () => {
+      const text = JSON.stringify(nodes)
+      if (text === this.#saved) return
+      try {
+        await writeChecked(this.#folder, FILE, nodes)
+        this.#saved = text
+        this.#isFailing = false
+      } catch (error) {
+        if (!this.#isFailing) this.#logger.warn({ error: errorMessage(error) }, `cannot write ${FILE}`)
+        this.#isFailing = true
+      }
+    })
+  }
+
+  /** Resolves when no write is running. */
+  settled(): Promise<void> {
+    return this.#saving.idle()
+  }
+}

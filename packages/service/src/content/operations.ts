@@ -1,0 +1,324 @@
+/** The operations of the API on content: upload it and read it. */
+
+import { type AbortOptions, retry, threadTurns } from '@quorate/base'
+import {
+  type AddedOutput,
+  type AddOptions,
+  type CidString,
+  InvalidPinError,
+  type PeerIdString,
+  type PinOptions,
+  parseContentPath,
+  type Shortfall
+} from '@quorate/client/api'
+import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import {
+  DeniedBlockError,
+  type DenyListSource,
+  ReadGuard,
+  readableBlocks,
+  readFile,
+  resolvePath as resolveInBlocks
+} from '@quorate/ipfs/dag'
+import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
+import type { AddCall, CatCall, ContentApi, Pins, Refusal } from '@quorate/ports'
+import { PARTS_UNTIL } from '../state/marks.ts'
+import { resolvePath } from './resolve-path.ts'
+import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
+import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
+import type { ShardedUploads } from './upload/sharded-uploads.ts'
+
+/** An IPFS node that has answered is not asked again for this time before an upload. */
+const IPFS_TRUST_MS = 1_000
+/** For how many pins of one upload the copies are awaited at the same time. */
+const CONCURRENT_WAITS = 32
+/** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
+const TURN_BYTES = 256 * 1024
+
+export interface ContentOperationsComponents {
+  readonly pins: Pins
+  readonly connector: IpfsConnector
+  readonly denyList?: DenyListSource | undefined
+  /** An upload had this denied block. The blocks before it may have been stored. */
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined
+  readonly copies: Copies
+  readonly sharded: ShardedUploads
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+  /** Returns the error, with a remedy in its message if there is one. */
+  readonly advised: (error: unknown) => unknown
+}
+
+export interface ContentOperationsInit {
+  readonly id: PeerIdString
+  /** How long an upload waits for a leader before it begins. @default as long as a read */
+  readonly waitForLeaderMs?: number
+}
+
+type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
+
+interface PinningOfUpload {
+  readonly plan: CopyPlan
+  readonly car: CarBlocks | undefined
+  readonly pinRoot: AddCall['pinRoot']
+  readonly keeper: AddCall['keeper']
+  readonly warn: AddCall['warn']
+}
+
+const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
+
+function withoutFetching(
+  connector: IpfsConnector,
+  elsewhere: NonNullable<CatCall['elsewhere']>,
+  signal: AbortSignal
+): Pick<IpfsConnector, 'getBlock'> {
+  return {
+    getBlock: (cid) =>
+      connector.getBlock(cid, { signal, isLocal: true }).catch(async (error: unknown) => {
+        if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+        const bytes = await elsewhere(cid, signal)
+        if (bytes !== undefined) return bytes
+        throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
+      })
+  }
+}
+
+export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
+  readonly #parts: ContentOperationsComponents
+  readonly #init: ContentOperationsInit
+  readonly #carParts: CarParts
+  /** Until when this peer's IPFS node counts as available, by `performance.now()`. */
+  #ipfsTrustedUntilMs = 0
+
+  constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
+    this.#parts = components
+    this.#init = init
+    this.#carParts = new CarParts(components)
+  }
+
+  /**
+   * Imports files into this peer's IPFS node, which copies the blocks to other peers at the same time, and then pins the root. The root is the last
+   * item. It is sent only when the minimum number of copies is on disk, because callers then treat the upload as complete. The call fails
+   * before the first item if the IPFS node or the leader is unavailable.
+   */
+  async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AddCall = {}): AsyncIterable<AddedOutput> {
+    try {
+      yield* this.#add(entries, asked, call)
+    } catch (error) {
+      if (error instanceof DeniedBlockError) this.#parts.onRefused?.({ cid: error.cid.toString(), bytes: error.bytes })
+      throw this.#parts.advised(error)
+    }
+  }
+
+  async *#add(
+    entries: AsyncIterable<AddEntry>,
+    asked: AddOptions,
+    { onBlock: watch, pinRoot, keeper, warn, ...call }: AddCall
+  ): AsyncIterable<AddedOutput> {
+    if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
+    if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
+    this.#parts.refuseFollower()
+    // `local`: this peer is the first choice for a copy.
+    const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
+    const { connector, copies, denyList } = this.#parts
+    const files = inTurns(entries)
+    await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
+    if (options.shard && !options.noPin) {
+      yield* this.#parts.sharded.add(files, options, { ...call, denyList })
+      return
+    }
+    const plan = options.noPin ? undefined : await copies.plan(options, call, keeper?.maxCopies)
+    const car = plan !== undefined && keeper === undefined && options.format === 'car' ? new CarBlocks() : undefined
+    const onBlock =
+      (car ?? watch ?? keeper) &&
+      ((block: IpfsBlock): Promise<void> | undefined => {
+        car?.add(block)
+        watch?.(block.bytes.length)
+        return keeper?.admit(block)
+      })
+    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, denyList, ...call })
+    const allocations = plan?.holders ?? [this.#init.id]
+    let last: AddedOutput | undefined
+    try {
+      let step = await added.next()
+      for (; step.done !== true; step = await added.next()) {
+        if (last !== undefined) yield last
+        last = { ...step.value, allocations: step.value.cid === undefined ? [] : allocations }
+      }
+      const upload = step.value
+      let shortfall: Shortfall | undefined
+      try {
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper, warn }, call)
+        else if (keeper !== undefined) await keeper.keep(rootsOf(upload), options)
+        else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
+      } finally {
+        upload.release()
+      }
+      if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
+    } finally {
+      await added.return?.(undefined as never)
+    }
+  }
+
+  /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
+  async #pinUpload(
+    { root, others }: UploadRoots,
+    { plan, car, pinRoot, keeper, warn }: PinningOfUpload,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    const { copies } = this.#parts
+    const roots = rootsOf({ root, others })
+    const repair = root === '' ? undefined : await copies.repairer(roots, call)
+    let shortfall: Shortfall | undefined
+    if (pinRoot !== undefined && others.length > 0)
+      throw new InvalidPinError(
+        `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
+      )
+    if (keeper !== undefined) shortfall = await keeper.keep(roots, plan.pinOptions)
+    else if (pinRoot !== undefined) {
+      const pin = await pinRoot(root, plan.pinOptions)
+      // The cluster may have the content in shards already.
+      if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call, warn)
+    else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
+    const damage = await repair?.()
+    // Its numbers are those of the cluster's pin, which would tell an owner about other holders.
+    return keeper === undefined ? worse(shortfall, damage) : shortfall
+  }
+
+  /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */
+  async #askIpfs(call: AbortOptions): Promise<void> {
+    if (performance.now() < this.#ipfsTrustedUntilMs) return
+    await this.#parts.connector.id(call)
+    this.#ipfsTrustedUntilMs = performance.now() + IPFS_TRUST_MS
+  }
+
+  /** If blocks are missing, the upload is a part of a DAG. Its blocks get their copies, and the pins of its roots wait for the rest. */
+  async #pinCar(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    plan: CopyPlan,
+    call: AbortOptions,
+    warn: AddCall['warn']
+  ): Promise<Shortfall | undefined> {
+    const { pins, connector } = this.#parts
+    const parts = this.#carParts
+    let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
+    if (hasParts) {
+      const ofPart = await parts.keep(roots, blocks, plan, call)
+      await this.#pinAll(roots, awaitingParts(plan.pinOptions), call)
+      // The other parts are read after this one is pinned. So if several arrive at the same time, the last one sees all.
+      const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
+      if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
+    }
+    if (roots.length === 0) return undefined
+    for (const root of roots) {
+      hasParts ||= PARTS_UNTIL in ((await pins.get(root))?.metadata ?? {})
+      connector.wakePin?.(root)
+    }
+    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call, warn)
+    if (hasParts && shortfall === undefined) await parts.drop(roots, call)
+    return shortfall
+  }
+
+  async #pinAll(
+    cids: readonly CidString[],
+    options: PinOptions,
+    call: Pick<AddCall, 'signal' | 'warn'>
+  ): Promise<void> {
+    if (cids.length === 0) return
+    const refusals = await this.#parts.pins.pinMany(
+      cids.map((cid) => ({ cid, options })),
+      call
+    )
+    const refusal = refusals.find((error) => error !== undefined)
+    if (refusal !== undefined) throw refusal
+  }
+
+  /** Pins everything at the top of an upload, and waits for the copies. */
+  async #pinAdded(
+    root: CidString,
+    others: readonly CidString[],
+    options: PinOptions,
+    call: AbortOptions,
+    warn: AddCall['warn']
+  ): Promise<Shortfall | undefined> {
+    const { pins, copies } = this.#parts
+    await this.#pinAll(others, options, { ...call, warn })
+    let shortfall = await copies.wait(await pins.pin(root, options, { ...call, warn }), call)
+    for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
+      const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
+        const pin = await pins.get(cid)
+        return pin && (await copies.wait(pin, call))
+      })
+      shortfall = (await Promise.all(some)).reduce(worse, shortfall)
+    }
+    return shortfall
+  }
+
+  async *cat(path: string, { elsewhere, ...call }: CatCall = {}): AsyncIterable<Uint8Array> {
+    const { connector } = this.#parts
+    const { allowance, signal = new AbortController().signal } = call
+    const guard = new ReadGuard(this.#parts.denyList)
+    let sentBytes = 0
+    // Kubo reads the DAG in its own process, but does not know what is denied.
+    if (
+      elsewhere === undefined &&
+      (connector.embedded === undefined || allowance === undefined) &&
+      guard.list().isEmpty
+    ) {
+      for await (const piece of connector.cat(await resolvePath(connector, path, call), call)) {
+        if (!guard.list().isEmpty) break
+        sentBytes += piece.length
+        yield piece
+      }
+      if (guard.list().isEmpty) return
+    }
+    const source = elsewhere ? withoutFetching(connector, elsewhere, signal) : connector
+    const { read } = readableBlocks(source, signal, undefined, allowance, guard)
+    const onPath = readableBlocks(source, signal, undefined, allowance, guard.along(parseContentPath(path)))
+    yield* readFile(await resolveInBlocks(path, onPath.read, signal), read, signal, allowance, sentBytes)
+  }
+
+  /** An upload is a write, so it waits for an election as other writes do. */
+  async #awaitLeader(call: AbortOptions): Promise<void> {
+    await retry(() => this.#parts.pins.refresh('linearizable', call), {
+      ...call,
+      firstPauseMs: 100,
+      timeoutMs: this.#init.waitForLeaderMs ?? 0,
+      isTemporary: (error) => (error as Error).name === 'ConsensusUnavailableError'
+    })
+  }
+}
+
+/** Needs neither the IPFS node nor a leader. */
+async function* hashOnly(
+  entries: AsyncIterable<AddEntry>,
+  options: AddOptions,
+  call: AbortOptions
+): AsyncGenerator<AddedOutput> {
+  for await (const event of importFiles(entries, options, call))
+    if ('output' in event) yield { ...event.output, allocations: [] }
+}
+
+/** The same entries. Their content arrives when it is the turn of the upload. */
+async function* inTurns(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+  let bytesLeft = 0
+  /** Counts the bytes, and returns true if they begin a new piece of work. */
+  const mustWait = ({ length }: Uint8Array): boolean => {
+    bytesLeft -= length
+    if (bytesLeft >= 0) return false
+    bytesLeft = TURN_BYTES - length
+    return true
+  }
+  async function* paced(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      if (mustWait(piece)) await threadTurns.next()
+      yield piece
+    }
+  }
+  for await (const entry of entries) {
+    if (entry.bytes !== undefined && mustWait(entry.bytes)) await threadTurns.next()
+    yield entry.bytes === undefined ? { ...entry, content: paced(entry.content) } : entry
+  }
+}

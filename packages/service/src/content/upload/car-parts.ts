@@ -1,0 +1,237 @@
+/**
+ * Keeps the parts of a DAG that comes in several CAR files. The pin of the root protects only blocks that can be reached from it, and a part may come
+ * before the blocks above it. So each part gets a pin of its own, on a list of its blocks, and has copies like other content. That pin is removed when
+ * an upload completes the DAG, and otherwise expires. Only the pinset remembers the parts (`state/marks.ts`), so they may go to any peers.
+ * Called by `content/operations.ts`.
+ */
+
+import { decode, encode } from '@ipld/dag-cbor'
+import type { AbortOptions } from '@quorate/base'
+import {
+  type CidString,
+  defaultPinSearch,
+  formatTime,
+  PinNotFoundError,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError, ipfsDeadline } from '@quorate/ipfs'
+import {
+  DAG_CBOR,
+  hashFunctionOf,
+  inlineBytes,
+  isLeafCodec,
+  MultihashSet,
+  mayHaveLinks,
+  NodeSet,
+  parseCid,
+  RAW,
+  SHA2_256,
+  walkDag
+} from '@quorate/ipfs/dag'
+import { AddError } from '@quorate/ipfs/import'
+import { clusterClock, type Pins } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { UPLOAD } from '../../state/claims.ts'
+import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
+import type { Copies, CopyPlan } from './copies.ts'
+
+/** Documented in `docs/reference/http-api.md`. */
+const KEEP_PART_MS = 7 * 24 * 3_600_000
+/** The list of an upload takes 41 bytes of memory for each block. */
+const MAX_PART_BLOCKS = 1_000_000
+const LINKS_PER_PAGE = 4096
+/** How many blocks of other parts an upload remembers. With more, it may not notice that the DAG is complete, and the pins of the parts expire. */
+const MAX_LISTED_BLOCKS = 4_000_000
+/** Timeout for a block of another part, which another peer may hold. */
+const OTHER_PART_MS = 5000
+const UNKNOWN_ROOT = 'unknown'
+/** Tools that split a CAR file give this root to the parts after the first. */
+const EMPTY_ROOT = 'bafkqaaa'
+
+/** The blocks of one upload. */
+export class CarBlocks {
+  readonly all = new MultihashSet()
+  /** Nodes without links, which need not be read again. */
+  readonly leaves = new NodeSet()
+  readonly #pages: IpfsBlock[] = []
+  #page: CID[] = []
+
+  add(block: IpfsBlock): void {
+    const cid = parseCid(block.cid)
+    if (inlineBytes(cid) !== undefined) return
+    if (!isLeafCodec(cid) && !mayHaveLinks(cid, block.bytes)) this.leaves.add(cid)
+    if (!this.all.add(cid) || this.all.size > MAX_PART_BLOCKS) return
+    if (this.#page.push(CID.createV1(RAW, cid.multihash)) === LINKS_PER_PAGE) this.#closePage()
+  }
+
+  /** A DAG that links to each block as raw bytes. Its root is last. */
+  list(name: string): IpfsBlock[] {
+    if (this.all.size > MAX_PART_BLOCKS) {
+      const message = `a CAR file with a part of a DAG may have ${MAX_PART_BLOCKS} blocks, not ${this.all.size}`
+      throw new AddError('unacceptable-content', message)
+    }
+    this.#closePage()
+    return [...this.#pages, blockOf({ name, pages: this.#pages.map(({ cid }) => parseCid(cid)) })]
+  }
+
+  #closePage(): void {
+    this.#pages.push(blockOf(this.#page))
+    this.#page = []
+  }
+}
+
+function blockOf(value: unknown): IpfsBlock {
+  const bytes = encode(value)
+  const digest = Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes))
+  return { cid: CID.createV1(DAG_CBOR, digest).toString(), bytes }
+}
+
+export interface CarPartsComponents {
+  readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock' | 'embedded'>
+  readonly pins: Pick<Pins, 'get' | 'pinMany' | 'unpin' | 'search'>
+  readonly copies: Pick<Copies, 'wait'>
+}
+
+export class CarParts {
+  readonly #parts: CarPartsComponents
+
+  constructor(components: CarPartsComponents) {
+    this.#parts = components
+  }
+
+  /**
+   * Why an upload is only a part. Undefined if there are all blocks below its roots.
+   *
+   * @param kept - the blocks that count although this peer may not have them, from `keptBlocks`
+   */
+  async findGap(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    call: AbortOptions,
+    kept?: MultihashSet
+  ): Promise<string | undefined> {
+    if (!hasRoot(roots) && blocks.all.size > 0) return 'the CAR file has no root'
+    const { connector } = this.#parts
+    const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
+      inlineBytes(cid) ??
+      (await (kept?.has(cid)
+        ? this.#fetch(cid, { signal })
+        : connector.getBlock(cid.toString(), { signal, isLocal: true })))
+    let missing: CID | undefined
+    const visit = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
+      if (missing !== undefined || blocks.leaves.has(cid)) return undefined
+      if (
+        isLeafCodec(cid) &&
+        (blocks.all.has(cid) || kept?.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal })))
+      )
+        return undefined
+      return await read(cid, signal).catch((error: unknown) => {
+        if (!(error instanceof IpfsRequestError)) throw error
+        missing ??= cid
+        return undefined
+      })
+    }
+    const seen = new NodeSet()
+    for (const root of roots) {
+      await walkDag({ root: parseCid(root), seen, visit, reread: read, signal: call.signal }).catch(
+        (error: unknown) => {
+          // The pin fails on a block whose links cannot be read, and tells why.
+          if (!(error instanceof IpfsRequestError)) throw error
+        }
+      )
+    }
+    return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
+  }
+
+  /** Pins the blocks of a part, and waits for their copies. */
+  async keep(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    { pinOptions, copyTo }: CopyPlan,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    if (blocks.all.size === 0) return undefined
+    const { connector, pins, copies } = this.#parts
+    const [first, ...others] = roots.filter((some) => some !== EMPTY_ROOT)
+    const root = first !== undefined && others.length === 0 && first.length <= 128 ? first : undefined
+    const name = `part of ${root ?? 'a DAG'}`
+    const metadata = { [PART_OF]: root ?? UNKNOWN_ROOT }
+    const list = blocks.list(name)
+    const { cid } = list.at(-1)!
+    async function* listed(): AsyncGenerator<IpfsBlock> {
+      yield* list
+    }
+    const stored = await connector.putBlocks(listed(), { ...call, copyTo })
+    try {
+      const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: clusterClock.after(KEEP_PART_MS) }
+      const [refusal] = await pins.pinMany([{ cid, options }], { ...call, holder: UPLOAD })
+      const pin = await pins.get(cid)
+      if (refusal !== undefined || pin === undefined) throw refusal ?? new PinNotFoundError()
+      return await copies.wait(pin, call)
+    } finally {
+      stored.release()
+    }
+  }
+
+  /** The blocks of all parts in the cluster that may belong to these roots. A part that cannot be read is left out. */
+  async keptBlocks(roots: readonly CidString[], call: AbortOptions): Promise<MultihashSet> {
+    const kept = new MultihashSet()
+    if (!hasRoot(roots)) return kept
+    const linksIn = (value: unknown): CID[] =>
+      Array.isArray(value) ? value.flatMap((one) => CID.asCID(one) ?? []) : []
+    for await (const part of this.#partsOf([...roots, UNKNOWN_ROOT], call)) {
+      try {
+        const { pages } = decode<{ pages?: unknown }>(await this.#fetch(parseCid(part), call))
+        for (const page of linksIn(pages).slice(0, Math.ceil(MAX_PART_BLOCKS / LINKS_PER_PAGE) + 1)) {
+          for (const cid of linksIn(decode(await this.#fetch(page, call)))) kept.add(cid)
+          if (kept.size > MAX_LISTED_BLOCKS) return kept
+        }
+      } catch {
+        call.signal?.throwIfAborted()
+      }
+    }
+    return kept
+  }
+
+  /** Ends the claims on the parts of DAGs that have their copies. If that fails, they expire. */
+  async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
+    try {
+      for await (const part of this.#partsOf(roots, call))
+        await this.#parts.pins.unpin(part, { ...call, holder: UPLOAD, by: 'upload' }).catch(() => undefined)
+    } catch {
+      call.signal?.throwIfAborted()
+    }
+  }
+
+  async *#partsOf(roots: readonly string[], call: AbortOptions): AsyncGenerator<CidString> {
+    const wanted = new Set(roots)
+    const search = { ...defaultPinSearch, prefix: 'part of ', metadata: { [PART_OF]: '' } }
+    let after: CidString | undefined
+    do {
+      const page = await this.#parts.pins.search({ ...search, after }, call)
+      for (const { cid, metadata } of page.pins) if (wanted.has(metadata[PART_OF]!)) yield cid
+      after = page.next
+    } while (after !== undefined)
+  }
+
+  /** @throws {IpfsRequestError} if no peer sends the block in time */
+  async #fetch(cid: CID, call: AbortOptions): Promise<Uint8Array> {
+    using deadline = ipfsDeadline('block/get', OTHER_PART_MS, call.signal)
+    try {
+      return await this.#parts.connector.getBlock(cid.toString(), { signal: deadline.signal })
+    } catch (cause) {
+      call.signal?.throwIfAborted()
+      throw new IpfsRequestError(`cannot get block ${cid} of another part`, 'not-found', { cause })
+    }
+  }
+}
+
+const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
+
+/** The options for the pin of a root whose DAG is not complete. */
+export const awaitingParts = (options: PinOptions): PinOptions => ({
+  ...options,
+  metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(clusterClock.after(KEEP_PART_MS)) }
+})

@@ -1,0 +1,414 @@
+/**
+ * Manages the copies of added content: chooses the peers that get the blocks during the upload, and waits until enough of them have the content on
+ * disk before the caller gets its answer. Called by `content/operations.ts` (`add`).
+ */
+
+import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
+import {
+  type AddOptions,
+  type CidString,
+  NotEnoughAllocationsError,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
+import type { BlockCopies } from '@quorate/ipfs'
+import type { CopyStatus, KeptLookUp, Member, Members, Pins, PinTracker } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import type { CopyCalls, Question } from '../../pins/placement/checked-copy.ts'
+import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
+import { PARTS_UNTIL } from '../../state/marks.ts'
+import { repairCopy } from './repair-copies.ts'
+
+/** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/reference/http-api.md`. */
+const ABSENCE_MS = 5000
+/** A peer that has not started to pin by then counts as unreachable, because its IPFS node may be down or its queue long. */
+const QUEUE_MS = 10_000
+/** So does a peer that gets no further block for this time. It would try again without end, also if the only node with the content is down. */
+const STALL_MS = 60_000
+/** After this time without a block, the ports between the two peers are checked. If one is blocked, the peer counts as unreachable at once. */
+const SUSPECT_MS = 2000
+const CHECK_AGAIN_MS = 15_000
+const MAX_CAUSES = 5
+const CONCURRENT_REPAIRS = 16
+/** On a client, each is a call to a server. */
+const LOOKUPS_AT_ONCE = 32
+const FIRST_PAUSE_MS = 4
+const LONGEST_PAUSE_MS = 250
+/** Made once, because an error with the place where it was made costs as much as a call to another peer. */
+const ENOUGH = new Error('there are enough copies')
+
+/** The decisions that are made before the content is read. */
+export interface CopyPlan {
+  /** The options for the pin of the root, which allocate it to the peers that got the blocks. */
+  readonly pinOptions: PinOptions
+  /** The peers that should hold the content. */
+  readonly holders: readonly PeerIdString[]
+  readonly copyTo: BlockCopies
+}
+
+export interface CopiesComponents {
+  readonly members: Members
+  readonly pins: Pins
+  readonly lookUp: KeptLookUp
+  readonly calls: CopyCalls
+  readonly tracker: PinTracker
+  readonly rpc: PeerRpc
+  /** The ID of a member's IPFS node; undefined if unknown. */
+  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
+  /** Why blocks cannot get from this peer to another; undefined if no reason was found. */
+  readonly blockerTo?: AwaitCopiesInit['blockerTo']
+  readonly logger: Logger
+}
+
+export class Copies {
+  readonly #components: CopiesComponents
+  readonly #self: PeerIdString
+
+  constructor(components: CopiesComponents, self: PeerIdString) {
+    this.#components = components
+    this.#self = self
+  }
+
+  /** Chooses the peers before the CID is known, so that they can get the blocks during the upload. @param maxCopies - 0: no limit */
+  async plan(options: AddOptions, call: AbortOptions, maxCopies = 0): Promise<CopyPlan> {
+    const { members, pins, ipfsNodeOf } = this.#components
+    const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
+    const pin = await pins.plan(pinOptions, call)
+    if (maxCopies > 0 && (isEverywhere(pin) || pin.replicationFactorMax > maxCopies)) {
+      const replicationFactorMin = Math.min(leastCopies(pin, members), maxCopies)
+      return await this.plan({ ...options, replicationFactorMin, replicationFactorMax: maxCopies }, call)
+    }
+    const holders = holdersOf(pin, holderIds(members))
+    const others = holders.filter((peer) => peer !== this.#self)
+    return {
+      holders,
+      pinOptions: isEverywhere(pin) ? pinOptions : { ...pinOptions, userAllocations: pin.allocations },
+      copyTo: {
+        nodes: others.map(ipfsNodeOf).filter((node) => node !== undefined),
+        count: Math.min(others.length, leastCopies(pin, members) - 1)
+      }
+    }
+  }
+
+  /**
+   * Resolves when the minimum number of copies is on disk, or cannot be reached for now.
+   *
+   * @returns what is missing, if there are fewer copies than the minimum, or if a peer that should have one is down
+   * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
+   */
+  async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
+    const { members, pins, blockerTo, logger } = this.#components
+    const { cid } = pin
+    if (pin.type === 'meta-pin') return await this.#waitForShards(cid, call)
+    const sinceMs = performance.now()
+    const count = leastCopies(pin, members)
+    const storing = new Map(members.list().map((member) => [member.id, member.storing]))
+    const holders = holdersOf(pin, holderIds(members)).filter((peer) => storing.get(peer) !== 'uncounted')
+    const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
+    /** Why a holder has no copy, by peer. */
+    const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
+    const statusOf = copyStatusOf(cid, this.#self, this.#components)
+    /** The claim of an owner does not say that the cluster has the content in shards. */
+    let isSharded = false
+    const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
+      blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
+      onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
+      async statusOf(peer, signal) {
+        const answer = await statusOf(peer, signal)
+        // A peer may be behind, or lie.
+        if (answer.status !== 'sharded' || (await pins.get(cid))?.type !== 'meta-pin') return answer
+        isSharded = true
+        return { ...answer, status: 'pinned' }
+      },
+      signal: call.signal ?? new AbortController().signal
+    }
+    let copies = await awaitCopies({ ...asking, holders, count })
+    if (isSharded) return await this.#waitForShards(cid, call)
+    // Storing members may claim copies that they do not have, so their word alone is not enough.
+    const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
+    if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
+    if (pin.type === 'shard-pin') {
+      // The blocks of a shard are not sent along, so a holder may have used damaged ones that it had. It reads nothing if it has fetched all.
+      const done = fullMembers.filter((peer) => peer !== this.#self && !missing.has(peer))
+      const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
+      for (const [peer, cause] of damaged) missing.set(peer, () => cause)
+      copies = Math.max(0, copies - damaged.size)
+    }
+    // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
+    const causes =
+      copies < count
+        ? [...missing].slice(0, MAX_CAUSES).map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause()}`)
+        : members
+            .list()
+            .filter(({ id, status }) => missing.has(id) && (status === 'failed' || status === 'left'))
+            .slice(0, MAX_CAUSES)
+            .map(({ id, status }) => `${nameOfPeer(id)} ${status === 'left' ? 'is stopped' : 'does not answer'}`)
+    if (copies === 0) {
+      const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
+      throw new NotEnoughAllocationsError([message, ...causes].join('. '))
+    }
+    if (copies < count)
+      logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
+    if (copies >= count && causes.length === 0) return undefined
+    return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
+  }
+
+  async #waitForShards(root: CidString, call: AbortOptions): Promise<Shortfall | undefined> {
+    let shortfall: Shortfall | undefined
+    for await (const shard of this.#withShards([root])) shortfall = worse(shortfall, await this.wait(shard, call))
+    return shortfall
+  }
+
+  /**
+   * Call this before the roots of an upload are pinned, and its result after `wait`, while this peer still has the blocks. That repairs the copies of the
+   * roots that the cluster had before, and returns at once for new content.
+   */
+  async repairer(roots: readonly CidString[], call: AbortOptions): Promise<() => Promise<Shortfall | undefined>> {
+    const sinceMs = performance.now()
+    const known = this.#known(roots, call)
+    // One round of reads is ahead of the commit, so the upload need not wait for it. If it is not, the holders only read once more.
+    if (roots.length > LOOKUPS_AT_ONCE) await known
+    else known.catch(() => undefined)
+    return async () => {
+      const pins = this.#withShards(await known)
+      const repairs = Array.from({ length: (await known).length > 0 ? CONCURRENT_REPAIRS : 0 }, async () => {
+        let shortfall: Shortfall | undefined
+        for await (const pin of pins) shortfall = worse(shortfall, await this.#repair(pin, sinceMs, call))
+        return shortfall
+      })
+      return (await Promise.all(repairs)).reduce(worse, undefined)
+    }
+  }
+
+  async #known(roots: readonly CidString[], call: AbortOptions): Promise<readonly CidString[]> {
+    const known: CidString[] = []
+    for (let at = 0; at < roots.length; at += LOOKUPS_AT_ONCE) {
+      const some = roots.slice(at, at + LOOKUPS_AT_ONCE)
+      const found = await Promise.all(some.map((cid) => this.#components.lookUp(cid, call)))
+      const isKnown = found.map(({ pin, kept }) => (pin ? !(PARTS_UNTIL in pin.metadata) : kept !== undefined))
+      known.push(...some.filter((_cid, position) => isKnown[position]))
+    }
+    return known
+  }
+
+  /** The pins that have the blocks of these roots. */
+  async *#withShards(roots: readonly CidString[]): AsyncGenerator<Pin> {
+    for (const root of roots) {
+      for (let next: CidString | undefined = root; next !== undefined; ) {
+        const pin: Pin | undefined = await this.#components.pins.get(next)
+        if (pin !== undefined && pin.type !== 'meta-pin' && !(PARTS_UNTIL in pin.metadata)) yield pin
+        next = pin?.type === 'meta-pin' || pin?.type === 'shard-pin' ? pin.reference : undefined
+      }
+    }
+  }
+
+  async #repair(pin: Pin, sinceMs: number, call: AbortOptions): Promise<Shortfall | undefined> {
+    const { members } = this.#components
+    const holders = holdersOf(pin, holderIds(members))
+    // `wait` reports those that are down.
+    const alive = members.list().flatMap(({ id, status }) => (status === 'alive' && holders.includes(id) ? [id] : []))
+    const damaged = await this.#repairAt(alive, { cid: pin.cid, mode: pin.mode, reason: 'upload', sinceMs }, call)
+    if (damaged.size === 0) return undefined
+    const causes = [...damaged]
+      .slice(0, MAX_CAUSES)
+      .map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause}`)
+    const [copies, minimum] = [alive.length - damaged.size, leastCopies(pin, members)]
+    return { copies, wanted: holders.length, causes, ...(copies < minimum && { minimum }) }
+  }
+
+  /** @returns why a peer has no intact copy, by peer */
+  async #repairAt(
+    peers: readonly PeerIdString[],
+    question: Question,
+    call: AbortOptions
+  ): Promise<ReadonlyMap<PeerIdString, string>> {
+    const { members, calls } = this.#components
+    const statusOf = copyStatusOf(question.cid, this.#self, this.#components)
+    const damaged = new Map<PeerIdString, string>()
+    const repairs = peers.map(async (peer) => {
+      const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+      const awaitOwn = (signal: AbortSignal) => awaitCopy(peer, statusOf, signal)
+      const cause = await repairCopy({ calls, peer, isStoring, question, awaitCopy: awaitOwn }, call)
+      if (cause !== undefined) damaged.set(peer, cause)
+    })
+    await Promise.all(repairs)
+    return damaged
+  }
+}
+
+/** Asks this peer or another one how far it is with a copy that a caller waits for. */
+export function copyStatusOf(
+  cid: Pin['cid'],
+  self: PeerIdString,
+  { tracker, rpc }: { readonly tracker: Pick<PinTracker, 'status'>; readonly rpc: PeerRpc }
+): AwaitCopiesInit['statusOf'] {
+  return (peer, signal) =>
+    peer === self
+      ? tracker.status(cid, { signal, isAwaited: true })
+      : rpc.call(peer, rpcMethods.tracker.status, { cid, isAwaited: true }, { signal, timeoutMs: STATUS_TIMEOUT_MS })
+}
+
+/** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
+export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
+  a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
+
+/** The members that hold pins. A client may hold none. */
+export const holdersIn = (members: Members): readonly Member[] => members.list().filter(({ holdsPins }) => holdsPins)
+
+export const holderIds = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
+
+/** The peers that should hold a pin. One without allocations is on every peer, also if it asks for fewer copies: another claim may need them all. */
+export function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
+  const isOnAll = isEverywhere(pin) || (pin.allocations.length === 0 && pin.type !== 'meta-pin')
+  return isOnAll ? members : pin.allocations
+}
+
+/** The minimum number of copies: `replication_factor_min`, or a majority of the members whose copies count if every peer holds the pin. */
+export function leastCopies(pin: Pin, members: Members): number {
+  if (!isEverywhere(pin)) return pin.replicationFactorMin
+  return Math.floor(holdersIn(members).filter(({ storing }) => storing !== 'uncounted').length / 2) + 1
+}
+
+interface AwaitCopiesInit {
+  readonly holders: readonly PeerIdString[]
+  readonly count: number
+  /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
+  readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
+  /** Looks for a blocked port between this peer and one that gets no blocks. */
+  readonly blockerTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
+  /** Called after each answer. `cause` tells why the peer has no copy, and is undefined if it has one. */
+  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
+  readonly signal: AbortSignal
+}
+
+type Answer = Pick<CopyStatus, 'status' | 'error' | 'next' | 'blockCount'>
+
+const unreachable = (error: unknown): Answer => ({
+  status: 'cluster_error',
+  error: errorMessage(error),
+  next: '',
+  blockCount: 0
+})
+
+/** Earlier releases tell their progress only in words (`pins/tracker/next-step.ts`). Undefined if it is unknown. */
+function blocksOf({ blockCount, next }: Answer): number | undefined {
+  if (blockCount !== undefined) return blockCount
+  const words = /^(?:looks for a peer|fetches the content: (\d+) blocks)/.exec(next)
+  return words === null ? undefined : Number(words[1] ?? 0)
+}
+
+function causeOf({ status, error }: Answer, idleMs: number): string {
+  if (status === 'cluster_error') return `its status is unknown: ${error}`
+  if (error !== '') return `its attempt has failed: ${error}`
+  if (status === 'pinning') return `it has received no block for ${Math.round(idleMs / 1000)} s`
+  return status === 'pin_queued' ? 'the pin waits in its queue' : 'it has not learned of the pin yet'
+}
+
+/**
+ * Waits until `count` peers have the pin on disk, and returns the number of copies. Returns fewer if the other peers are unreachable or fail for five
+ * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
+ */
+export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
+  const { holders, count, onStatus, signal } = init
+  const finished = new AbortController()
+  const either = AbortSignal.any([signal, finished.signal])
+  let copies = 0
+  /** Peers that may still complete their copy. */
+  const hopeful = new Set(holders)
+  await new Promise<void>((resolve) => {
+    let giveUp: NodeJS.Timeout | undefined
+    const onChange = () => {
+      const isPossible = copies + hopeful.size >= count
+      if (isPossible) {
+        clearTimeout(giveUp)
+        giveUp = undefined
+      } else giveUp ??= setTimeout(finish, ABSENCE_MS)
+      if (copies >= count) finish()
+    }
+    const finish = () => {
+      clearTimeout(giveUp)
+      finished.abort(ENOUGH)
+      signal.removeEventListener('abort', finish)
+      resolve()
+    }
+    const watch = async (peer: PeerIdString) => {
+      for await (const { isPinned, isHopeful, cause } of watchCopy(peer, init, either)) {
+        if (either.aborted) return
+        if (isPinned) copies++
+        if (isHopeful) hopeful.add(peer)
+        else hopeful.delete(peer)
+        onStatus?.(peer, isPinned ? undefined : cause)
+        onChange()
+      }
+    }
+    signal.addEventListener('abort', finish)
+    onChange()
+    if (signal.aborted) finish()
+    for (const peer of holders) void watch(peer)
+  })
+  signal.throwIfAborted()
+  return copies
+}
+
+/** @returns why the peer has no copy; undefined when it has one */
+export async function awaitCopy(
+  peer: PeerIdString,
+  statusOf: AwaitCopiesInit['statusOf'],
+  signal: AbortSignal
+): Promise<string | undefined> {
+  let cause: (() => string) | undefined
+  const onStatus: AwaitCopiesInit['onStatus'] = (_peer, latest) => {
+    cause = latest
+  }
+  const copies = await awaitCopies({ holders: [peer], count: 1, statusOf, onStatus, signal })
+  return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
+}
+
+/** Asks a peer until it has the copy, and yields what follows from each answer. `isHopeful`: the peer may still complete its copy. */
+async function* watchCopy(
+  peer: PeerIdString,
+  { statusOf, blockerTo }: AwaitCopiesInit,
+  signal: AbortSignal
+): AsyncGenerator<{ isPinned: boolean; isHopeful: boolean; cause: () => string }> {
+  let waitedMs = 0
+  let progressAtMs = 0
+  // Each attempt counts from zero, so only a new maximum is progress.
+  let mostBlocks = 0
+  let blocker: string | undefined
+  let checkAtMs = 0
+  const lookForBlocker = async (): Promise<void> => {
+    checkAtMs = waitedMs + CHECK_AGAIN_MS
+    const blocksBefore = mostBlocks
+    const found = await blockerTo?.(peer, signal)
+    if (mostBlocks === blocksBefore) blocker = found
+  }
+  for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); !signal.aborted; await backoff.wait(signal)) {
+    const askedAtMs = performance.now()
+    const answer: Answer = await statusOf(peer, signal).catch(unreachable)
+    if (signal.aborted) return
+    const isPinned = answer.status === 'pinned'
+    const blockCount = blocksOf(answer)
+    waitedMs += performance.now() - askedAtMs
+    if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
+    mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
+    const idleMs = waitedMs - progressAtMs
+    // Blocks arrive, whatever the check has found.
+    if (idleMs < SUSPECT_MS) blocker = undefined
+    else if (!isPinned && waitedMs >= checkAtMs) lookForBlocker().catch(() => undefined)
+    const isHopeful = blocker === undefined && isUnderWay(answer, waitedMs, idleMs)
+    yield { isPinned, isHopeful, cause: () => blocker ?? causeOf(answer, idleMs) }
+    if (isPinned) return
+    waitedMs += backoff.ms
+  }
+}
+
+function isUnderWay({ status }: Answer, waitedMs: number, idleMs: number): boolean {
+  if (status === 'pinning') return idleMs < STALL_MS
+  // The peer has not applied the pin yet, or the pin is queued there.
+  return (status === 'unpinned' || status === 'pin_queued') && waitedMs < QUEUE_MS
+}

@@ -1,0 +1,26 @@
+/** Finds out which erased blocks of a backup no member has. `features/backups/state/saved-denials.ts` says why. */
+
+import { orUndefined } from '@quorate/base'
+import { isDenialsLine, linesOfDenials } from '@quorate/client/api'
+import { parseCid } from '@quorate/ipfs/dag'
+import type { BackupApi, BackupState } from '@quorate/ports'
+import { readSavedDenials } from './state/saved-denials.ts'
+
+/** Restores a line of `/backup/series`, which may have denials. */
+export async function restoreLine(
+  { backupState, blocks }: { readonly backupState: BackupState; readonly blocks: BackupApi['blocks'] },
+  ...[json, isPartial, signal]: Parameters<BackupState['restoreSeries']>
+): Promise<readonly string[]> {
+  const line: unknown = orUndefined(() => JSON.parse(json))
+  if (!isDenialsLine(line)) return await backupState.restoreSeries(json, isPartial, signal)
+  const denials = readSavedDenials(line)
+  const erased = denials.flatMap(({ cid, erased }) => (erased ? parseCid(cid) : []))
+  const absent = new Set<string>()
+  for await (const { cid, bytes } of blocks(erased, signal)) if (bytes === undefined) absent.add(cid.toString())
+  const notes: string[] = []
+  for (const part of linesOfDenials(denials)) {
+    const cids = readSavedDenials(part).flatMap(({ cid }) => (absent.has(cid) ? cid : []))
+    notes.push(...(await backupState.restoreSeries(JSON.stringify({ ...part, absent: cids }), isPartial, signal)))
+  }
+  return notes
+}

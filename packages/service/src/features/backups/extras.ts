@@ -1,0 +1,165 @@
+/** The JSON of access tokens and registered services in a backup, and their restore. A restore replaces nothing that the cluster has. */
+
+import { each, errorCode, errorMessage } from '@quorate/base'
+import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
+import {
+  type BackupState,
+  clusterClock,
+  isLimited,
+  type Member,
+  type Members,
+  type SavedServices,
+  type StoredToken
+} from '@quorate/ports'
+import * as z from 'zod'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access-token.ts'
+
+const VERSION = 1
+/** If a token has an owner or names. Releases up to 0.10.0 would not read these, and refuse this version. */
+const WITH_LIMITS = 2
+const TOKENS_AT_ONCE = 16
+const MAX_LISTED_TOKENS = 1000
+
+const savedTokens = z.object({
+  version: z.literal([VERSION, WITH_LIMITS]),
+  tokens: z
+    .array(z.looseObject({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }))
+    .max(tokenLimits.plain + tokenLimits.limited)
+})
+
+const savedNodes = z.object({
+  version: z.literal(VERSION),
+  nodes: z.array(
+    rpcMethods.backup.restoreServices.request.extend({
+      id: z.string(),
+      name: z.string(),
+      /** Why the node has not told its services. */
+      error: z.string().optional()
+    })
+  )
+})
+
+export interface ExtrasComponents {
+  readonly backupState: BackupState
+  readonly services: SavedServices
+  readonly members: Members
+  readonly rpc: PeerRpc
+}
+
+export class Extras {
+  readonly #parts: ExtrasComponents
+  readonly #self: PeerIdString
+
+  constructor(components: ExtrasComponents, self: PeerIdString) {
+    this.#parts = components
+    this.#self = self
+    const { rpc, services } = components
+    rpc.handle(rpcMethods.backup.services, async () => this.#ownServices())
+    rpc.handle(rpcMethods.backup.restoreServices, async (saved) => [...(await services.restore(saved))])
+  }
+
+  async tokens(signal: AbortSignal): Promise<unknown> {
+    const tokens = (await this.#parts.backupState.tokens(signal))
+      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+      .map((token) => ({
+        ...JSON.parse(encodeJson(accessTokenCodec.encode(token))),
+        sha256: Buffer.from(token.hash).toString('hex')
+      }))
+    return { version: tokens.some(isLimited) ? WITH_LIMITS : VERSION, tokens }
+  }
+
+  async restoreTokens(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
+    const tokens = readExtra('tokens', () => savedTokens.parse(value).tokens.map(tokenOf))
+    const notes: string[] = []
+    const restored: string[] = []
+    const outcomes = new Map<StoredToken, Awaited<ReturnType<BackupState['restoreToken']>>>()
+    const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > clusterClock.now())
+    await each(valid, TOKENS_AT_ONCE, async (token) => {
+      outcomes.set(token, await this.#parts.backupState.restoreToken(token, signal))
+    })
+    for (const token of tokens) {
+      const name = `${token.id} ${JSON.stringify(token.name)}`
+      const outcome = outcomes.get(token) ?? 'expired'
+      if (outcome === 'no-owner') notes.push(`token ${name} is left out, because there is no owner ${token.owner}`)
+      if (outcome === 'restored') restored.push(name)
+      if (outcome === 'expired') notes.push(`token ${name} is left out, because it has expired`)
+      if (outcome === 'revoked') notes.push(`token ${name} is left out, because it was revoked`)
+    }
+    const unlisted = restored.splice(MAX_LISTED_TOKENS).length
+    if (unlisted > 0) restored.push(`and ${unlisted} more`)
+    const advice = 'If the earlier cluster has revoked one after the backup, revoke it here too'
+    return restored.length === 0 ? notes : [...notes, `these tokens are valid again: ${restored.join(', ')}. ${advice}`]
+  }
+
+  async services(signal: AbortSignal): Promise<unknown> {
+    const nodes = await Promise.all(
+      this.#nodes().map(async ({ id, peername: name }) => {
+        try {
+          const saved =
+            id === this.#self
+              ? this.#ownServices()
+              : await this.#parts.rpc.call(id, rpcMethods.backup.services, null, { signal })
+          return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
+        } catch (error) {
+          signal.throwIfAborted()
+          return [{ id, name, services: [], checks: [], error: reasonOf(error) }]
+        }
+      })
+    )
+    return { version: VERSION, nodes: nodes.flat() }
+  }
+
+  /** The services of a node return to the node with the same ID, or else to the only one with the same name. */
+  async restoreServices(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
+    const { rpc, services } = this.#parts
+    const notes: string[] = []
+    for (const { id, name, error, ...saved } of readExtra('services', () => savedNodes.parse(value).nodes)) {
+      const named = this.#nodes().filter(({ peername }) => peername === name)
+      const node = this.#nodes().find((member) => member.id === id) ?? (named.length === 1 ? named[0] : undefined)
+      const label = `node ${JSON.stringify(name)}`
+      try {
+        if (error !== undefined) throw new Error(`it did not answer during the backup: ${error}`)
+        if (node === undefined) throw new Error(`${named.length === 0 ? 'no' : 'more than one'} node has this name`)
+        const reasons = await (node.id === this.#self
+          ? services.restore(saved)
+          : rpc.call(node.id, rpcMethods.backup.restoreServices, saved, { signal }))
+        notes.push(...reasons.map((reason) => `a definition of ${label} is left out: ${reason}`))
+      } catch (failure) {
+        signal.throwIfAborted()
+        notes.push(`the services of ${label} are left out: ${reasonOf(failure)}`)
+      }
+    }
+    return notes
+  }
+
+  #ownServices(): { services: unknown[]; checks: unknown[] } {
+    // Leaves out the members that are undefined.
+    return JSON.parse(JSON.stringify(this.#parts.services.save()))
+  }
+
+  /** Members that only store publish no services, and must not learn the definitions of others. */
+  #nodes(): readonly Member[] {
+    return this.#parts.members.list().filter(({ storing }) => storing === undefined)
+  }
+}
+
+const reasonOf = (error: unknown): string =>
+  errorCode(error) === 'forbidden'
+    ? 'it refuses the call. If it runs a release without backups, upgrade it'
+    : errorMessage(error)
+
+/** Encodes and decodes the record, which checks it. */
+const tokenOf = (json: { readonly sha256: string }): StoredToken =>
+  decodeTokenRecord(encodeTokenRecord({ ...accessTokenCodec.decode(json), hash: Buffer.from(json.sha256, 'hex') }))
+
+export function readExtra<T>(kind: string, parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    const issue = error instanceof z.ZodError ? error.issues[0] : undefined
+    const reason = issue === undefined ? errorMessage(error) : `${issue.path.join('.') || 'it'}: ${issue.message}`
+    throw new BadRequestError(`cannot read the ${kind} of the backup: ${reason}`, { cause: error })
+  }
+}

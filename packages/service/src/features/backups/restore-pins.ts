@@ -1,0 +1,235 @@
+/**
+ * Restores pins with their content. The blocks are stored in this peer's IPFS node, as those of an upload are, and are safe from its garbage collection
+ * until the holders have their copies. No pin is committed before all blocks have arrived.
+ */
+
+import { asError, errorMessage, threadTurns } from '@quorate/base'
+import {
+  BadRequestError,
+  type CidString,
+  type PeerIdString,
+  type Pin,
+  type RestoredPin,
+  type RestoreQuery
+} from '@quorate/client/api'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { cidText, type DenyListSource, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
+import type { BackupState, Members, Pins, Refusal } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+import { isCid } from '../../cluster/rpc/schemas.ts'
+import { holderIds, holdersOf } from '../../content/upload/copies.ts'
+import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
+import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import { erasedMessage } from '../../state/erase-ops.ts'
+import { SHARD_OF } from '../../state/marks.ts'
+import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
+import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
+
+const PINS_PER_TURN = 128
+const CONCURRENT_WALKS = 16
+/** If the pins that exist have at most so many holders, each of them gets all blocks. */
+const FEW_PEERS = 4
+const LEFT_OUT_WITH_BYTES = 8
+
+export interface RestorePinsComponents {
+  readonly backupState: BackupState
+  readonly pins: Pick<Pins, 'plan'>
+  readonly members: Members
+  readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
+  readonly manyCopies: ManyCopies
+  /** The ID of a member's IPFS node; undefined if unknown. */
+  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
+  readonly self: PeerIdString
+  readonly denyList?: DenyListSource | undefined
+  /** A restore had this erased block, and may have left the blocks below it on disks. */
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined
+}
+
+export interface RestoreRequest {
+  readonly lines: readonly string[]
+  readonly blocks: AsyncIterable<{ readonly cid: CID; readonly bytes: Uint8Array }>
+}
+
+/** A line of the request that can be read. */
+interface Entry extends SavedPin {
+  readonly at: number
+  /** The pin of the cluster, if it has one. */
+  pin: Pin
+  exists: boolean
+  /** Why its content is not complete. */
+  gap?: string | undefined
+  /** It lacks a block because that is erased, so it is refused in any case. */
+  isErased?: boolean
+}
+
+/** The erased blocks of a request, the first ones with their bytes. */
+type LeftOut = Map<CidString, Uint8Array | undefined>
+
+export async function restorePins(
+  parts: RestorePinsComponents,
+  { lines, blocks }: RestoreRequest,
+  { allowIncomplete }: RestoreQuery,
+  signal: AbortSignal
+): Promise<readonly RestoredPin[]> {
+  const { backupState, connector, manyCopies } = parts
+  const results: RestoredPin[] = []
+  const entries: Entry[] = []
+  const left: LeftOut = new Map()
+  // At the end, when the blocks below them have arrived.
+  using _erasing = { [Symbol.dispose]: () => left.forEach((bytes, cid) => void parts.onRefused?.({ cid, bytes })) }
+  for (const [at, line] of lines.entries()) {
+    if (at % PINS_PER_TURN === 0) await threadTurns.next()
+    try {
+      const saved = readLine(line)
+      const erased = [saved.pin.cid, rootOfShard(saved.pin)].find((cid) => cid && isErased(parts, parseCid(cid)))
+      if (erased === undefined) entries.push({ at, ...saved, exists: false })
+      else {
+        results[at] = refused(erasedMessage(erased))
+        left.set(erased, undefined)
+      }
+    } catch (error) {
+      results[at] = refused(errorMessage(error))
+    }
+  }
+  const asked = entries.map(({ pin, owner }) => ({ cid: pin.cid, owner }))
+  const existing = await findSaved(backupState, asked, signal)
+  for (const [at, entry] of entries.entries()) entry.exists = existing[at] !== undefined
+  const nodes = await chooseReceivers(parts, entries, existing, signal)
+
+  const dag = new UploadedDag()
+  const copyTo = { nodes, count: Math.min(1, nodes.length) }
+  const { release } = await connector
+    .putBlocks(noted(parts, blocks, dag, left), { signal, copyTo })
+    .catch((error: unknown) => {
+      throw error instanceof IpfsRequestError && error.code === 'corrupt'
+        ? new BadRequestError(error.message, { cause: error })
+        : error
+    })
+  try {
+    await findGaps(parts, entries, dag, signal)
+    const accepted = entries.filter(({ at, gap, isErased }) => {
+      if (gap === undefined || (allowIncomplete && isErased !== true)) return true
+      results[at] = refused(gap)
+      return false
+    })
+    const committed = await commitSaved(backupState, accepted, signal)
+    const awaited: Entry[] = []
+    for (const [position, entry] of accepted.entries()) {
+      const result = committed[position]!
+      if (result instanceof Error) results[entry.at] = refused(result.message)
+      else {
+        // The cluster's pin may need more content than this line, for example for another holder.
+        const isWhole = entry.gap === undefined && (result.pin.mode === entry.pin.mode || result.pin.mode === 'direct')
+        Object.assign(entry, { pin: result.pin, exists: !result.isNew })
+        const note = entry.gap === undefined ? '' : WITHOUT_CONTENT
+        results[entry.at] = { outcome: result.isNew ? 'restored' : 'present', note }
+        if (isWhole && result.pin.type !== 'meta-pin') awaited.push(entry)
+      }
+    }
+    const retried = new Set<CidString>(awaited.filter(({ exists }) => exists).map(({ pin }) => pin.cid))
+    const counts = await manyCopies.wait(
+      awaited.map(({ pin }) => pin),
+      retried,
+      signal
+    )
+    for (const [position, { at }] of awaited.entries()) results[at] = withCopies(results[at]!, counts[position]!)
+    return results
+  } finally {
+    release()
+  }
+}
+
+const WITHOUT_CONTENT = 'pinned without all of its content, because the backup lacks some'
+
+const refused = (note: string): RestoredPin => ({ outcome: 'refused', note })
+
+function withCopies({ outcome }: RestoredPin, count: CopyCount): RestoredPin {
+  const { pin, copies, wanted, cause } = count
+  if (!hasCopy(count)) return refused(`it is pinned, but no peer has stored it yet. Restore it again: ${cause}`)
+  if (copies < wanted) return { outcome, note: `pinned with only ${copies} of ${wanted} copies so far: ${cause}` }
+  const min = pin.replicationFactorMin
+  const note = `pinned with ${wanted} of the ${min} copies that it asks for, because no more peers can hold it`
+  return { outcome, note: wanted < min ? note : '' }
+}
+
+/**
+ * Chooses the IPFS nodes that get all blocks while they arrive. The other holders fetch what they need when the pins are committed. A single new pin
+ * is allocated here, because it may be large.
+ */
+async function chooseReceivers(
+  { members, pins, ipfsNodeOf, self }: RestorePinsComponents,
+  entries: readonly Entry[],
+  existing: readonly (Pin | undefined)[],
+  signal: AbortSignal
+): Promise<readonly PeerIdString[]> {
+  const all = holderIds(members)
+  const [first] = entries
+  let peers: readonly PeerIdString[] = []
+  const isOnAll = (pin: Pin): boolean => isEverywhere(pin) || pin.replicationFactorMax >= all.length
+  if (entries.every(({ pin }, at) => isOnAll(existing[at] ?? pin))) peers = all
+  else if (entries.length === 1 && first?.exists === false) {
+    const options = { ...first.pin, userAllocations: first.pin.allocations }
+    // `restorePins` of the state deals with a pin that cannot be planned.
+    peers = (await pins.plan(options, { signal }).catch(() => undefined))?.allocations ?? []
+    if (peers.length > 0) first.pin = { ...first.pin, allocations: peers }
+  } else {
+    // A holder that has looked for a block in vain asks again only after a pause.
+    const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, all))))
+    if (holders.size <= FEW_PEERS) peers = [...holders]
+  }
+  return peers.flatMap((peer) => (peer === self ? undefined : ipfsNodeOf(peer)) ?? [])
+}
+
+const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList?.get().block(cid) === 'erased'
+
+/** The mark may be any text. */
+const rootOfShard = ({ type, metadata }: Pin): CidString | undefined =>
+  type === 'shard-pin' && isCid(metadata[SHARD_OF] ?? '') ? metadata[SHARD_OF] : undefined
+
+/** Leaves the erased blocks out, so that the other pins of the request are restored. */
+async function* noted(
+  parts: RestorePinsComponents,
+  blocks: RestoreRequest['blocks'],
+  dag: UploadedDag,
+  left: LeftOut
+): AsyncGenerator<IpfsBlock> {
+  for await (const { cid, bytes } of blocks) {
+    if (isErased(parts, cid)) {
+      left.set(
+        cidText(cid),
+        left.size < LEFT_OUT_WITH_BYTES && matchesCid(cid, bytes) ? Uint8Array.from(bytes) : undefined
+      )
+      continue
+    }
+    dag.add(cid, bytes)
+    // Small blocks share their memory with others, and the connector copies these.
+    yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isTransferable: true }
+  }
+}
+
+async function findGaps(
+  parts: RestorePinsComponents,
+  entries: readonly Entry[],
+  dag: UploadedDag,
+  signal: AbortSignal
+): Promise<void> {
+  const open = entries.filter(({ pin }) => pin.type !== 'meta-pin').values()
+  const check = async (): Promise<void> => {
+    let count = 0
+    for (const entry of open) {
+      if (++count % PINS_PER_TURN === 0) await threadTurns.next()
+      try {
+        const missing = await dag.findMissing(entry.pin, parts.connector, { signal })
+        entry.isErased = missing !== undefined && isErased(parts, missing)
+        entry.gap = entry.isErased
+          ? `it contains ${missing}, which the operators have erased`
+          : missing && `its content is not complete: block ${missing} is missing`
+      } catch (error) {
+        signal.throwIfAborted()
+        if (asError(error).name === 'IpfsUnavailableError') throw error
+        entry.gap = `its content cannot be read: ${errorMessage(error)}`
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: CONCURRENT_WALKS }, check))
+}

@@ -1,0 +1,249 @@
+/** `/backup/…`: the routes through which a backup reads and restores the cluster. `client/src/api/block-frames.ts` defines their binary bodies. */
+
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { errorMessage, freeBytes, threadTurns } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type BlockFrame,
+  backupLimits,
+  blockFramesType,
+  cidFromBytes,
+  DecodeError,
+  encodeFrames,
+  encodeLine,
+  FrameDecoder,
+  parseOwnerName,
+  pinsetHeadCodec,
+  routes,
+  textFrame
+} from '@quorate/client/api'
+import {
+  answerLines,
+  checkStillAdmitted,
+  chunkGroups,
+  codeOf,
+  confirmAdmitted,
+  headersOf,
+  linesOfPages,
+  type RouteServer,
+  type Sender,
+  whileAdmitted
+} from '@quorate/http'
+import { type DenyListSource, markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
+import type { BackupApi, ClusterPeer } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+
+/** A reader of blocks that takes nothing for this time loses its connection, because the number of such requests is limited. */
+const STALL_MS = 60_000
+/** An answer with blocks waits for its reader when so much is not sent yet. */
+const UNSENT_BYTES = 1024 * 1024
+/** An unfinished list of CIDs holds up to 6 MB. */
+const MAX_LISTS = 32
+
+export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: DenyListSource): void {
+  /** A backup has the limits of the owners and the names and metadata of their pins. It is refused, because a filtered one would look complete. */
+  async function refuseIfOwners(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
+    if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners(signal)) throw ownersRefusal(sender)
+  }
+
+  server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
+    await using pinset = await peer.backup.pinset(signal)
+    await refuseIfOwners(sender, signal)
+    async function* texts(): AsyncGenerator<string> {
+      yield encodeLine(pinsetHeadCodec, pinset)
+      for await (const lines of pinset.lines()) if (lines.length > 0) yield `${lines.join('\n')}\n`
+    }
+    const failed = await answerLines(reply.raw, headersOf(reply), whileAdmitted(sender, texts()), signal)
+    if (failed !== undefined) server.report(request, failed.error)
+  })
+
+  server.raw(routes.backupBlocks, async ({ sender, signal }, request, reply) => {
+    const cids = await readCids(request.raw, sender, (bytes) => CID.decode(bytes))
+    // An admin could remove the denial anyway. For all others the block is missing, so that the rest is still backed up.
+    const guard = new ReadGuard(isOwnAdmin(sender) ? undefined : denyList)
+    const response = reply.raw
+    const start = (): void => {
+      if (!response.headersSent) response.writeHead(200, { ...headersOf(reply), 'Content-Type': blockFramesType })
+    }
+    async function* frames(): AsyncGenerator<BlockFrame> {
+      try {
+        for await (const { cid, bytes } of peer.backup.blocks(cids, signal))
+          yield { cid: cid.bytes, bytes: guard.denies(cid) ? undefined : bytes }
+      } catch (error) {
+        if (!response.headersSent || signal.aborted) throw error
+        server.report(request, error)
+        // Not a trailer, because proxies drop those.
+        yield textFrame(JSON.stringify({ code: codeOf(error), message: errorMessage(error) }))
+      }
+    }
+    for await (const part of encodeFrames(frames())) {
+      checkStillAdmitted(sender)
+      start()
+      await send(response, part, signal)
+    }
+    start()
+    response.end()
+  })
+
+  server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
+    const owners: (string | undefined)[] = []
+    const cids = await readCids(request.raw, sender, cidFromBytes, owners)
+    if (owners.some(Boolean)) await refuseIfOwners(sender, signal)
+    const stored = await peer.backup.stored(cids, signal, owners)
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
+  })
+
+  server.raw(routes.backupRestore, async ({ sender, query, signal }, request, reply) => {
+    async function* outcomes() {
+      yield await peer.backup.restore(() => readRestore(request.raw, sender, signal), query, signal)
+    }
+    try {
+      const lines = linesOfPages(routes.backupRestore.answer.codec, outcomes())
+      await answerLines(reply.raw, headersOf(reply), lines, signal)
+    } finally {
+      discardRest(request.raw)
+    }
+  })
+
+  server.stream(routes.backupOwners, async function* ({ sender, signal }) {
+    for await (const json of peer.backup.owners(signal)) {
+      if (!isOwnAdmin(sender)) throw ownersRefusal(sender)
+      yield JSON.parse(json)
+    }
+  })
+  server.object(routes.backupRestoreOwners, ({ body, signal }) =>
+    peer.backup.restoreOwners(JSON.stringify(body ?? null), signal)
+  )
+  server.stream(routes.backupSeries, async function* ({ sender, signal }) {
+    await refuseIfOwners(sender, signal)
+    for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
+  })
+  server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
+    peer.backup.restoreSeries(JSON.stringify(body ?? null), query.isPartial, signal)
+  )
+  server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
+  server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
+    peer.backup.restoreExtra(params.kind, body, signal)
+  )
+}
+
+/** An admin of this datacenter. */
+const isOwnAdmin = (sender: Sender | undefined): boolean => sender?.role === 'admin' && sender.datacenter === undefined
+
+function ownersRefusal(sender: Sender | undefined): ApiError {
+  if (sender?.datacenter !== undefined)
+    return new ApiError(
+      'forbidden',
+      'a cluster with owners is not backed up through another datacenter. Ask one of its own peers'
+    )
+  const who = sender?.name ? `${sender.name} has` : 'requests without credentials have'
+  return new ApiError(
+    'role-missing',
+    `the cluster has owners, so a backup or an export needs the role admin, and ${who} the role ${sender?.role}`
+  )
+}
+
+/** Lets the next reads use the memory of a block once it is sent. */
+async function send(response: ServerResponse, part: Uint8Array, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted()
+  markOnlyUse(part)
+  response.write(part, (error) => error ?? returnPiece(part))
+  if (response.writableNeedDrain && response.writableLength >= UNSENT_BYTES) {
+    const stalled = setTimeout(() => response.destroy(), STALL_MS)
+    await once(response, 'drain', { signal }).finally(() => clearTimeout(stalled))
+  }
+  await threadTurns.next()
+}
+
+/** The client would otherwise block while it sends. */
+const discardRest = (request: IncomingMessage): void => void request.resume()
+
+async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
+  const type = request.headers['content-type']
+  if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
+    throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
+  try {
+    const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
+    for await (const chunks of threadTurns.pace(chunkGroups(request))) {
+      checkStillAdmitted(sender)
+      for (const chunk of chunks) for (const frame of decoder.push(chunk)) yield frame
+    }
+    decoder.end()
+  } catch (error) {
+    throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
+  }
+}
+
+function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
+  try {
+    return decode(bytes)
+  } catch (cause) {
+    const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
+    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
+  }
+}
+
+/** The lists of CIDs that are arriving. */
+let listCount = 0
+
+/** @param owners - if given, it gets the content of each frame, which is the name of an owner */
+async function readCids<T>(
+  request: IncomingMessage,
+  sender: Sender | undefined,
+  decode: (bytes: Uint8Array) => T,
+  owners?: (string | undefined)[]
+): Promise<readonly T[]> {
+  const cids: T[] = []
+  try {
+    if (++listCount > MAX_LISTS)
+      throw new ApiError('too-many-streams', `this peer is receiving ${MAX_LISTS} lists of CIDs. Try again later`)
+    for await (const { cid, bytes } of readFrames(request, sender)) {
+      if (bytes !== undefined && (owners === undefined || cid.length === 0))
+        throw new BadRequestError('a frame has content, but this route takes only CIDs')
+      owners?.push(bytes && parseOwnerName(new TextDecoder().decode(bytes.subarray(0, 80))))
+      if (cids.push(readCid(cid, decode)) > backupLimits.cids)
+        throw new ApiError('too-large', `a request may have ${backupLimits.cids} CIDs`)
+    }
+  } finally {
+    listCount--
+    discardRest(request)
+  }
+  return cids
+}
+
+/** Reads the pins, which precede the blocks. */
+async function readRestore(
+  request: IncomingMessage,
+  sender: Sender | undefined,
+  signal: AbortSignal
+): ReturnType<Parameters<BackupApi['restore']>[0]> {
+  const frames = readFrames(request, sender)
+  const decoder = new TextDecoder()
+  const lines: string[] = []
+  let lineBytes = 0
+  let step = await frames.next()
+  for (; step.done !== true && step.value.cid.length === 0; step = await frames.next()) {
+    lineBytes += step.value.bytes?.length ?? 0
+    if (lines.push(decoder.decode(step.value.bytes)) <= backupLimits.pins && lineBytes <= backupLimits.pinBytes)
+      continue
+    await frames.return(undefined)
+    throw new ApiError('too-large', `a request may have ${backupLimits.pins} pins of ${backupLimits.pinBytes} bytes`)
+  }
+  async function* blocks(): AsyncGenerator<{ cid: CID; bytes: Uint8Array }> {
+    try {
+      for (; step.done !== true; step = await frames.next()) {
+        const { cid, bytes } = step.value
+        if (cid.length === 0 || bytes === undefined)
+          throw new BadRequestError('after the first block, each frame must have a CID and content')
+        yield { cid: readCid(cid, (binary) => CID.decode(binary)), bytes }
+      }
+      await confirmAdmitted(sender, signal)
+    } finally {
+      await frames.return(undefined)
+    }
+  }
+  return { lines, blocks: blocks() }
+}

@@ -1,0 +1,87 @@
+/**
+ * The lines of a backup. That of an owner's pin also has `owner` and `bytes`, and is looked up and restored as the claim of that owner. It has a type of
+ * its own, because releases up to 0.10.0 ignore unknown fields, and would give the pin to the operators.
+ */
+
+import {
+  type CidString,
+  DecodeError,
+  encodeLine,
+  type Pin,
+  parseJson,
+  parseOwnerName,
+  pinCodec
+} from '@quorate/client/api'
+import type { BackupState, RestoreResult, SavedClaim } from '@quorate/ports'
+import { completePin, OWNER_PIN } from '../../state/complete-pin.ts'
+import { decodePin } from '../../state/pin-codec.ts'
+
+export interface SavedPin {
+  readonly pin: Pin
+  /** Undefined for a pin of the operators. */
+  readonly owner?: string | undefined
+  readonly bytes?: number | undefined
+}
+
+export function lineOf(saved: Uint8Array | SavedClaim): string {
+  if (saved instanceof Uint8Array) return encodeLine(pinCodec, decodePin(saved).pin).slice(0, -1)
+  const { owner, pin, bytes } = saved
+  return JSON.stringify({ ...JSON.parse(encodeLine(pinCodec, pin)), type: OWNER_PIN, owner, bytes })
+}
+
+export function readLine(line: string): SavedPin {
+  const json = parseJson(line, 'the pin') as Record<string, unknown>
+  const { owner, bytes, ...rest } = json
+  if (json.type !== OWNER_PIN) return { pin: completePin(json) }
+  if (typeof owner !== 'string') throw new DecodeError('pin.owner', 'it is not a string')
+  if (typeof bytes !== 'number' || !Number.isSafeInteger(bytes) || bytes < 0)
+    throw new DecodeError('pin.bytes', `${JSON.stringify(bytes)?.slice(0, 40)} is not a size`)
+  return { pin: completePin({ ...rest, type: 'pin' }), owner: parseOwnerName(owner), bytes }
+}
+
+/** Makes one call for the items of the operators, then one for those of owners. @returns the results in the order of the items */
+async function byHolder<T extends { readonly owner?: string | undefined }, R>(
+  items: readonly T[],
+  ofOperators: (items: readonly T[]) => Promise<readonly R[]>,
+  ofOwners: (items: readonly (T & { readonly owner: string })[]) => Promise<readonly R[]>
+): Promise<readonly R[]> {
+  const owned = items.filter((item): item is T & { owner: string } => item.owner !== undefined)
+  const first = (await ofOperators(items.filter(({ owner }) => owner === undefined))).values()
+  const second = (owned.length === 0 ? [] : await ofOwners(owned)).values()
+  return items.map(({ owner }) => (owner === undefined ? first : second).next().value as R)
+}
+
+/** For each CID, the cluster's pin if this holder has it. */
+export const findSaved = (
+  state: BackupState,
+  asked: readonly { readonly cid: CidString; readonly owner?: string | undefined }[],
+  signal: AbortSignal
+): Promise<readonly (Pin | undefined)[]> =>
+  byHolder(
+    asked,
+    (some) =>
+      state.pins(
+        some.map(({ cid }) => cid),
+        signal
+      ),
+    (some) => state.claimed(some, signal)
+  )
+
+export const commitSaved = (
+  state: BackupState,
+  saved: readonly SavedPin[],
+  signal: AbortSignal
+): Promise<readonly RestoreResult[]> =>
+  byHolder(
+    saved,
+    (some) =>
+      state.restorePins(
+        some.map(({ pin }) => pin),
+        signal
+      ),
+    (some) =>
+      state.restoreClaims(
+        some.map(({ owner, pin, bytes = 0 }) => ({ owner, pin, bytes })),
+        signal
+      )
+  )

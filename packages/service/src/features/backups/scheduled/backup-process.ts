@@ -1,0 +1,235 @@
+/** The process of one scheduled backup: it makes the backup, verifies a part of the target, prunes, and reports to the daemon. Started by `run-in-process.ts`, which also ends it. */
+
+import { once } from 'node:events'
+import { stat, writeFile } from 'node:fs/promises'
+import { constants, setPriority } from 'node:os'
+import {
+  type BackupSource,
+  clusterSource,
+  createBackup,
+  openTarget,
+  pruneBackups,
+  type Target,
+  TargetError,
+  type TargetOptions,
+  verifyNextPart
+} from '@quorate/backup'
+import { errorMessage } from '@quorate/base'
+import { createClient } from '@quorate/client'
+import { includedBy, readTextFile } from '@quorate/config'
+import { hideTarget } from './hide-target.ts'
+import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
+
+const ALIVE_INTERVAL_MS = 1_000
+/** Of each step of a run. */
+const MAX_WARNINGS = 10
+/** The time to notice that most pins were removed, before the last backup with them goes. */
+const BEFORE_LOSS_DAYS = 14
+
+const send = (message: RunMessage): void => void process.send?.(message, () => undefined)
+
+const stopping = new AbortController()
+const { signal } = stopping
+// A terminal and systemd send their signals to this process too. Only the daemon knows whether the end is a failure.
+process.on('SIGINT', () => undefined).on('SIGHUP', () => undefined)
+process.on('SIGTERM', () => stopping.abort())
+// The daemon was killed. `exit` would wait for a disk that hangs.
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+
+const [request] = (await once(process, 'message')) as [RunRequest]
+const { section } = request
+/** The secrets that were read from files. */
+const secrets: string[] = []
+let progress: RunProgress = { done: 0, unit: 'pins read' }
+let steps = 0
+/** The copies of the key that cannot be read. */
+let damagedKeys = 0
+
+function advance(next: RunProgress): void {
+  progress = next
+  steps++
+}
+
+function warn(messages: readonly string[]): void {
+  for (const message of messages.slice(0, MAX_WARNINGS))
+    send({ type: 'warning', message: hideTarget(message, section, secrets) })
+}
+
+const reportAlive = (): void => send({ type: 'alive', memoryBytes: process.memoryUsage.rss(), steps, progress })
+
+/** The daemon comes first when the processor or the memory of the machine is short. A system may not offer this. */
+async function yieldToDaemon(): Promise<void> {
+  await Promise.allSettled([
+    Promise.resolve().then(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL)),
+    writeFile('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
+  ])
+}
+
+/** Read at each run, so that a new secret needs no restart. */
+async function secretOf(value: string, file: string | undefined): Promise<string> {
+  if (file === undefined) return value
+  const [line = ''] = (await readTextFile(file, () => undefined)).trim().split(/[\r\n]/, 1)
+  if (line.trim() === '') throw new Error(`the file ${file} is empty`)
+  secrets.push(line.trim())
+  return line.trim()
+}
+
+/** The proxy, and for a bucket without a key in the section also what finds credentials. A section with a key does not depend on `AWS_*`. */
+function inheritedVariables(): Record<string, string | undefined> {
+  const hasKey = Boolean(section.s3AccessKeyId || section.s3AccessKeyIdFile)
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => /^(?:https?|no)_proxy$/i.test(name) || (!hasKey && /^(?:AWS_|HOME$)/.test(name))
+  )
+  // These may name the target, as `s3_endpoint` does.
+  for (const [name, value = ''] of inherited) {
+    const host = URL.parse(value.includes('://') ? value : `https://${value}`)?.hostname
+    if (name.startsWith('AWS_ENDPOINT_URL') && host) secrets.push(host)
+  }
+  return Object.fromEntries(inherited)
+}
+
+/** A disk that is not mounted leaves no folder, or an empty one. The backup would then fill the disk below it. */
+async function open(): Promise<Target> {
+  const { target, passwordFile, identityFile, s3Addressing } = section
+  const mayBeNew =
+    target.startsWith('s3://') || (!request.hasBackups && (await stat(target).then(Boolean, () => false)))
+  const options: TargetOptions = {
+    signal,
+    onDamagedKey: (message) => {
+      damagedKeys++
+      warn([message])
+    },
+    env: {
+      ...inheritedVariables(),
+      QUORATE_BACKUP_PASSWORD: section.password || undefined
+    },
+    ...(passwordFile !== undefined && { passwordFile }),
+    ...(identityFile !== undefined && { identityFile }),
+    ...(s3Addressing !== 'auto' && { addressing: s3Addressing }),
+    endpoint: section.s3Endpoint,
+    region: section.s3Region,
+    accessKeyId: await secretOf(section.s3AccessKeyId, section.s3AccessKeyIdFile),
+    secretAccessKey: await secretOf(section.s3SecretAccessKey, section.s3SecretAccessKeyFile)
+  }
+  const opened = await openTarget(target, { ...options, create: mayBeNew })
+  if (damagedKeys === 0) return opened
+  // Only `create` replaces a damaged copy of the key. The other copy proves that the disk is mounted.
+  await opened[Symbol.asyncDispose]()
+  return await openTarget(target, { ...options, create: true })
+}
+
+/** Only the nodes know which of their services were registered, and which come from their configuration. */
+async function findServices(source: BackupSource): Promise<void> {
+  // An older peer may refuse the question, which must not cost a backup.
+  const saved = await source.extra('services', signal).catch(() => undefined)
+  const nodes = (saved as { nodes?: readonly { error?: string }[] } | undefined)?.nodes
+  const hasServices = nodes?.some(({ error }) => error === undefined) === true
+  // A node is listed if it has services or does not answer.
+  if (hasServices || nodes?.length === 0) send({ type: 'found', findings: { hasServices } })
+}
+
+/**
+ * @param repaired - the damaged files that the backup itself has met
+ * @returns `blocker` says why no backup may be removed, and `unrecorded` why the next run must read the same part
+ */
+async function verify(target: Target, repaired: readonly string[]): Promise<{ blocker?: string; unrecorded?: string }> {
+  const { verifyWithinMs: withinMs, intervalMs } = section
+  if (withinMs === 0) return {}
+  const cannot = (reason: string): string => hideTarget(`the target cannot be verified: ${reason}`, section, secrets)
+  try {
+    const { targetId, damage, affected, coldFiles, unrecorded } = await verifyNextPart(
+      target,
+      {
+        withinMs,
+        intervalMs,
+        onProgress: ({ files, totalFiles }) => advance({ done: files, total: totalFiles, unit: 'files verified' })
+      },
+      signal
+    )
+    warn(damage.map(({ reason }) => reason))
+    const damagedFiles = new Set([...repaired, ...damage.map(({ path }) => path)]).size + damagedKeys
+    const verified = { targetId, atMs: Date.now(), damagedFiles, affectedPins: affected.length, coldFiles }
+    send({ type: 'found', findings: { verified } })
+    if (damagedFiles + affected.length > 0) return { blocker: 'the target is damaged' }
+    return unrecorded === undefined ? {} : { unrecorded: cannot(unrecorded) }
+  } catch (error) {
+    signal.throwIfAborted()
+    return { blocker: cannot(errorMessage(error)) }
+  }
+}
+
+const keep = {
+  last: section.keepLast,
+  daily: section.keepDaily,
+  weekly: section.keepWeekly,
+  monthly: section.keepMonthly
+}
+const hasRules = Object.values(keep).some((count) => count > 0)
+
+async function prune(target: Target): Promise<void> {
+  if (!hasRules) return
+  const { warnings } = await pruneBackups(
+    target,
+    {
+      keep: { ...keep, beforeLossDays: BEFORE_LOSS_DAYS },
+      onProgress: ({ done, total }) => advance({ done, total, unit: 'files pruned' })
+    },
+    signal
+  )
+  warn(warnings)
+}
+
+async function backUp(target: Target): Promise<RunOutcome['failure']> {
+  const source = clusterSource(createClient(request.api))
+  const { backup, missing, newBytes, damaged, warnings } = await createBackup(
+    { source, target },
+    {
+      extras: includedBy(section),
+      onProgress: ({ pinCount, totalPinCount }) => advance({ done: pinCount, total: totalPinCount, unit: 'pins' })
+    },
+    signal
+  ).catch(async (error: unknown) => {
+    // Otherwise a full target would stay full, although the rules free space for the next run.
+    const isFull = error instanceof TargetError && error.code === 'full'
+    if (isFull && hasRules && (await verify(target, [])).blocker === undefined)
+      await prune(target).catch(() => undefined)
+    throw error
+  })
+  reportAlive()
+  warn(warnings)
+  const { id, pinCount: pins, namesLeftOut } = backup
+  if (backup.isComplete)
+    send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
+  await findServices(source)
+  const { blocker, unrecorded } = await verify(target, damaged)
+  if (!backup.isComplete) {
+    const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
+    return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }
+  }
+  // The rules could keep a damaged backup in place of an intact one. Older peers raise their alert for this failure.
+  const message = blocker ?? unrecorded
+  if (message !== undefined) return { kind: 'prune', message }
+  await prune(target)
+  return undefined
+}
+
+async function run(): Promise<RunOutcome['failure']> {
+  let isOpen = false
+  try {
+    await using target = await open()
+    isOpen = true
+    return await backUp(target)
+  } catch (error) {
+    const isOfTarget = !isOpen || /^(?:Target|Backup)Error$/.test((error as Error | undefined)?.name ?? '')
+    const message = signal.aborted
+      ? 'its process was told to stop'
+      : errorMessage(error).replace('QUORATE_BACKUP_PASSWORD', 'backup.password')
+    return { kind: isOfTarget && !signal.aborted ? 'target' : 'run', message: hideTarget(message, section, secrets) }
+  }
+}
+
+await yieldToDaemon()
+reportAlive()
+setInterval(reportAlive, ALIVE_INTERVAL_MS)
+const failure = await run()
+process.send?.({ type: 'end', ...(failure && { failure }) } satisfies RunMessage, () => process.exit())

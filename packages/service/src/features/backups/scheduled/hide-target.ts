@@ -1,0 +1,40 @@
+/** Removes the target and the secrets from the message of an error, because every caller of the cluster can read it. Called by `backup-process.ts`. */
+
+import type { BackupSection } from '@quorate/config'
+
+/** Of a message. The records of all servers must fit into one metric. */
+const MAX_CHARACTERS = 300
+
+/** URLs, absolute paths, and IP addresses. The system names the real path of a link, and the address of a host name. */
+const PLACES =
+  /\b[a-z][a-z\d]*:\/\/[^\s'"]*[^\s'":,.)]|(?<![\w…>])(?:[A-Z]:\\|\/)[^\s'"]*[^\s'":,.)]|\b\d+(?:\.\d+){3}(?::\d+)?|[\da-f[]*:[\da-f:]*:[\da-f]+\]?(?::\d+)?/gi
+
+const asPattern = (text: string): string =>
+  text.replace(/[^\w\s]/g, (character) => (character < '\x7f' ? `\\${character}` : character))
+
+/** @param read - the secrets that were read from files */
+export function hideTarget(message: string, section: BackupSection, read: readonly string[] = []): string {
+  const { target, s3Endpoint } = section
+  const [, bucket, prefix] = /^s3:\/\/([^/]*)\/*(.*?)\/*$/s.exec(target) ?? []
+  const host = URL.parse(s3Endpoint.includes('://') ? s3Endpoint : `https://${s3Endpoint}`)?.hostname
+  const words: readonly (readonly [string | undefined, string])[] = [
+    [target.replace(/\/+$/, ''), '<target>'],
+    ...[bucket, prefix, s3Endpoint, host].map((part) => [part, '…'] as const),
+    [section.passwordFile, '<password_file>'],
+    [section.identityFile, '<identity_file>'],
+    [section.s3AccessKeyIdFile, '<s3_access_key_id_file>'],
+    [section.s3SecretAccessKeyFile, '<s3_secret_access_key_file>'],
+    ...[section.password, section.s3AccessKeyId, section.s3SecretAccessKey, ...read].map(
+      (secret) => [secret, '…'] as const
+    )
+  ]
+  const names = new Map(words.flatMap(([word, name]) => (word ? [[word, name] as const] : [])))
+  // A short word is only replaced where it stands alone, because the gaps in other words would give it away.
+  const patterns = [...names.keys()]
+    .sort((a, b) => b.length - a.length)
+    .map((word) => (word.length < 8 ? `(?<!\\w)${asPattern(word)}(?!\\w)` : asPattern(word)))
+  const hidden = message
+    .replace(new RegExp(patterns.join('|'), 'g'), (word) => names.get(word) ?? '…')
+    .replace(PLACES, '…')
+  return hidden.length > MAX_CHARACTERS ? `${hidden.slice(0, MAX_CHARACTERS - 1)}…` : hidden
+}

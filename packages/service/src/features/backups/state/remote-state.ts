@@ -1,0 +1,166 @@
+/** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
+
+import { errorCode, errorMessage } from '@quorate/base'
+import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
+import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
+import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
+import { OWNERS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
+import {
+  type RpcRequest,
+  type RpcResponse,
+  rpcMethods,
+  type StreamMethod,
+  type UnaryMethod
+} from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../../../state/access-token.ts'
+import { splitBatch } from '../../../state/ops.ts'
+import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+
+/** The server reads all pins before it sends the head. */
+const PINSET_TIMEOUT_MS = 120_000
+const PAGE_PINS = 256
+
+const { backup } = rpcMethods
+
+/** @param writeTimeoutMs - how long a server may take for a write */
+export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number): BackupState {
+  const terms: Terms = { timeoutMs: writeTimeoutMs }
+  const call = <M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
+    link.call(what, method, request, { signal }, terms).catch(explainRefusal(what))
+  const collect = <M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
+    link.collect(what, method, request, { signal }, terms).catch(explainRefusal(what))
+  return {
+    pinset: (signal) => openPinset(rpc, link, signal),
+    async pins(cids, signal) {
+      const found = new Map<CidString, Pin>()
+      for (let from = 0; from < cids.length; from += MAX_CIDS) {
+        const request = { cids: cids.slice(from, from + MAX_CIDS) }
+        const records = await collect('read pins', backup.pins, request, signal)
+        for (const { pin } of records.map(decodePin)) found.set(pin.cid, pin)
+      }
+      return cids.map((cid) => found.get(cid))
+    },
+    async restorePins(pins, signal) {
+      const results: RestoreResult[] = []
+      for (const some of splitBatch(pins.map(encodePin))) {
+        const rows = await collect('restore pins', backup.restorePins, { pins: some }, signal)
+        results.push(...rows.map(decodeResult))
+      }
+      return results
+    },
+    async claimed(all, signal) {
+      const found: (Pin | undefined)[] = []
+      for (let from = 0; from < all.length; from += MAX_CIDS) {
+        const rows = await collect('read pins', backup.claimed, { asked: all.slice(from, from + MAX_CIDS) }, signal)
+        found.push(...rows.map(({ pin }) => pin && decodePin(pin).pin))
+      }
+      return found
+    },
+    async restoreClaims(all, signal) {
+      const results: RestoreResult[] = []
+      for (const some of splitBatch(all.map(({ pin }) => encodePin(pin)))) {
+        const claims = some.map((pin, at) => ({ ...all[results.length + at]!, pin }))
+        results.push(...(await collect('restore pins', backup.restoreClaims, { claims }, signal)).map(decodeResult))
+      }
+      return results
+    },
+    async *owners(signal) {
+      // Servers that do not know the call have no owners, and `pinset` fails if they refuse this client.
+      const rows = link.collect('read the owners', backup.owners, null, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF })
+      yield* await rows.catch((error: unknown) => (errorMessage(error) === OWNERS_ARE_OFF ? [] : Promise.reject(error)))
+    },
+    restoreOwners: (json, signal) =>
+      link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF }),
+    async tokens(signal) {
+      return (await collect('read the tokens', backup.tokens, null, signal)).map((record) => decodeTokenRecord(record))
+    },
+    restoreToken: (token, signal) =>
+      call('restore a token', backup.restoreToken, { record: encodeTokenRecord(token) }, signal),
+    async *series(signal) {
+      yield* await collect('read the versions and follows', backup.series, null, signal)
+    },
+    restoreSeries: (json, isPartial, signal) =>
+      call('restore the versions and follows', backup.restoreSeries, { json, isPartial }, signal)
+  }
+}
+
+type ResultRow = RpcResponse<typeof backup.restorePins>[number]
+
+const decodeResult = (row: ResultRow): RestoreResult =>
+  typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew }
+const encodeResult = (result: RestoreResult): ResultRow =>
+  result instanceof Error ? result.message : { pin: encodePin(result.pin), isNew: result.isNew }
+
+/** The list fails with its server, because the next one would have another index. */
+function openPinset(rpc: PeerRpc, link: ServerLink, signal: AbortSignal): Promise<PinsetRecords> {
+  const what = 'read the pinset'
+  const opening = link.ask(what, { signal }, async (server, inUse) => {
+    const stream = rpc.stream(server, backup.pinset, null, { signal: inUse, timeoutMs: PINSET_TIMEOUT_MS })
+    const rows = stream[Symbol.asyncIterator]()
+    const close = async (): Promise<void> => void (await rows.return?.())
+    const { done, value: head } = await rows.next()
+    if (done === true || !('cluster' in head)) {
+      await close()
+      throw new Error(`server ${server} has sent a pinset without a head`)
+    }
+    const { count } = head
+    async function* records(): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
+      let page: (Uint8Array | SavedClaim)[] = []
+      for (let left = count; left > 0; left--) {
+        const { done, value } = await rows.next()
+        if (done === true || 'cluster' in value)
+          throw new Error(`server ${server} has left out ${left} of ${count} pins`)
+        const row = value instanceof Uint8Array ? value : { ...value, pin: decodePin(value.pin).pin }
+        if (page.push(row) < PAGE_PINS && left > 1) continue
+        yield page
+        page = []
+      }
+    }
+    return { ...head, records, [Symbol.asyncDispose]: close }
+  })
+  return opening.catch(explainRefusal(what))
+}
+
+function explainRefusal(what: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ConsensusUnavailableError) || errorCode(error.cause) !== 'forbidden') throw error
+    const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
+    throw new ApiError('bad-request', message, { cause: error })
+  }
+}
+
+export function answerBackupState(rpc: PeerRpc, state: BackupState): void {
+  rpc.handleStream(backup.pinset, async function* (_request, { signal }) {
+    await using pinset = await state.pinset(signal)
+    const { cluster, index, count, version } = pinset
+    yield { cluster, index, count, version }
+    for await (const page of pinset.records())
+      for (const row of page) yield row instanceof Uint8Array ? row : { ...row, pin: encodePin(row.pin) }
+  })
+  rpc.handleStream(backup.pins, async function* ({ cids }, { signal }) {
+    for (const pin of await state.pins(cids, signal)) if (pin !== undefined) yield encodePin(pin)
+  })
+  rpc.handleStream(backup.restorePins, async function* ({ pins }, { signal }) {
+    const saved = pins.map((record) => decodePin(record).pin)
+    yield* (await state.restorePins(saved, signal)).map(encodeResult)
+  })
+  rpc.handleStream(backup.claimed, async function* ({ asked }, { signal }) {
+    for (const pin of await state.claimed(asked, signal)) yield { pin: pin && encodePin(pin) }
+  })
+  rpc.handleStream(backup.restoreClaims, async function* ({ claims }, { signal }) {
+    const saved = claims.map((claim) => ({ ...claim, pin: decodePin(claim.pin).pin }))
+    yield* (await state.restoreClaims(saved, signal)).map(encodeResult)
+  })
+  rpc.handleStream(backup.owners, (_request, { signal }) => state.owners(signal))
+  rpc.handle(backup.restoreOwners, async ({ json }, { signal }) => [...(await state.restoreOwners(json, signal))])
+  rpc.handleStream(backup.tokens, async function* (_request, { signal }) {
+    yield* (await state.tokens(signal)).map(encodeTokenRecord)
+  })
+  rpc.handleStream(backup.series, (_request, { signal }) => state.series(signal))
+  rpc.handle(backup.restoreSeries, async ({ json, isPartial }, { signal }) => [
+    ...(await state.restoreSeries(json, isPartial, signal))
+  ])
+  rpc.handle(backup.restoreToken, ({ record }, { signal }) => state.restoreToken(decodeTokenRecord(record), signal))
+}

@@ -1,0 +1,73 @@
+/** The list of denied content in a backup, on a server. `saved-denials.ts` of the client package has the format. Called by `local-state.ts`. */
+
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import {
+  BadRequestError,
+  checkDenial,
+  type Denial,
+  denialsOfLine,
+  linesOfDenials,
+  variantOf
+} from '@quorate/client/api'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import { hashOfCid, newDenial, shownDenial } from '../../../state/stored-denial.ts'
+import { commitDenial, type DenialLog } from '../../takedown/deny/denial-log.ts'
+
+const WITHOUT_REASON = 'restored from a backup that was made without the reasons'
+const MAX_NAMED = 10
+
+export interface SavedDenialsComponents extends DenialLog {
+  readonly state: Pick<PinsetState, 'denials'>
+}
+
+/** Without what only admins may see, because the role `read` gets these lines. The path of a variant is only another denied CID. */
+export function saveDenials({ state }: SavedDenialsComponents): string[] {
+  const all = state.denials.all
+    .values()
+    .map((stored) => ({ ...shownDenial(stored), path: variantOf(stored) ? stored.path : '', reason: '', by: '' }))
+  return linesOfDenials(all).map((line) => JSON.stringify(line))
+}
+
+/** @throws {BadRequestError} */
+export function readSavedDenials(line: unknown): readonly Denial[] {
+  try {
+    return denialsOfLine(line).map(({ erased, ...saved }) => {
+      const denial = { ...saved, reason: saved.reason || WITHOUT_REASON }
+      checkDenial(denial)
+      return { ...newDenial(denial, Math.max(0, Math.floor(saved.deniedAtMs))), erased }
+    })
+  } catch (cause) {
+    throw new BadRequestError(`cannot read the denied content of the backup: ${errorMessage(cause)}`, { cause })
+  }
+}
+
+/**
+ * Adds the denials that are missing. An erased block makes the peers remove the pins that contain it, and nobody has confirmed that for this cluster.
+ * So it comes back as erased only if the line lists it in `absent`, as a block that no member has (`features/backups/absent-blocks.ts`).
+ *
+ * @returns sentences for the user
+ */
+export async function restoreDenials(
+  parts: SavedDenialsComponents,
+  line: { readonly absent?: unknown },
+  call: AbortOptions
+): Promise<readonly string[]> {
+  const absent = new Set(Array.isArray(line.absent) ? line.absent : [])
+  const here = ({ cid }: Denial) => parts.state.denials.all.get(hashOfCid(cid))
+  const saved = readSavedDenials(line)
+  const added = saved.filter((denial) => here(denial) === undefined)
+  const denials = saved
+    .map((denial) => ({ ...denial, erased: denial.erased && absent.has(denial.cid) }))
+    .filter((denial) => here(denial) === undefined || (denial.erased && here(denial)?.erasedIndex === 0))
+  if (denials.length > 0) await commitDenial(parts, { kind: 'deny-restore', denials }, call)
+  const named = added.slice(0, MAX_NAMED).map(({ cid }) => cid)
+  if (added.length > MAX_NAMED) named.push(`and ${added.length - MAX_NAMED} more`)
+  return [
+    ...(added.length === 0 ? [] : [`this content is denied again: ${named.join(', ')}`]),
+    ...saved
+      .filter((denial) => denial.erased && here(denial)?.erasedIndex === 0)
+      .map(
+        ({ cid }) => `${cid} was erased, but this cluster may have it. It is only denied: run quorate-ctl erase ${cid}`
+      )
+  ]
+}

@@ -1,0 +1,205 @@
+/**
+ * Owners and their claims in a backup. A restore ignores the limits, because an owner may be above one that was lowered. The trash and uploads without a
+ * pin are not saved.
+ */
+
+import { type AbortOptions, asError, each, errorCode, errorMessage, threadTurns } from '@quorate/base'
+import {
+  BadRequestError,
+  type CidString,
+  encodeJson,
+  encodeLine,
+  type Owner,
+  ownerCodec,
+  type Pin,
+  parseJson,
+  parseOwnerName,
+  pinCodec
+} from '@quorate/client/api'
+import { clusterClock, type RestoreResult, type SavedClaim } from '@quorate/ports'
+import { isExpired } from '../../../pins/requests/local-pins.ts'
+import { merge, ownerHolder, successorOf } from '../../../state/claims.ts'
+import { completePin } from '../../../state/complete-pin.ts'
+import { isManaged } from '../../../state/marks.ts'
+import { splitBatch } from '../../../state/ops.ts'
+import { listedPin, type OwnedContent, ownClaim } from '../../../state/owned-content.ts'
+import type { NewClaim } from '../../../state/owner-ops.ts'
+import { encodePin } from '../../../state/pin-codec.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import { keepsAllOf } from '../../../state/removed-pin.ts'
+import type { OwnerLog } from '../../owners/owner-log.ts'
+
+const VERSION = 1
+/** Commands that wait for the log at a time. */
+const AT_ONCE = 32
+const PINS_PER_TURN = 256
+
+export interface SavedOwnersComponents {
+  readonly state: Pick<PinsetState, 'owners' | 'get'>
+  readonly ownerLog: Pick<OwnerLog, 'create' | 'claim'>
+  /** Checks a saved pin, and chooses its peers. */
+  readonly allocated: (saved: Pin) => Pin
+}
+
+/** The owner's pin and versions of a CID are one line, as those of the operators are. A superseded claim is saved as a pin. */
+export function savedClaimOf(content: OwnedContent): SavedClaim | undefined {
+  const pin = listedPin(content) ?? content.claims.find(successorOf)?.pin
+  return pin && { owner: content.owner, pin, bytes: content.bytes }
+}
+
+/** Yields JSON for each owner, and for each pin that is pending or has failed. */
+export async function* saveOwners({ state }: SavedOwnersComponents, call: AbortOptions): AsyncGenerator<string> {
+  for (const name of state.owners.names()) {
+    const owner = state.owners.all.get(name)
+    if (owner === undefined) continue
+    const row = (key: string, json: string): string => `{"version":${VERSION},"owner":"${name}","${key}":${json}}`
+    yield row('record', encodeJson(ownerCodec.encode(owner)))
+    if (owner.pending + owner.failed === 0) continue
+    for await (const page of state.owners.contentPages(name, call))
+      for (const { request } of page) if (request) yield row('pending', encodeLine(pinCodec, request.pin).trimEnd())
+  }
+}
+
+/** The owner's own pin, unless it has expired. */
+function lastingPin(content: OwnedContent | undefined): Pin | undefined {
+  const pin = content && ownClaim(content, ownerHolder(content.owner))
+  return pin && !isExpired(pin) ? pin : undefined
+}
+
+/** The cluster's pin, if the owner has pinned all of its content. A version may go at any time, so a restore must not skip it. */
+export async function findClaimed(
+  { state }: SavedOwnersComponents,
+  asked: readonly { readonly owner: string; readonly cid: CidString }[]
+): Promise<readonly (Pin | undefined)[]> {
+  const found: (Pin | undefined)[] = []
+  for (let from = 0; from < asked.length; from += PINS_PER_TURN) {
+    const some = asked
+      .slice(from, from + PINS_PER_TURN)
+      .map(async ({ owner, cid }) =>
+        lastingPin(await state.owners.content(owner, cid))?.mode === 'recursive' ? await state.get(cid) : undefined
+      )
+    found.push(...(await Promise.all(some)))
+  }
+  return found
+}
+
+/** @returns for each claim the cluster's pin, or why it was refused */
+export async function restoreClaims(
+  parts: SavedOwnersComponents,
+  saved: readonly SavedClaim[],
+  call: AbortOptions
+): Promise<readonly RestoreResult[]> {
+  const { state, allocated } = parts
+  const outcomes = await claimMissing(parts, saved, call, async ({ pin, bytes }, content) => {
+    const own = lastingPin(content)
+    // The mark of a version says that the owner had no pin of its own when it was saved.
+    const present = content !== undefined && isManaged(pin) ? listedPin(content) : own
+    if (present !== undefined && !isExpired(present) && keepsAllOf(present, pin)) return undefined
+    const holders = (await state.get(pin.cid))?.allocations ?? []
+    // A direct pin keeps its name and metadata.
+    const wanted = own === undefined ? pin : merge([own, pin])
+    return { pin: allocated({ ...wanted, allocations: holders.length > 0 ? holders : pin.allocations }), bytes }
+  })
+  const results: RestoreResult[] = []
+  await each([...outcomes.entries()], PINS_PER_TURN, async ([at, isNew]) => {
+    const pin = await state.get(saved[at]!.pin.cid)
+    if (isNew instanceof Error) results[at] = isNew
+    else results[at] = pin === undefined ? new Error('it was unpinned during the restore') : { pin, isNew }
+  })
+  return results
+}
+
+/**
+ * Adds the owners and the waiting pins that are missing. An owner that exists keeps its limits. A pin that had failed is tried again.
+ *
+ * @returns sentences for the user
+ */
+export async function restoreOwners(
+  parts: SavedOwnersComponents,
+  json: string,
+  call: AbortOptions
+): Promise<readonly string[]> {
+  const { state, ownerLog } = parts
+  const rows = readRows(json)
+  const notes: string[] = []
+  const owners = rows.filter(({ pin }) => pin === undefined)
+  await each(owners, AT_ONCE, async ({ owner, record }) => {
+    const { quotaBytes = 0, maxPins = 0, maxCopies = 0, createdMs = clusterClock.now() } = record ?? {}
+    const present = state.owners.all.get(owner)
+    if (present === undefined) {
+      await ownerLog.create(owner, { quotaBytes, maxPins, maxCopies }, createdMs, call).catch((error: unknown) => {
+        if (errorCode(error) !== 'owner-exists') throw error
+      })
+      if (record === undefined) notes.push(`the backup lacks the limits of the owner ${owner}. Set them with owner set`)
+    } else if (record && (['quotaBytes', 'maxPins', 'maxCopies'] as const).some((key) => present[key] !== record[key]))
+      notes.push(`the owner ${owner} keeps its limits, which differ from those of the backup`)
+  })
+  const waiting = rows.flatMap(({ owner, pin }) => (pin === undefined || isExpired(pin) ? [] : { owner, pin }))
+  const outcomes = await claimMissing(parts, waiting, call, async ({ pin }, content) =>
+    content?.request !== undefined || keepsAllOf(lastingPin(content), pin) ? undefined : { pin }
+  )
+  for (const [at, { owner, pin }] of waiting.entries()) {
+    const outcome = outcomes[at]
+    if (outcome instanceof Error) notes.push(`the queued pin ${pin.cid} of ${owner} is left out: ${outcome.message}`)
+  }
+  return notes.sort()
+}
+
+/**
+ * @param plan - returns undefined if the owner needs no claim
+ * @returns for each whether a claim was made, or why it was refused
+ */
+async function claimMissing<Saved extends { readonly owner: string; readonly pin: Pin }>(
+  { state, ownerLog }: SavedOwnersComponents,
+  saved: readonly Saved[],
+  call: AbortOptions,
+  plan: (saved: Saved, content: OwnedContent | undefined) => Promise<NewClaim | undefined>
+): Promise<readonly (boolean | Error)[]> {
+  const outcomes: (boolean | Error)[] = saved.map(() => false)
+  const byOwner = Map.groupBy(saved.keys(), (at) => saved[at]!.owner)
+  await each([...byOwner], AT_ONCE, async ([owner, positions]) => {
+    const planned: (NewClaim & { readonly at: number })[] = []
+    for (let from = 0; from < positions.length; from += PINS_PER_TURN) {
+      await threadTurns.next()
+      const some = positions.slice(from, from + PINS_PER_TURN).map(async (at) => {
+        try {
+          if (!state.owners.all.has(owner)) throw new Error(`there is no owner "${owner}"`)
+          const claim = await plan(saved[at]!, await state.owners.content(owner, saved[at]!.pin.cid))
+          return claim === undefined ? [] : [{ ...claim, at }]
+        } catch (error) {
+          outcomes[at] = asError(error)
+          return []
+        }
+      })
+      planned.push(...(await Promise.all(some)).flat())
+    }
+    for (const { length } of splitBatch(planned.map(({ pin }) => encodePin(pin)))) {
+      const claims = planned.splice(0, length)
+      const errors = await ownerLog.claim(owner, claims, { ...call, isUnlimited: true })
+      for (const [position, { at }] of claims.entries()) outcomes[at] = errors[position] ?? true
+    }
+  })
+  return outcomes
+}
+
+/** @throws {BadRequestError} */
+function readRows(json: string): readonly { owner: string; record: Owner | undefined; pin: Pin | undefined }[] {
+  try {
+    const rows = parseJson(json, 'the text')
+    if (!Array.isArray(rows)) throw new Error('they are not a list')
+    return rows.map((row: unknown) => {
+      const { version, owner, record, pending } = (row ?? {}) as Record<string, unknown>
+      if (version !== VERSION)
+        throw new Error(
+          `one has the format ${JSON.stringify(version)?.slice(0, 20)}, and this release reads ${VERSION}`
+        )
+      if (typeof owner !== 'string') throw new Error('one has no name')
+      const saved = record === undefined ? undefined : ownerCodec.decode(record)
+      if (saved !== undefined && !(saved.createdMs >= 0)) throw new Error(`${saved.name} was created before 1970`)
+      const pin = pending === undefined ? undefined : completePin((pending ?? {}) as Record<string, unknown>)
+      return { owner: parseOwnerName(owner), record: saved, pin }
+    })
+  } catch (cause) {
+    throw new BadRequestError(`cannot read the owners of the backup: ${errorMessage(cause)}`, { cause })
+  }
+}

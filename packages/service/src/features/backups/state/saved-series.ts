@@ -1,0 +1,170 @@
+/**
+ * The versions of names and the follows in a backup. The pins of a backup come back as claims of the operators or of an owner. Restoring a series
+ * afterwards lists them again, and takes over the claims that they did not have before.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimits } from '@quorate/client/api'
+import { type Holder, ownerIn, withoutOwner } from '@quorate/ports'
+import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { type ClaimedPin, claimOf, OPERATORS, ownerHolder, withoutOwners } from '../../../state/claims.ts'
+import { isManaged, MANAGED_BY } from '../../../state/marks.ts'
+import { listedPin } from '../../../state/owned-content.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import { holderOf, readSeries, type Series } from '../../../state/series.ts'
+import { followIdOf, refusalOfFollow } from '../../names/follow/local-follows.ts'
+import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from '../../names/versions/series-writer.ts'
+
+const VERSION = 1
+
+type Version = Series['versions'][number]
+
+export interface SavedSeriesComponents {
+  readonly state: Pick<PinsetState, 'series' | 'names' | 'claims' | 'owners'>
+  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+  readonly writer: SeriesWriter
+}
+
+/** The holder of the ordinary pins of the owner of a series, or of the operators. */
+function plainHolderOf({ id }: Series): Holder {
+  const owner = ownerIn(id)
+  return owner === undefined ? OPERATORS : ownerHolder(owner)
+}
+
+/** What the owner of a series has of a CID, or the operators. `bytes`: the size that an owner is charged. */
+async function heldWith(
+  { state }: SavedSeriesComponents,
+  { id }: Series,
+  cid: CidString
+): Promise<(ClaimedPin & { readonly bytes?: number }) | undefined> {
+  const owner = ownerIn(id)
+  if (owner === undefined) return withoutOwners(await state.claims(cid))
+  const content = await state.owners.content(owner, cid)
+  const pin = content && listedPin(content)
+  return pin && { ...content, pin }
+}
+
+/** Yields JSON for each series. What waits for its copies is not listed, and comes back as an ordinary pin. */
+export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<string> {
+  for (const series of parts.state.series().values()) {
+    if (series.versions.length === 0) continue
+    const claims = await Promise.all(series.versions.map(({ cid }) => heldWith(parts, series, cid)))
+    const pinned = claims.flatMap((claimed) => claimOf(claimed, plainHolderOf(series))?.cid ?? [])
+    const follow = series.follow && { ...series.follow, error: '' }
+    yield JSON.stringify({
+      version: VERSION,
+      series: { ...series, revision: 0, pending: [], retired: [], follow },
+      pinned
+    })
+  }
+}
+
+/**
+ * Lists the saved versions that are pinned, as far as the series has room. It removes no version, and can be repeated.
+ *
+ * @param isPartial - only some pins were restored, so only those are listed
+ * @returns a sentence for each thing that was left out
+ */
+export async function restoreSeries(
+  parts: SavedSeriesComponents,
+  json: string,
+  isPartial: boolean,
+  call: AbortOptions
+): Promise<readonly string[]> {
+  const { state, consensus, writer } = parts
+  const { saved, pinned } = read(json)
+  await writer.change(() => undefined, call)
+  const owner = ownerIn(saved.id)
+  const label = saved.follow ? (owner ?? '') + saved.follow.path : state.names().get(withoutOwner(saved.id))?.label
+  // The restore of the names says why this one is missing.
+  if (label === undefined) return []
+  if (ownerIn(label) !== owner)
+    return [`${label} has another owner than in the backup, so its versions stay ordinary pins`]
+  const left: CidString[] = []
+  for (const version of saved.versions) {
+    const { cid } = version
+    if (isPartial && (await restoredClaim(parts, saved, cid)) === undefined) continue
+    await writer.change(() => withVersion(parts, saved, version, label), call)
+    const claimed = await heldWith(parts, saved, cid)
+    const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
+    if (claimOf(claimed, holderOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
+    // Without claims, the pin is that of the series already.
+    else if (restored !== undefined && consensus.hasClaims())
+      await consensus.logUnpinUnchanged(restored, { ...call, holder: plainHolderOf(saved) })
+  }
+  if (left.length === 0) return []
+  const reason = saved.follow === undefined ? 'has no room for more versions' : 'is not followed at this CID'
+  return [`${label} ${reason}, so these stay ordinary pins: ${left.join(', ')}`]
+}
+
+/** The ordinary pin, if a restore has made it from the claim of a series. */
+async function restoredClaim(parts: SavedSeriesComponents, saved: Series, cid: CidString): Promise<Pin | undefined> {
+  const claim = claimOf(await heldWith(parts, saved, cid), plainHolderOf(saved))
+  return claim !== undefined && isManaged(claim) ? claim : undefined
+}
+
+async function withVersion(
+  parts: SavedSeriesComponents,
+  saved: Series,
+  version: Version,
+  label: string
+): Promise<SeriesChange | undefined> {
+  const all = parts.state.series()
+  const current = all.get(saved.id) ?? emptySeries(saved.id, saved.keep)
+  const { cid } = version
+  if (current.versions.length >= current.keep || current.versions.some((other) => other.cid === cid)) return undefined
+  if (saved.follow !== undefined && refusalOfFollow(all, saved.id) !== undefined) return undefined
+  const pin = await claimFor(parts, saved, cid, label)
+  if (pin === undefined) return undefined
+  const highest = Math.max(current.lastNumber, saved.lastNumber)
+  const number = current.versions.some((other) => other.number === version.number) ? highest + 1 : version.number
+  const versions = [...current.versions, { ...version, number }].sort((a, b) => b.atMs - a.atMs || b.number - a.number)
+  const series = { ...replaced(current, { versions }), lastNumber: Math.max(highest, number), follow: saved.follow }
+  const bytes = (await heldWith(parts, saved, cid))?.bytes
+  // An owner's claim without allocations takes those of the pin.
+  return { series, pin: bytes === undefined ? pin : { ...pin, allocations: [] }, bytes }
+}
+
+/** The series claims no new copies, because the cluster may have fewer peers than that of the backup. @returns undefined if the content is not pinned */
+async function claimFor(
+  parts: SavedSeriesComponents,
+  saved: Series,
+  cid: CidString,
+  label: string
+): Promise<Pin | undefined> {
+  const { follow } = saved
+  const pin = (await heldWith(parts, saved, cid))?.pin
+  const options = follow && readPinOptions(new URLSearchParams(follow.options))
+  if (pin === undefined || (pin.mode === 'direct' && options?.mode !== 'direct')) return undefined
+  const manager = follow === undefined ? 'publish' : 'follow'
+  const restored = await restoredClaim(parts, saved, cid)
+  if (restored?.metadata[MANAGED_BY] === manager && restored.mode === pin.mode) return restored
+  const metadata = { ...options?.metadata, [MANAGED_BY]: manager }
+  return {
+    ...pin,
+    name: options?.name ?? withoutOwner(label),
+    metadata,
+    expireAtMs: options?.expireAtMs && pin.expireAtMs
+  }
+}
+
+/** @throws {BadRequestError} */
+function read(json: string): { saved: Series; pinned: readonly unknown[] } {
+  const { version, series, pinned } = (JSON.parse(json) ?? {}) as Record<string, unknown>
+  const refuse = (reason: string, cause?: unknown): Error =>
+    new BadRequestError(`cannot read the versions or the follow of the backup: ${reason}`, { cause })
+  if (version !== VERSION || !Array.isArray(pinned))
+    throw refuse(`it has the format ${JSON.stringify(version)?.slice(0, 20)}, and this release reads ${VERSION}`)
+  let saved: Series
+  try {
+    saved = readSeries(series)
+  } catch (error) {
+    throw refuse((error as Error).message, error)
+  }
+  const { id, keep, versions, follow } = saved
+  if (keep < 1 || keep > (follow === undefined ? versionLimits.keep : 1) || versions.length > keep)
+    throw refuse(`it keeps ${keep} versions, and has ${versions.length}`)
+  if (follow !== undefined && (ownerIn(id) ?? '') + followIdOf(follow.path) !== id)
+    throw refuse(`${follow.path} has another ID`)
+  return { saved, pinned }
+}

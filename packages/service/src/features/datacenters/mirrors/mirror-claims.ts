@@ -1,0 +1,53 @@
+/** The pinset of this datacenter as one mirror sees it: it reads and changes only its own claims. Used by `mirrors.ts`. */
+
+import { errorCode } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
+import type { Pins } from '@quorate/ports'
+import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { logReplace, type ReplacingConsensus } from '../../../cluster/consensus/replace-log.ts'
+import { type ClaimedPin, claimOf, mirrorHolder } from '../../../state/claims.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import type { MirrorComponents } from './mirror.ts'
+
+export interface MirrorClaimsComponents {
+  readonly pins: Pick<Pins, 'pinMany' | 'follow'>
+  readonly state: Pick<PinsetState, 'claims' | 'listClaims'>
+  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'hasSuperseded' | 'logUnpinUnchanged'> & ReplacingConsensus
+}
+
+export function claimsOfMirror(
+  from: string,
+  { pins, state, consensus }: MirrorClaimsComponents
+): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
+  const holder = mirrorHolder(from)
+  // Below feature level 8, a copy would replace the pin of another holder, so the mirror must see that pin.
+  const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
+    consensus.hasClaims() ? claimOf(claimed, holder) : claimed?.pin
+  return {
+    ours: {
+      get: async (cid) => own(await state.claims(cid)),
+      async *list(options) {
+        for await (const claimed of state.listClaims(options)) {
+          const pin = own(claimed)
+          if (pin !== undefined) yield pin
+        }
+      },
+      pinMany: (requests, call) => pins.pinMany(requests, { ...call, holder }),
+      follow: (listener, after) =>
+        pins.follow((change, index) => {
+          const replacesNothing = change.type === 'pin' && consensus.hasClaims()
+          listener(replacesNothing ? { type: 'pin', pin: change.pin } : change, index)
+        }, after)
+    },
+    async unpinUnchanged(pin, options, successor) {
+      const call = { ...options, holder, by: 'mirror' }
+      if (successor === undefined || pin.type !== 'pin' || !consensus.hasSuperseded())
+        return await consensus.logUnpinUnchanged(pin, call)
+      return await logReplace(consensus, pin.cid, successor, call).then(
+        () => true,
+        (error: unknown) =>
+          ['pin-not-found', 'pin-protected'].includes(String(errorCode(error))) ? false : Promise.reject(error)
+      )
+    }
+  }
+}

@@ -1,0 +1,443 @@
+/**
+ * Copies pins of another datacenter to this one, as `plan.ts` decides. It compares both pinsets once, and then follows the changes there. After an
+ * interruption it continues from the log index that it has seen. If that is too long ago, it compares everything again. The leader runs one for each
+ * datacenter (`mirrors.ts`).
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry, Wakeup } from '@quorate/base'
+import type { QuorateClient } from '@quorate/client'
+import type { CidString, MirrorDecision, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import type { MirrorRule } from '@quorate/config'
+import { clusterClock, type Pins, type PinsetChange } from '@quorate/ports'
+import { compareCids } from '../../../state/cid-order.ts'
+import { MIRRORED_FROM } from '../../../state/marks.ts'
+import { orphanAlert } from './mirrors-metric.ts'
+import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
+import { Source } from './source.ts'
+import type { SourceRecord, SourceRecordStore } from './source-record.ts'
+import { MAX_SUCCESSORS, Successors } from './successors.ts'
+
+/** Limit of changes that are committed together, and of those that wait for it. */
+const GROUP_PINS = 500
+const MAX_WAITING = 10 * GROUP_PINS
+/** Limit of pins that the other datacenter is asked for at a time. */
+const MAX_ASKING = 100
+/** How often the latest log index of the other datacenter is read, to measure the lag. */
+const PROBE_INTERVAL_MS = 2_000
+const PROBE_TIMEOUT_MS = 5_000
+/** The pause after a failure. It doubles with each further one. */
+const PAUSE_FIRST_MS = 250
+const PAUSE_LONGEST_MS = 10_000
+/** Pins that this datacenter has refused, for example because no peer has room, are tried again after this time. */
+const REFUSED_PAUSE_MS = 60_000
+
+/** What a mirror needs of the other datacenter. */
+export type MirroredPins = Pick<QuorateClient, 'agent' | 'identity' | 'events' | 'allocations' | 'allocation'>
+
+export interface MirrorComponents {
+  readonly theirs: MirroredPins
+  readonly ours: Pick<Pins, 'get' | 'list' | 'pinMany' | 'follow'>
+  /**
+   * Removes a pin of this datacenter, unless it has changed or is protected. With a successor, the content stays until that has its copies here.
+   *
+   * @returns whether it was removed
+   */
+  readonly unpinUnchanged: (pin: Pin, options: AbortOptions, successor?: CidString) => Promise<boolean>
+  readonly record: SourceRecordStore
+  readonly logger: Logger
+  /** Called with the reason each time the mirror fails. */
+  readonly onError?: (reason: string) => void
+}
+
+/** Where the next leader continues. */
+export interface MirrorPosition {
+  /** The mark of the copies. A leader of an older release continues only if this is the ID of the other cluster. */
+  readonly clusterId: string
+  /** The `SourceRecord` as JSON. Any change of the record needs a new comparison. Missing in older releases. */
+  readonly source?: string
+  /** Everything up to this index of the other datacenter's log is copied. */
+  readonly index: number
+  /** The changes up to this index of the own log need no copies any more. */
+  readonly ownIndex: number
+}
+
+/** The cluster that one run of the mirror follows. */
+interface Followed extends MirrorSource {
+  readonly record: SourceRecord
+}
+
+export class Mirror {
+  readonly #parts: MirrorComponents
+  readonly #from: string
+  readonly #rules: readonly MirrorRule[]
+  readonly #source: Source
+  readonly #successors = new Successors()
+  #position: Omit<MirrorPosition, 'ownIndex'> | undefined
+  #ownIndex: number
+  #state: MirrorStatus['state'] = 'waiting'
+  #error = ''
+  #copied = 0
+  #removed = 0
+  /** CIDs whose change this datacenter does not accept. */
+  readonly #refused = new Set<CidString>()
+  /** The latest pins there that are not copied yet. Undefined for those that were removed. */
+  #waiting = new Map<CidString, Pin | undefined>()
+  /** The position once `#waiting` is copied. */
+  #waitingIndex: number | undefined
+  /** Copies that this mirror removes at this moment. */
+  readonly #removing = new Set<CidString>()
+  /** CIDs that were removed here, until the other datacenter has said whether it still pins them. */
+  readonly #asking = new Set<CidString>()
+  #mustCompare = false
+  /** The record of the source may be out of date. */
+  #mustIdentify = false
+  /** There may be something to copy. */
+  readonly #news = new Wakeup()
+  /** The first time at which the other datacenter had changes that are not copied yet. */
+  #behindSinceMs: number | undefined = performance.now()
+  #probed: { readonly index: number; readonly atMs: number } | undefined
+
+  /** @param position - where an earlier mirror has ended */
+  constructor(components: MirrorComponents, rules: readonly MirrorRule[], position: MirrorPosition | undefined) {
+    this.#parts = components
+    this.#from = rules[0]!.from
+    this.#rules = rules
+    this.#source = new Source(components, rules)
+    this.#position = position
+    this.#ownIndex = position?.ownIndex ?? 0
+  }
+
+  /** Undefined if the next leader has to compare everything. */
+  get position(): MirrorPosition | undefined {
+    if (this.#position === undefined || this.#mustCompare || this.#refused.size > 0) return undefined
+    return { ...this.#position, ownIndex: this.#ownIndex }
+  }
+
+  status(): MirrorStatus {
+    const { orphaned, record } = this.#source
+    const orphans = orphaned === 0 ? {} : { orphaned, ...(record?.decision && { decision: record.decision }) }
+    return {
+      from: this.#from,
+      state: this.#state,
+      lagMs: this.#behindSinceMs === undefined ? 0 : Math.round(performance.now() - this.#behindSinceMs),
+      copied: this.#copied,
+      removed: this.#removed,
+      refused: this.#refused.size,
+      ...orphans,
+      error: [this.#error, orphanAlert({ from: this.#from, ...orphans })].filter((text) => text !== '').join('; ')
+    }
+  }
+
+  /** Records what the operator has decided about the orphaned copies. The next comparison removes those that are released. */
+  async decide(decision: MirrorDecision, options: AbortOptions): Promise<void> {
+    await this.#source.decide(decision, options)
+    this.#identifyAgain()
+  }
+
+  #identifyAgain(): void {
+    this.#mustIdentify = true
+    this.#news.wake()
+  }
+
+  /** Resolves when the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { logger, ours } = this.#parts
+    const unfollow = [
+      ours.follow((change, index) => this.#onOwnChange(change, index, signal), this.#ownIndex),
+      ours.follow((change) => {
+        if (change.type === 'pin' && change.pin.metadata[MIRRORED_FROM] === this.#from)
+          this.#giveBack(change.before, signal)
+      })
+    ]
+    void this.#probe(signal)
+    const counting = this.#source.keepCounting(() => this.#state !== 'comparing', signal)
+    let pauseMs = 0
+    while (!signal.aborted) {
+      const beganMs = performance.now()
+      try {
+        await this.#mirror(signal)
+      } catch (error) {
+        if (signal.aborted) break
+        const reason = errorMessage(error)
+        if (reason !== this.#error) logger.warn({ from: this.#from, reason }, 'the mirror waits')
+        this.#error = reason
+        this.#parts.onError?.(reason)
+        this.#state = 'waiting'
+      }
+      const wasLong = performance.now() - beganMs > PAUSE_LONGEST_MS
+      pauseMs = wasLong ? PAUSE_FIRST_MS : Math.min(2 * pauseMs + PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
+      await pause(pauseMs, signal)
+    }
+    for (const stop of unfollow) stop()
+    await counting
+  }
+
+  #onOwnChange(change: PinsetChange, index: number, signal: AbortSignal): void {
+    const isRestored = change.type === 'restored'
+    // Several changes may share an index.
+    if (this.#asking.size === 0) this.#ownIndex = isRestored ? index : index - 1
+    if (isRestored) this.#mustCompare = true
+    else if (change.type === 'unpin' && !this.#removing.has(change.cid)) void this.#ask(change.cid, signal)
+  }
+
+  /**
+   * This datacenter has pinned the CID itself while the copy was on its way, for example because somebody has pinned it in all datacenters at once. Its own
+   * pin must not depend on the other datacenter. This happens only below feature level 8, where a copy replaces the pin.
+   *
+   * @param pin - what the mirror has replaced
+   */
+  #giveBack(pin: Pin | undefined, signal: AbortSignal): void {
+    if (pin === undefined || pin.metadata[MIRRORED_FROM] !== undefined) return
+    const { ours, logger } = this.#parts
+    const request = { cid: pin.cid, options: { ...pin, pinUpdate: undefined } }
+    const attempt = async (): Promise<void> => {
+      const [refusal] = await ours.pinMany([request], { signal })
+      if (refusal !== undefined) logger.error({ cid: pin.cid, reason: errorMessage(refusal) }, 'a pin became a copy')
+    }
+    retry(attempt, { firstPauseMs: PAUSE_FIRST_MS, signal }).catch(() => undefined)
+  }
+
+  async #mirror(signal: AbortSignal): Promise<void> {
+    const { logger } = this.#parts
+    this.#mustIdentify = false
+    const record = await this.#source.identify(signal)
+    const source = { name: this.#from, clusterId: record.mark, releasesOrphans: record.decision === 'release', record }
+    if (this.#position?.source !== JSON.stringify(record) || this.#mustCompare) {
+      await this.#compare(source, signal).finally(() => this.#source.countAgain())
+      logger.info({ from: this.#from, copied: this.#copied, removed: this.#removed }, 'the mirror is complete')
+    }
+    this.#state = 'following'
+    this.#error = ''
+    const ending = new AbortController()
+    const either = AbortSignal.any([signal, ending.signal])
+    const reading = this.#read(either).finally(() => ending.abort())
+    const retrying = setInterval(() => this.#retryRefused(), REFUSED_PAUSE_MS)
+    try {
+      while (!either.aborted && !this.#mustCompare && !this.#mustIdentify) {
+        if (this.#waiting.size === 0 && this.#waitingIndex === undefined) await this.#news.wait(undefined, either)
+        else await this.#copyWaiting(source, signal)
+      }
+    } finally {
+      clearInterval(retrying)
+      ending.abort()
+      // The reason why the stream has ended, if it was not this function.
+      await reading
+    }
+  }
+
+  /** Copies everything that is different. */
+  async #compare(source: Followed, signal: AbortSignal): Promise<void> {
+    const { theirs, ours } = this.#parts
+    this.#state = 'comparing'
+    this.#mustCompare = false
+    // If the comparison fails, the next attempt must compare again, and so must the next leader.
+    this.#position = undefined
+    // The comparison reads newer pins, and the changes between these and the earlier ones are not known.
+    this.#waiting = new Map()
+    this.#waitingIndex = undefined
+    const index = await this.#latestIndex(signal)
+    // A server without a quorum may not know the latest pins, and their copies would be removed.
+    const list = theirs.allocations({ consistency: 'linearizable', signal })
+    // These come last, when their successors are known and pinned.
+    const removed: CidString[] = []
+    let different = new Map<CidString, Pin | undefined>()
+    for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
+      if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
+      if (this.#steps(source, cid, their, our).length === 0) continue
+      if (their === undefined && removed.length < MAX_SUCCESSORS) removed.push(cid)
+      else different.set(cid, their)
+      if (different.size < GROUP_PINS) continue
+      await this.#copy(source, different, signal)
+      different = new Map()
+    }
+    await this.#copy(source, different, signal)
+    for (let at = 0; at < removed.length; at += GROUP_PINS)
+      await this.#copy(source, new Map(removed.slice(at, at + GROUP_PINS).map((cid) => [cid, undefined])), signal)
+    this.#successors.endComparison()
+    this.#advance(source, index)
+  }
+
+  /** Reads the changes into `#waiting`, until the signal aborts or changes are missing. */
+  async #read(signal: AbortSignal): Promise<void> {
+    const events = this.#parts.theirs.events({ types: ['state', 'pin', 'unpin'], after: this.#position!.index, signal })
+    try {
+      for await (const { event, index } of events) {
+        if (event.type === 'restored') {
+          this.#mustCompare = true
+          return
+        }
+        if (event.type === 'state') this.#checkSender(event.foundingId)
+        if (event.type !== 'pin' && event.type !== 'unpin') continue
+        const cid = event.type === 'pin' ? event.pin.cid : event.cid
+        this.#asking.delete(cid)
+        if (event.type === 'pin') this.#successors.notePinned(event.pin)
+        else this.#successors.noteRemoved(cid, event.successor)
+        this.#put(cid, event.type === 'pin' ? event.pin : undefined)
+        this.#waitingIndex = index ?? this.#waitingIndex
+        while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await delay(10, undefined, { signal })
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+  }
+
+  /** @throws if a server of another cluster sends the events, for example one that has outlived the cluster before a rebuild */
+  #checkSender(foundingId: string | undefined): void {
+    const known = this.#source.record?.foundingId
+    if (foundingId === undefined || known === undefined || foundingId === known) return
+    this.#identifyAgain()
+    // The source may have been upgraded just now.
+    if (known !== '')
+      throw new Error(`a server of datacenter '${this.#from}' has the founding ID ${foundingId} instead of ${known}`)
+  }
+
+  #put(cid: CidString, pin: Pin | undefined): void {
+    this.#waiting.set(cid, pin)
+    this.#news.wake()
+  }
+
+  async #copyWaiting(source: Followed, signal: AbortSignal): Promise<void> {
+    const changes = this.#waiting
+    const index = this.#waitingIndex
+    this.#waiting = new Map()
+    this.#waitingIndex = undefined
+    try {
+      await this.#copy(source, changes, signal)
+    } catch (error) {
+      // What has arrived since is newer.
+      this.#waiting = new Map([...changes, ...this.#waiting])
+      this.#waitingIndex ??= index
+      throw error
+    }
+    if (index !== undefined) this.#advance(source, index)
+  }
+
+  #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
+    const wanted = their && copyOf(their, source, this.#rules, clusterClock.now())
+    // The rule of this copy was removed or narrowed. The copy stays, whatever happens to the pin there.
+    if (wanted === undefined && our !== undefined && !isSelected(our, this.#rules)) return []
+    return planSteps(cid, source, wanted, our)
+  }
+
+  async #copy(source: Followed, changes: ReadonlyMap<CidString, Pin | undefined>, signal: AbortSignal): Promise<void> {
+    const { ours, logger } = this.#parts
+    const held = new Map(await Promise.all([...changes.keys()].map(async (cid) => [cid, await ours.get(cid)] as const)))
+    const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, their, held.get(cid)))
+    const removed = steps.flat().filter(({ type }) => type === 'unpin')
+    const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
+    if (removed.length > 0) await this.#source.confirm(source.record, signal)
+    const remove = (cid: CidString, successor?: CidString) => this.#remove(held.get(cid)!, successor, signal)
+    const pinned = new Set(requests.map(({ cid }) => cid))
+    // A copy whose mode changes is removed before it is pinned again. Any other goes after the new pins, which may include its successor.
+    const early = await Promise.all(removed.map(({ cid }) => (pinned.has(cid) ? remove(cid) : undefined)))
+    const ofRequests = await this.#pin(requests, signal)
+    const lacking = new Set(requests.filter((_request, at) => ofRequests[at] !== undefined).map(({ cid }) => cid))
+    const isLacking = (cid: CidString): boolean => lacking.has(cid) || (this.#refused.has(cid) && !changes.has(cid))
+    const isWanted = async (cid: CidString): Promise<boolean> =>
+      isLacking(cid) || ((await ours.get(cid)) !== undefined && (pinned.has(cid) || !removedCids.has(cid)))
+    const removedCids = new Set(removed.map(({ cid }) => cid))
+    const ofRemoved = removed.map(async ({ cid }, at) => {
+      if (pinned.has(cid)) return early[at]
+      const successor = await this.#successors.find(held.get(cid)!, isWanted)
+      if (successor === undefined || !isLacking(successor)) return await remove(cid, successor)
+      // For the next attempt, which may come after the comparison has ended.
+      this.#successors.noteRemoved(cid, successor)
+      return new Error(`${cid} is kept, because its successor ${successor} could not be copied`)
+    })
+    const refusals = [...(await Promise.all(ofRemoved)), ...ofRequests]
+    const refused = [...removed, ...requests].flatMap(({ cid }, at) => {
+      const refusal = refusals[at]
+      return refusal === undefined ? [] : [{ cid, reason: errorMessage(refusal) }]
+    })
+    this.#copied += requests.length - refusals.slice(removed.length).filter((refusal) => refusal !== undefined).length
+    if (this.#refused.size === 0 && refused.length > 0)
+      logger.warn({ from: this.#from, ...refused[0] }, 'cannot copy a change, will try again')
+    for (const cid of changes.keys()) this.#refused.delete(cid)
+    for (const { cid } of refused) if (this.#refused.size < MAX_WAITING) this.#refused.add(cid)
+    if (refused[0] !== undefined) this.#parts.onError?.(`cannot copy ${refused[0].cid}: ${refused[0].reason}`)
+  }
+
+  /** @returns why each request was refused. A copy whose expiry has passed by the clock of this cluster is made without an expiry */
+  async #pin(requests: readonly PinRequest[], signal: AbortSignal): Promise<readonly (Error | undefined)[]> {
+    if (requests.length === 0) return []
+    const refusals = await this.#parts.ours.pinMany(requests, { signal })
+    const isLate = (at: number): boolean =>
+      requests[at]!.options.expireAtMs !== undefined && errorCode(refusals[at]) === 'invalid-pin'
+    const lasting = requests.flatMap(({ cid, options }, at) =>
+      isLate(at) ? [{ cid, options: { ...options, expireAtMs: undefined } }] : []
+    )
+    const second = [...(await this.#pin(lasting, signal))]
+    return refusals.map((refusal, at) => (isLate(at) ? second.shift() : refusal))
+  }
+
+  /** @returns why this datacenter keeps the copy */
+  async #remove(copy: Pin, successor: CidString | undefined, signal: AbortSignal): Promise<Error | undefined> {
+    if (copy.protected === true) return new Error(`${copy.cid} is protected`)
+    this.#removing.add(copy.cid)
+    try {
+      if (await this.#parts.unpinUnchanged(copy, { signal }, successor)) this.#removed++
+      // Somebody has changed it meanwhile, perhaps to a pin of this datacenter.
+      else void this.#ask(copy.cid, signal)
+      return undefined
+    } finally {
+      this.#removing.delete(copy.cid)
+    }
+  }
+
+  #retryRefused(): void {
+    for (const cid of this.#refused) void this.#ask(cid, AbortSignal.timeout(PROBE_TIMEOUT_MS))
+  }
+
+  /** Reads the pin of the other datacenter again, for example because the same pin was removed here, and a copy takes its place. */
+  async #ask(cid: CidString, signal: AbortSignal): Promise<void> {
+    try {
+      if (this.#asking.size >= MAX_ASKING) throw new Error('too many at a time')
+      this.#asking.add(cid)
+      const asked = this.#parts.theirs.allocation(cid, { consistency: 'linearizable', signal })
+      const pin = await asked.then(
+        (found) => found.pin,
+        (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
+      )
+      // If a change has arrived meanwhile, it is newer.
+      if (this.#asking.has(cid)) this.#put(cid, pin)
+    } catch {
+      this.#mustCompare = true
+      this.#news.wake()
+    } finally {
+      this.#asking.delete(cid)
+    }
+  }
+
+  // --- lag --------------------------------------------------------------------------------------------------------------------
+
+  /** The log index of the latest change in the other datacenter. */
+  async #latestIndex(signal: AbortSignal): Promise<number> {
+    for await (const { event, index } of this.#parts.theirs.events({ types: ['state'], signal })) {
+      if (event.type !== 'state' || index === undefined) continue
+      this.#checkSender(event.foundingId)
+      return index
+    }
+    throw new Error(`datacenter '${this.#from}' does not say which changes it has`)
+  }
+
+  async #probe(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const atMs = performance.now()
+      try {
+        const index = await this.#latestIndex(AbortSignal.any([signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)]))
+        this.#probed = { index, atMs }
+        if ((this.#position?.index ?? -1) < index) this.#behindSinceMs ??= atMs
+        else this.#behindSinceMs = undefined
+      } catch {
+        this.#behindSinceMs ??= atMs
+      }
+      await pause(PROBE_INTERVAL_MS, signal, { ref: false })
+    }
+  }
+
+  #advance({ clusterId, record }: Followed, index: number): void {
+    this.#position = { clusterId, source: JSON.stringify(record), index }
+    if (this.#probed !== undefined && index >= this.#probed.index) this.#behindSinceMs = undefined
+  }
+}

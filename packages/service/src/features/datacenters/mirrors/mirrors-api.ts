@@ -1,0 +1,38 @@
+/** `MirrorsApi` on a server, which also answers the same calls of other peers. Created by `agent/server/parts.ts`. */
+
+import type { PeerIdString } from '@quorate/client/api'
+import type { MirrorsApi } from '@quorate/ports'
+import type { FoundingKeeper } from '../../../cluster/consensus/founding-id.ts'
+import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import type { Mirrors } from './mirrors.ts'
+
+export interface MirrorsApiComponents {
+  readonly rpc: Pick<PeerRpc, 'call' | 'handle'>
+  readonly consensus: Pick<RaftConsensus, 'withLeader'>
+  readonly founding: Pick<FoundingKeeper, 'confirmed'>
+  readonly mirrors: Pick<Mirrors, 'decide'>
+}
+
+export function createMirrorsApi(
+  { rpc, consensus, founding, mirrors }: MirrorsApiComponents,
+  { id, clusterId }: { readonly id: PeerIdString; readonly clusterId: string }
+): MirrorsApi {
+  const api: MirrorsApi = {
+    async identity(options = {}) {
+      const found = await consensus.withLeader('read the IDs of the cluster', options, (_leader, signal) =>
+        founding.confirmed({ signal })
+      )
+      return { clusterId, ...(found && { founding: found }) }
+    },
+    decide: (from, decision, options = {}) =>
+      consensus.withLeader(`${decision} the copies`, options, async (leader, signal) => {
+        if (leader === id) await mirrors.decide(from, decision, { signal })
+        else await rpc.call(leader, rpcMethods.mirrors.decide, { from, decision }, { signal })
+      })
+  }
+  rpc.handle(rpcMethods.mirrors.identity, (_request, { signal }) => api.identity({ signal }))
+  rpc.handle(rpcMethods.mirrors.decide, ({ from, decision }, { signal }) => api.decide(from, decision, { signal }))
+  return api
+}

@@ -1,0 +1,148 @@
+/**
+ * Runs a `Mirror` for each datacenter that the configuration names, while this server leads. The other servers learn through a metric how far it is:
+ * the next leader continues there, and every server can tell. Called by `agent/server/parts.ts`.
+ */
+
+import { type AbortOptions, Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
+import { ApiError, BadRequestError, type MirrorDecision } from '@quorate/client/api'
+import type { MirrorRule } from '@quorate/config'
+import type { Datacenters, Informer, Members, PeerMonitor } from '@quorate/ports'
+import type { Raft } from '@quorate/raft'
+import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { measured } from '../../../cluster/monitor/informers/measured.ts'
+import type { OpResult } from '../../../state/ops.ts'
+import type { PeerRecords } from '../../../state/pinset-state.ts'
+import { Mirror, type MirrorPosition } from './mirror.ts'
+import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'
+import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
+import { sourceRecordStore } from './source-record.ts'
+
+const METRIC_TTL_MS = 10_000
+
+export interface MirrorsComponents extends MirrorClaimsComponents {
+  readonly state: MirrorClaimsComponents['state'] & { readonly peerRecords: PeerRecords }
+  readonly consensus: MirrorClaimsComponents['consensus'] & Pick<RaftConsensus, 'readBarrier' | 'commit'>
+  readonly datacenters: Pick<Datacenters, 'client'>
+  readonly raft: Pick<Raft<OpResult>, 'on' | 'status'>
+  readonly monitor: Pick<PeerMonitor, 'lastOf'>
+  readonly members: Members
+  readonly logger: Logger
+}
+
+export class Mirrors implements BackgroundWorker {
+  readonly #parts: MirrorsComponents
+  /** By the datacenter that they are about. */
+  readonly #rules: ReadonlyMap<string, readonly MirrorRule[]>
+  readonly #activity = new Activity('mirrors')
+  readonly #stopping = new AbortController()
+  #mirrors: readonly Mirror[] = []
+  readonly #running = new Lock()
+  #leading: AbortController | undefined
+  #off = (): void => undefined
+
+  constructor(components: MirrorsComponents, rules: readonly MirrorRule[]) {
+    this.#parts = components
+    this.#rules = Map.groupBy(rules, ({ from }) => from)
+  }
+
+  start(): void {
+    this.#off = this.#parts.raft.on('role', () => this.#onRole())
+    this.#onRole()
+  }
+
+  async stop(): Promise<void> {
+    this.#off()
+    this.#stopping.abort()
+    this.#leading?.abort()
+    await this.#running.idle()
+  }
+
+  /** All mirrors together. They follow without an end, so there is no run that finishes. */
+  status(): WorkerStatus {
+    const status = this.#activity.status()
+    if (this.#rules.size === 0) return { ...status, state: 'off', detail: 'cluster.mirrors is empty' }
+    if (this.#leading === undefined) return { ...status, state: 'standby', detail: 'the leader does this' }
+    const all = this.#mirrors.map((mirror) => mirror.status())
+    const isBehind = all.some(({ state, lagMs }) => state !== 'following' || lagMs > 0)
+    return {
+      ...status,
+      state: all.some(({ error, refused }) => error !== '' || refused > 0) ? 'failing' : isBehind ? 'working' : 'idle',
+      detail: all
+        .map(({ from, state, refused }) => `${from}: ${state}${refused > 0 ? `, ${refused} refused` : ''}`)
+        .join('; '),
+      progress: { done: all.reduce((sum, { copied }) => sum + copied, 0), unit: 'pins copied' }
+    }
+  }
+
+  /** Leader only. See `MirrorsApi.decide`. */
+  async decide(from: string, decision: MirrorDecision, options: AbortOptions): Promise<void> {
+    if (!this.#rules.has(from))
+      throw new BadRequestError(`cluster.mirrors of the leader has no rule for datacenter ${JSON.stringify(from)}`)
+    const mirror = this.#mirrors.find((one) => one.status().from === from)
+    if (mirror === undefined) throw new ApiError('not-ready', 'the mirrors do not run yet: the leader has changed')
+    await mirror.decide(decision, options)
+  }
+
+  #onRole(): void {
+    const isLeader = this.#parts.raft.status().role === 'leader'
+    if (isLeader === (this.#leading !== undefined) || this.#stopping.signal.aborted) return
+    this.#leading?.abort()
+    this.#leading = isLeader ? new AbortController() : undefined
+    const signal = this.#leading?.signal
+    // The mirrors of an earlier term end first.
+    if (signal !== undefined) void this.#running.run(() => this.#lead(signal))
+  }
+
+  async #lead(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return
+    const { datacenters, state, consensus, logger } = this.#parts
+    this.#mirrors = [...this.#rules].map(
+      ([from, rules]) =>
+        new Mirror(
+          {
+            theirs: datacenters.client(from),
+            ...claimsOfMirror(from, this.#parts),
+            record: sourceRecordStore(from, state.peerRecords, consensus),
+            logger,
+            onError: (reason) => this.#activity.noteError(`${from}: ${reason}`)
+          },
+          rules,
+          this.#lastPosition(rules)
+        )
+    )
+    await Promise.all(this.#mirrors.map((mirror) => mirror.run(signal)))
+    this.#mirrors = []
+  }
+
+  /** Where the mirror of the previous leader was. What it has copied since is copied again, which changes nothing. */
+  #lastPosition(rules: readonly MirrorRule[]): MirrorPosition | undefined {
+    const { monitor, members } = this.#parts
+    const text = JSON.stringify(rules)
+    return members
+      .ids()
+      .flatMap((peer) => readMirrors(monitor.lastOf(MIRRORS_METRIC, peer)?.value))
+      .flatMap((report) => (report.rules === text && report.position !== undefined ? [report.position] : []))
+      .reduce<MirrorPosition | undefined>(
+        (latest, position) => (latest === undefined || position.index > latest.index ? position : latest),
+        undefined
+      )
+  }
+
+  /** The metric of the leader. */
+  informer(): Informer {
+    return {
+      name: MIRRORS_METRIC,
+      ttlMs: METRIC_TTL_MS,
+      measure: async () => {
+        if (this.#mirrors.length === 0) return []
+        const report = this.#mirrors.map((mirror): MirrorReport => {
+          const { position } = mirror
+          const status = mirror.status()
+          const rules = JSON.stringify(this.#rules.get(status.from))
+          return { status, rules, ...(position === undefined ? {} : { position }) }
+        })
+        return [measured(MIRRORS_METRIC, JSON.stringify(report))]
+      }
+    }
+  }
+}

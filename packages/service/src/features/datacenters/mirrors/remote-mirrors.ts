@@ -1,0 +1,23 @@
+/** `MirrorsApi` on a client, which asks a server (`features/datacenters/mirrors/mirrors-api.ts`). */
+
+import type { MirrorsApi } from '@quorate/ports'
+import type { ServerLink } from '../../../client-role/server-link.ts'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+
+const TERMS = { ifOff: 'the servers run an older version: upgrade them first' }
+
+export const remoteMirrors = (link: ServerLink): MirrorsApi => ({
+  async identity(options = {}) {
+    const { clusterId, founding } = await link.call(
+      'read the IDs of the cluster',
+      rpcMethods.mirrors.identity,
+      null,
+      options,
+      TERMS
+    )
+    return { clusterId, ...(founding && { founding }) }
+  },
+  async decide(from, decision, options = {}) {
+    await link.call(`${decision} the copies`, rpcMethods.mirrors.decide, { from, decision }, options, TERMS)
+  }
+})

@@ -1,0 +1,142 @@
+/** Knows which cluster answers in the datacenter that a mirror follows, and counts the copies that earlier clusters have left there. Used by `mirror.ts`. */
+
+import { type AbortOptions, errorCode, errorMessage, Lock, type Logger, pause } from '@quorate/base'
+import type { QuorateClient } from '@quorate/client'
+import { BadRequestError, type ClusterIdentity, type MirrorDecision, type Pin } from '@quorate/client/api'
+import type { MirrorRule } from '@quorate/config'
+import type { Pins } from '@quorate/ports'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/marks.ts'
+import { isSelected } from './plan.ts'
+import { isOf, nextRecord, type SourceRecord, type SourceRecordStore } from './source-record.ts'
+
+const COUNT_INTERVAL_MS = 500
+/** A count reads the whole pinset. The pause after it is this many times as long as the count. */
+const COUNT_PAUSE_FACTOR = 10
+
+export interface SourceComponents {
+  readonly theirs: Pick<QuorateClient, 'agent' | 'identity'>
+  readonly ours: Pick<Pins, 'list' | 'follow'>
+  readonly record: SourceRecordStore
+  readonly logger: Logger
+}
+
+export class Source {
+  readonly #parts: SourceComponents
+  readonly #from: string
+  readonly #rules: readonly MirrorRule[]
+  readonly #changing = new Lock()
+  #record: SourceRecord | undefined
+  #orphaned = 0
+  #mustCount = true
+
+  constructor(components: SourceComponents, rules: readonly MirrorRule[]) {
+    this.#parts = components
+    this.#from = rules[0]!.from
+    this.#rules = rules
+  }
+
+  /** The number of orphaned copies that a rule selects, a moment ago. */
+  get orphaned(): number {
+    return this.#orphaned
+  }
+
+  /** Undefined until it is read, and before the first answer of the source. */
+  get record(): SourceRecord | undefined {
+    return this.#record
+  }
+
+  /** Asks which cluster answers, and records it before any copy is changed. */
+  async identify(signal: AbortSignal): Promise<SourceRecord> {
+    const { record: store, logger } = this.#parts
+    const identity = await this.#ask(signal)
+    return await this.#changing.run(async () => {
+      const before = await store.read({ signal })
+      const record = await nextRecord(before, identity, () => this.#copies(signal))
+      if (record !== before) await store.write(record, { signal })
+      if (record.mark !== (before?.mark ?? record.clusterId))
+        logger.warn({ from: this.#from }, 'the other datacenter was rebuilt or recovered. No copy is removed for that')
+      this.#record = record
+      return record
+    })
+  }
+
+  /** @throws if another cluster answers by now. What it lacks is no reason to remove a copy */
+  async confirm(record: SourceRecord, signal: AbortSignal): Promise<void> {
+    if (!isOf(record, await this.#ask(signal)))
+      throw new Error(`the cluster ID or the founding ID of datacenter '${this.#from}' has changed`)
+  }
+
+  /** @throws {BadRequestError} if there is nothing to decide */
+  decide(decision: MirrorDecision, options: AbortOptions): Promise<void> {
+    return this.#changing.run(async () => {
+      if (this.#record === undefined || this.#orphaned === 0)
+        throw new BadRequestError(`the mirror of datacenter '${this.#from}' has no orphaned copies to ${decision}`)
+      const record = { ...this.#record, decision }
+      await this.#parts.record.write(record, options)
+      this.#record = record
+    })
+  }
+
+  /** Called after a comparison. */
+  countAgain(): void {
+    this.#mustCount = true
+  }
+
+  /**
+   * Keeps the number of orphaned copies up to date until the signal aborts. Never rejects.
+   *
+   * @param isSettled - false during a comparison, which takes over the copies whose pins the source has
+   */
+  async keepCounting(isSettled: () => boolean, signal: AbortSignal): Promise<void> {
+    const { ours, record: store, logger } = this.#parts
+    const unfollow = ours.follow(() => {
+      this.#mustCount ||= this.#orphaned > 0
+    })
+    for (let tookMs = 0; await pause(COUNT_INTERVAL_MS + COUNT_PAUSE_FACTOR * tookMs, signal, { ref: false }); ) {
+      const beganMs = performance.now()
+      try {
+        if (this.#mustCount && isSettled()) {
+          this.#mustCount = false
+          // The source may be down, and the alert must not depend on it.
+          await this.#changing.run(async () => {
+            this.#record ??= await store.read({ signal })
+          })
+          await this.#count(signal)
+        }
+        tookMs = performance.now() - beganMs
+      } catch (error) {
+        this.#mustCount = true
+        logger.debug({ from: this.#from, reason: errorMessage(error) }, 'cannot count the orphaned copies')
+      }
+    }
+    unfollow()
+  }
+
+  async #count(signal: AbortSignal): Promise<void> {
+    const mark = this.#record?.mark
+    if (mark === undefined) return
+    let count = 0
+    for await (const copy of this.#copies(signal))
+      if (copy.metadata[MIRRORED_CLUSTER] !== mark && isSelected(copy, this.#rules)) count++
+    // Copies may have changed behind the position of the list, before there was a reason to watch them.
+    this.#mustCount ||= this.#orphaned === 0 && count > 0
+    this.#orphaned = count
+  }
+
+  async *#copies(signal: AbortSignal): AsyncGenerator<Pin> {
+    for await (const pin of this.#parts.ours.list({ signal })) if (pin.metadata[MIRRORED_FROM] === this.#from) yield pin
+  }
+
+  async #ask(signal: AbortSignal): Promise<ClusterIdentity> {
+    const { theirs } = this.#parts
+    try {
+      return await theirs.identity({ signal })
+    } catch (error) {
+      if (errorCode(error) !== 'route-not-found') throw error
+    }
+    // Releases up to 0.12.2 have no founding ID.
+    const { clusterId } = await theirs.agent({ signal })
+    if (clusterId === '') throw new Error(`datacenter '${this.#from}' has no cluster yet`)
+    return { clusterId }
+  }
+}

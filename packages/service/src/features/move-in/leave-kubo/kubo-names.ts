@@ -1,0 +1,77 @@
+/**
+ * Hands the names of Kubo to the cluster. The peer is stopped when it switches, and only a running one can commit a name. So the command writes them
+ * to `kubo-names.json`, and the daemon adds them and deletes the file. Adding a name again changes nothing.
+ */
+
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { Backoff, errorCode, errorMessage, type Logger } from '@quorate/base'
+import { replaceFile } from '@quorate/base/disk'
+import { ApiError } from '@quorate/client/api'
+import type { OwnNames } from '@quorate/ports'
+import { decodeCheckedJson, encodeCheckedJson } from '@quorate/raft'
+import * as z from 'zod'
+
+/** As in Kubo. A record does not tell how long it was valid when it was signed. */
+const LIFETIME_MS = 48 * 3_600_000
+
+const kuboName = z.object({
+  label: z.string(),
+  id: z.string(),
+  key: z.base64(),
+  /** The highest that is known, in decimal. */
+  sequence: z.string(),
+  published: z.object({ value: z.string(), ttlMs: z.number() }).optional()
+})
+
+export type KuboName = z.infer<typeof kuboName>
+
+type Names = Pick<OwnNames, 'restore' | 'get' | 'publish'>
+
+const fileIn = (folder: string): string => join(folder, 'kubo-names.json')
+
+export const saveKuboNames = (folder: string, names: readonly KuboName[]): Promise<void> =>
+  names.length === 0
+    ? rm(fileIn(folder), { force: true })
+    : replaceFile(fileIn(folder), encodeCheckedJson(names), { mode: 0o600 })
+
+/** Tries until the cluster has the names, or the signal aborts. */
+export async function addKuboNames(folder: string, names: Names, log: Logger, signal: AbortSignal): Promise<void> {
+  const backoff = new Backoff(1000, 5 * 60_000)
+  do {
+    try {
+      const failures: string[] = []
+      for (const name of z.array(kuboName).parse(decodeCheckedJson(await readFile(fileIn(folder))))) {
+        await add(name, names, signal).then(
+          (label) => log.info({ label, kubo: name.label }, 'the cluster has a name of Kubo'),
+          (error: unknown) => failures.push(`${JSON.stringify(name.label)}: ${errorMessage(error)}`)
+        )
+      }
+      if (failures.length === 0) return await rm(fileIn(folder))
+      throw new Error(failures.join('; '))
+    } catch (error) {
+      if (errorCode(error) === 'ENOENT' || signal.aborted) return
+      log.warn({ error: errorMessage(error) }, `cannot add the names of ${fileIn(folder)}, will try again`)
+    }
+  } while (await backoff.wait(signal))
+}
+
+/** @returns its label in the cluster */
+async function add({ label, id, key, sequence, published }: KuboName, names: Names, signal: AbortSignal) {
+  const saved = {
+    key: Buffer.from(key, 'base64'),
+    sequence: BigInt(sequence),
+    published: published && { ...published, lifetimeMs: LIFETIME_MS }
+  }
+  await names.restore({ ...saved, label }, { signal }).catch((error: unknown) => {
+    if (!(error instanceof ApiError) || !['name-exists', 'bad-request'].includes(error.code)) throw error
+    // Another key has the label, or Kubo allows a label that the cluster does not.
+    const plain = label.replace(/^\W|[^\w.-]/g, '_').slice(0, 24)
+    return names.restore({ ...saved, label: `${plain}-${id.slice(-8)}` }, { signal })
+  })
+  const name = await names.get(id, { signal })
+  // The key came earlier, without a value.
+  if (published !== undefined && name.published === undefined)
+    await names.publish(id, published.value, { ttlMs: published.ttlMs, signal })
+  return name.label
+}

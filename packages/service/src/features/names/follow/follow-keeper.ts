@@ -1,0 +1,140 @@
+/** The worker `follows`: on the leader, it keeps the pins that follow a name up to date. All progress is in the state, so the next leader continues. */
+
+import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import type { Verdict } from '@quorate/client'
+import type { CidString } from '@quorate/client/api'
+import { clusterClock, ownerIn } from '@quorate/ports'
+import type { FollowSeries, LocalFollows } from './local-follows.ts'
+
+const TICK_MS = 1000
+/** A name is looked up again when its TTL ends, within these limits. After a failure the pause doubles from the first to the second. */
+const SHORTEST_PAUSE_MS = 5_000
+const LONGEST_PAUSE_MS = 5 * 60_000
+/** A successor that has no copies by then is reported. */
+const PATIENCE_MS = 60_000
+/** For the operators, and again for all owners together. */
+const MAX_RUNNING = 16
+const MAX_RUNNING_OF_OWNER = 2
+
+export interface FollowKeeperComponents {
+  readonly follows: LocalFollows
+  readonly isLeader: () => boolean
+  /** Whether a pin has its minimum number of copies. */
+  readonly copiesOf: (cid: CidString, options: AbortOptions, owner: string | undefined) => Promise<Verdict>
+  /** Unpins what no series needs any more. */
+  readonly tidy: (options: AbortOptions) => Promise<void>
+}
+
+/** What this leader remembers of a follow. Times are those of `Date.now`. */
+interface Schedule {
+  lookUpAtMs: number
+  checkAtMs: number
+  readonly backoff: Backoff
+  lookUpError: string
+}
+
+export class FollowKeeper extends LoopWorker {
+  readonly #parts: FollowKeeperComponents
+  /** By the ID of the follow. The empty ID is that of `tidy`. */
+  readonly #running = new Set<string>()
+  #schedules = new Map<string, Schedule>()
+
+  constructor(components: FollowKeeperComponents) {
+    super('follows')
+    this.#parts = components
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    while (await pause(TICK_MS, signal, { ref: false })) this.#tick()
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
+    if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
+    // An owner sees the errors of its follows in their list. They are no fault of the cluster.
+    const all = this.#parts.follows.all().filter(({ id }) => ownerIn(id) === undefined)
+    const failing = all.filter(({ follow }) => follow.error !== '')
+    const waiting = all.filter(({ pending }) => pending.length > 0).length
+    const detail = `${all.length} followed, ${waiting} waiting for copies, ${failing.length} failing`
+    const first = failing[0]?.follow
+    if (first === undefined) return { ...status, state: waiting > 0 ? 'working' : 'idle', detail }
+    const lastError = { message: `${first.path}: ${first.error}`, atMs: status.lastError?.atMs ?? Date.now() }
+    return { ...status, state: 'failing', detail, lastError }
+  }
+
+  #tick(): void {
+    if (!this.#parts.isLeader()) {
+      this.#schedules.clear()
+      return
+    }
+    this.#run('', (call) => this.#parts.tidy(call))
+    const fresh = (): Schedule => ({
+      lookUpAtMs: 0,
+      checkAtMs: 0,
+      backoff: new Backoff(SHORTEST_PAUSE_MS, LONGEST_PAUSE_MS),
+      lookUpError: ''
+    })
+    const all = this.#parts.follows
+      .all()
+      .map((series) => ({ series, schedule: this.#schedules.get(series.id) ?? fresh() }))
+    this.#schedules = new Map(all.map(({ series, schedule }) => [series.id, schedule]))
+    const dueAtMs = ({ series, schedule }: (typeof all)[number]): number =>
+      series.pending.length > 0 ? Math.min(schedule.checkAtMs, schedule.lookUpAtMs) : schedule.lookUpAtMs
+    // The longest overdue comes first, so that slow names cannot starve the others.
+    for (const { series, schedule } of all
+      .filter((one) => dueAtMs(one) <= Date.now())
+      .sort((a, b) => dueAtMs(a) - dueAtMs(b)))
+      if (this.#hasRoom(ownerIn(series.id))) this.#run(series.id, (call) => this.#check(series, schedule, call))
+  }
+
+  #hasRoom(owner: string | undefined): boolean {
+    const alike = [...this.#running].map(ownerIn).filter((other) => (other === undefined) === (owner === undefined))
+    const isOwnerBusy = owner !== undefined && alike.filter((other) => other === owner).length >= MAX_RUNNING_OF_OWNER
+    return alike.length < MAX_RUNNING && !isOwnerBusy
+  }
+
+  #run(id: string, work: (call: AbortOptions) => Promise<void>): void {
+    if (this.#running.has(id)) return
+    this.#running.add(id)
+    this.tasks.run(async (signal) => {
+      await work({ signal }).catch((error: unknown) => this.activity.noteError(error))
+      this.#running.delete(id)
+    })
+  }
+
+  async #check(series: FollowSeries, schedule: Schedule, call: AbortOptions): Promise<void> {
+    if (schedule.lookUpAtMs <= Date.now()) await this.#lookUp(series, schedule, call)
+    const problem = (await this.#awaitSuccessor(series.id, schedule, call).catch(errorMessage)) || schedule.lookUpError
+    if (call.signal?.aborted === true || !this.#parts.isLeader()) return
+    if (problem === '') this.activity.finish()
+    else if (ownerIn(series.id) === undefined) this.activity.noteError(`${series.follow.path}: ${problem}`)
+    await this.#parts.follows.report(series.id, problem, call)
+  }
+
+  async #lookUp(series: FollowSeries, schedule: Schedule, call: AbortOptions): Promise<void> {
+    let pauseMs: number
+    try {
+      pauseMs = await this.#parts.follows.update(series, call)
+      schedule.lookUpError = ''
+      schedule.backoff.reset()
+    } catch (error) {
+      schedule.lookUpError = errorMessage(error)
+      pauseMs = schedule.backoff.next()
+    }
+    schedule.lookUpAtMs = Date.now() + Math.min(Math.max(pauseMs, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
+  }
+
+  /** @returns the problem of the successor; empty if there is none */
+  async #awaitSuccessor(id: string, schedule: Schedule, call: AbortOptions): Promise<string> {
+    const next = this.#parts.follows.get(id)?.pending[0]
+    if (next === undefined) return ''
+    const waitedMs = clusterClock.now() - next.atMs
+    schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, PATIENCE_MS)
+    const verdict = await this.#parts.copiesOf(next.cid, call, ownerIn(id))
+    if (verdict.type === 'reached') await this.#parts.follows.promote(id, next.cid, call)
+    if (verdict.type === 'failed') return `the successor is unavailable: ${verdict.reason}`
+    return verdict.type === 'waiting' && waitedMs > PATIENCE_MS
+      ? `the successor ${next.cid} does not have its copies yet`
+      : ''
+  }
+}

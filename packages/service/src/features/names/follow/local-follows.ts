@@ -1,0 +1,299 @@
+/** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-keeper.ts` takes on the leader. */
+
+import { type AbortOptions, Deadline, Lock } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type Follow,
+  formatContentPath,
+  type Pin,
+  type PinOptions,
+  parseContentPath,
+  parsePeerId,
+  readPinOptions,
+  writePinOptions
+} from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { type ChangeOptions, clusterClock, type Follows, type Names, ownerIn } from '@quorate/ports'
+import type { FollowState, Series } from '../../../state/series.ts'
+import { lackOfRoom } from '../../../state/stored-name.ts'
+import {
+  checkLasting,
+  checkSeriesOptions,
+  emptySeries,
+  replaced,
+  type SeriesChange,
+  type SeriesWriter
+} from '../versions/series-writer.ts'
+
+/** Of the operators. Owners have room of their own. */
+const MAX_FOLLOWS = 1000
+export const MAX_OWNER_FOLLOWS = { each: 20, all: 1000 } as const
+const MAX_PATH_CHARACTERS = 1024
+const MAX_OPTIONS_CHARACTERS = 8192
+const MAX_ERROR_CHARACTERS = 500
+/** Twice the longest chain of names. */
+const MAX_SEQUENCES = 64
+/** For the name, and the blocks on the way to the end of the path. */
+const LOOKUP_MS = 90_000
+
+/** How much of its successor was measured to be in `replaces` too. That CID may no longer be the current one of the follow. */
+interface Shared {
+  readonly replaces: CidString | undefined
+  readonly sharedBytes: number
+}
+
+export type FollowSeries = Series & { readonly follow: FollowState }
+
+export const isFollowing = (series: Series | undefined): series is FollowSeries =>
+  series?.follow !== undefined && series.versions.length > 0
+
+/** Why the follow with this ID cannot begin; undefined if it can. */
+export function refusalOfFollow(all: ReadonlyMap<string, Series>, id: string): string | undefined {
+  if (isFollowing(all.get(id))) return undefined
+  const ids = [...all.values()].filter(isFollowing).map((series) => series.id)
+  const owner = ownerIn(id)
+  if (owner !== undefined) return lackOfRoom(ids, owner, MAX_OWNER_FOLLOWS, 'follows')
+  const isFull = ids.filter((other) => ownerIn(other) === undefined).length >= MAX_FOLLOWS
+  return isFull ? `the cluster follows ${MAX_FOLLOWS} paths, which is its limit` : undefined
+}
+
+/** `<owner>/ipns/…` without the owner. */
+const pathIn = (which: string): string => which.slice(ownerIn(which)?.length ?? 0)
+
+/** What a path leads to. */
+interface Target {
+  readonly cid: CidString
+  readonly sequences: ReadonlyMap<string, bigint>
+  readonly ttlMs: number
+}
+
+export interface LocalFollowsComponents {
+  readonly writer: SeriesWriter
+  readonly names: Pick<Names, 'resolve'>
+  readonly connector: Pick<IpfsConnector, 'resolve'>
+  /** @throws if the operators have denied the block */
+  readonly refuseDenied?: (cid: CidString) => void
+  /** Fetches content for an owner, and calls `claim` with its size. */
+  readonly measure: (
+    owner: string,
+    cid: CidString,
+    options: PinOptions,
+    claim: (bytes: number, sharedBytes: number) => Promise<void>,
+    call: AbortOptions & { readonly replaces?: CidString | undefined }
+  ) => Promise<void>
+}
+
+export class LocalFollows implements Follows {
+  readonly #parts: LocalFollowsComponents
+  /** The follows of owners begin one at a time, so that parallel requests cannot pass the limit. */
+  readonly #beginning = new Lock()
+
+  constructor(components: LocalFollowsComponents) {
+    this.#parts = components
+  }
+
+  all(): FollowSeries[] {
+    return [...this.#parts.writer.state.series().values()].filter(isFollowing)
+  }
+
+  get(id: string): FollowSeries | undefined {
+    const series = this.#parts.writer.state.series().get(id)
+    return isFollowing(series) ? series : undefined
+  }
+
+  async list(call: AbortOptions = {}): Promise<readonly Follow[]> {
+    await this.#parts.writer.refresh(call)
+    return this.all()
+      .map(({ id, follow: { path, error }, versions: [current], pending: [next] }) => ({
+        path: (ownerIn(id) ?? '') + path,
+        cid: current!.cid,
+        sinceMs: current!.atMs,
+        next: next?.cid,
+        error
+      }))
+      .sort((a, b) => (a.path < b.path ? -1 : 1))
+  }
+
+  async add(which: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+    const { writer } = this.#parts
+    const [id, owner, path] = [followIdOf(which), ownerIn(which), pathIn(which)]
+    checkSeriesOptions(pinOptions)
+    const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
+    if (options.length > MAX_OPTIONS_CHARACTERS)
+      throw new BadRequestError(
+        `the options of a follow have ${options.length} characters, at most ${MAX_OPTIONS_CHARACTERS} are allowed`
+      )
+    const checkRoom = (): void => {
+      const refusal = refusalOfFollow(writer.state.series(), id)
+      if (refusal !== undefined) throw new BadRequestError(`cannot follow ${path}: ${refusal}`)
+    }
+    checkRoom()
+    const target = await this.#lookUp(path, call)
+    let cid = target.cid
+    const replaces = this.get(id)?.versions[0]?.cid
+    const begin = async (bytes?: number, shared?: Shared): Promise<SeriesChange> => {
+      const known = this.get(id)
+      const before = writer.state.series().get(id) ?? emptySeries(id, 1)
+      checkRoom()
+      const follow = { sequences: [], error: '', ...known?.follow, path, options }
+      const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow', owner)
+      cid = known?.versions[0]?.cid ?? target.cid
+      if (known !== undefined)
+        return (await this.#towards({ ...known, follow }, target, bytes, shared)) ?? { series: { ...known, follow } }
+      const versions = [{ number: 1, cid, atMs: clusterClock.now(), by: '' }]
+      return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin, bytes }
+    }
+    if (owner === undefined) await writer.change(begin, call)
+    else {
+      const claim = (bytes: number, sharedBytes: number) =>
+        this.#beginning.run(() => writer.change(() => begin(bytes, { replaces, sharedBytes }), call))
+      await this.#parts.measure(owner, target.cid, pinOptions, claim, { ...call, replaces })
+    }
+    return await writer.pinOf(cid, owner)
+  }
+
+  async end(which: string, call: ChangeOptions = {}): Promise<void> {
+    const id = followIdOf(which)
+    let wasFound = false
+    await this.#parts.writer.change(() => {
+      const series = this.get(id)
+      wasFound ||= series !== undefined
+      return series && { series: replaced({ ...series, versions: [] }, { pending: [] }) }
+    }, call)
+    if (!wasFound) throw new ApiError('pin-not-found', `no pin follows ${pathIn(which)}. See quorate-ctl pin follows`)
+  }
+
+  /** Looks the path up, and pins what it leads to as the successor. @returns how long the answer is valid, in ms */
+  async update({ id, follow, versions, pending }: FollowSeries, call: AbortOptions): Promise<number> {
+    const target = await this.#lookUp(follow.path, call)
+    const replaces = versions[0]?.cid
+    const change = (bytes?: number, sharedBytes = 0) =>
+      this.#change(id, (series) => this.#towards(series, target, bytes, { replaces, sharedBytes }), call)
+    const owner = ownerIn(id)
+    // An older record is refused before its content is fetched.
+    withSequences(follow, target)
+    if (owner === undefined || [...versions, ...pending].some(({ cid }) => cid === target.cid)) await change()
+    else await this.#parts.measure(owner, target.cid, optionsOf(follow), change, { ...call, replaces })
+    return target.ttlMs
+  }
+
+  /** Makes the successor the current pin. The caller has seen its copies. */
+  async promote(id: string, cid: CidString, call: AbortOptions): Promise<void> {
+    await this.#change(
+      id,
+      async (series) => {
+        if (series.pending[0]?.cid !== cid) return undefined
+        checkLasting(await this.#parts.writer.pinOf(cid, ownerIn(id)), optionsOf(series.follow))
+        return {
+          series: replaced(series, { versions: [{ number: 1, cid, atMs: clusterClock.now(), by: '' }], pending: [] })
+        }
+      },
+      call
+    )
+  }
+
+  /** Stores why the pin may be out of date, so that every peer can list it. */
+  async report(id: string, problem: string, call: AbortOptions): Promise<void> {
+    const error = problem.slice(0, MAX_ERROR_CHARACTERS).toWellFormed()
+    if (this.get(id)?.follow.error === error) return
+    await this.#change(id, async (series) => ({ series: { ...series, follow: { ...series.follow, error } } }), call)
+  }
+
+  /** Does nothing if the follow has ended. */
+  async #change(
+    id: string,
+    change: (series: FollowSeries) => Promise<SeriesChange | undefined>,
+    call: AbortOptions
+  ): Promise<void> {
+    const attempt = () => {
+      const series = this.get(id)
+      return series && change(series)
+    }
+    await this.#parts.writer.change(attempt, { ...call, by: 'follow' })
+  }
+
+  /** @returns undefined if the series knows the target already */
+  async #towards(
+    before: FollowSeries,
+    target: Target,
+    bytes: number | undefined,
+    shared?: Shared
+  ): Promise<SeriesChange | undefined> {
+    const { cid } = target
+    const series = { ...before, follow: withSequences(before.follow, target) }
+    if (cid === (series.pending[0] ?? series.versions[0])?.cid)
+      return series.follow === before.follow ? undefined : { series }
+    if (cid === series.versions[0]?.cid) return { series: replaced(series, { pending: [] }) }
+    const owner = ownerIn(series.id)
+    // The follow has changed during the lookup. The next one measures the content.
+    if (owner !== undefined && bytes === undefined) return undefined
+    const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
+    return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
+  }
+
+  /** Kubo could resolve the name too, but does not tell the sequence numbers. */
+  async #lookUp(path: string, call: AbortOptions): Promise<Target> {
+    using deadline = new Deadline(
+      LOOKUP_MS,
+      call.signal,
+      () => new ApiError('ipfs-timeout', `cannot resolve ${path} within ${LOOKUP_MS / 1000} s`)
+    )
+    const { signal } = deadline
+    const below = parseContentPath(path)
+    const {
+      root,
+      ttlMs,
+      sequences = new Map(),
+      ...found
+    } = await this.#parts.names.resolve(below.root, { signal, isFresh: true })
+    const segments = [...found.segments, ...below.segments]
+    const whole = formatContentPath({ namespace: 'ipfs', root, segments })
+    const cid = segments.length === 0 ? root : await this.#parts.connector.resolve(whole, { signal })
+    this.#parts.refuseDenied?.(cid)
+    return { cid, sequences, ttlMs }
+  }
+}
+
+const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))
+
+/** The same for all spellings of a name. @throws {BadRequestError} */
+export function followIdOf(which: string): string {
+  const path = pathIn(which)
+  if (path.length > MAX_PATH_CHARACTERS)
+    throw new BadRequestError(
+      `a followed path has ${path.length} characters, at most ${MAX_PATH_CHARACTERS} are allowed`
+    )
+  const parts = parseContentPath(path)
+  try {
+    const root = parts.root.includes('.') ? parts.root.replace(/\.$/, '').toLowerCase() : parsePeerId(parts.root)
+    return [ownerIn(which) ?? '', 'ipns', root, ...parts.segments].join('/')
+  } catch (cause) {
+    throw new BadRequestError(`${JSON.stringify(parts.root)} is neither an IPNS key, such as k51…, nor a domain`, {
+      cause
+    })
+  }
+}
+
+/**
+ * @returns `follow` itself if it knows the sequence numbers of the target
+ * @throws {ApiError} if a record is older than one that was seen, also by an earlier leader
+ */
+function withSequences(follow: FollowState, { sequences }: Target): FollowState {
+  const seen = new Map(follow.sequences)
+  let isNew = false
+  for (const [key, sequence] of sequences) {
+    const highest = BigInt(seen.get(key) ?? -1)
+    if (sequence < highest)
+      throw new ApiError(
+        'content-not-found',
+        `the record of ${key} has the sequence number ${sequence}, and ${highest} was seen before`
+      )
+    isNew ||= sequence > highest
+    seen.delete(key)
+    seen.set(key, String(sequence))
+  }
+  return isNew ? { ...follow, sequences: [...seen].slice(-MAX_SEQUENCES) } : follow
+}

@@ -1,0 +1,62 @@
+/** Brings the signed records of the cluster's names to a client, in the stream of `follow-stream.ts`. The keys and labels stay on the server. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { PeerIdString } from '@quorate/client/api'
+import type { StoredName, StoredNames, StoredPublication } from '../../../state/stored-name.ts'
+import type { FollowedNames } from '../calls.ts'
+
+/** Each has up to 10 KiB. */
+const RECORDS_PER_ROW = 32
+/** The stream may be changing to another server. The change is committed, so it is answered in any case. */
+const ARRIVAL_MS = 3_000
+const ARRIVAL_PAUSE_MS = 5
+
+/** The server's side, for one stream. */
+export class NameSender {
+  readonly #told = new Map<PeerIdString, StoredName>()
+  #complete: StoredNames | undefined
+
+  hasNews(names: StoredNames): boolean {
+    return names !== this.#complete
+  }
+
+  /** For the next row. */
+  take(names: StoredNames): FollowedNames {
+    for (const id of this.#told.keys()) if (!names.has(id)) this.#told.delete(id)
+    const news = [...names.values()].filter((name) => this.#told.get(name.id) !== name)
+    if (news.length <= RECORDS_PER_ROW) this.#complete = names
+    const changed = news.slice(0, RECORDS_PER_ROW).map((name) => {
+      this.#told.set(name.id, name)
+      return { id: name.id, revision: name.revision, ...(name.published && { published: name.published }) }
+    })
+    return { ids: [...names.keys()], changed }
+  }
+}
+
+/** The client's side. It is only in memory. */
+export class NameReceiver {
+  readonly #names = new Map<PeerIdString, FollowedNames['changed'][number]>()
+
+  receive({ ids, changed }: FollowedNames): void {
+    // A copy, because the bytes are a part of a larger buffer.
+    for (const { published, ...name } of changed)
+      this.#names.set(name.id, {
+        ...name,
+        published: published && { ...published, record: new Uint8Array(published.record) }
+      })
+    const existing = new Set(ids)
+    for (const id of this.#names.keys()) if (!existing.has(id)) this.#names.delete(id)
+  }
+
+  published(id: PeerIdString): StoredPublication | undefined {
+    return this.#names.get(id)?.published
+  }
+
+  /** Waits for a change that this client has asked for. @param revision - undefined: the name was removed */
+  async arrival(id: PeerIdString, revision: number | undefined): Promise<void> {
+    const isHere = (): boolean =>
+      revision === undefined ? !this.#names.has(id) : (this.#names.get(id)?.revision ?? -1) >= revision
+    for (const endMs = performance.now() + ARRIVAL_MS; !isHere() && performance.now() < endMs; )
+      await delay(ARRIVAL_PAUSE_MS)
+  }
+}

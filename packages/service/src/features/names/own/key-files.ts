@@ -1,0 +1,118 @@
+/** Makes the keys of names, and reads and writes them in the formats of `ipfs key export`. No message here may contain a part of a key. */
+
+import { createPrivateKey } from 'node:crypto'
+import { generateKeyPair, privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import type { PrivateKey } from '@libp2p/interface'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { BadRequestError } from '@quorate/client/api'
+import type { CreateNameOptions, KeyFormat, KeyType } from '@quorate/ports'
+import type { StoredName } from '../../../state/stored-name.ts'
+
+export const MAX_KEY_FILE_BYTES = 16 * 1024
+const RSA_BITS = [2048, 3072, 4096]
+/** Kubo refuses the records of other RSA keys. */
+const RSA_MODULUS_BYTES = { min: 256, max: 1024 }
+
+export type NameKey = Pick<StoredName, 'id' | 'keyType' | 'key'>
+
+const describe = (key: PrivateKey): NameKey => ({
+  id: peerIdFromPrivateKey(key).toString(),
+  keyType: key.type.toLowerCase() as KeyType,
+  key: privateKeyToProtobuf(key)
+})
+
+export async function generateKey({ keyType = 'ed25519', bits }: CreateNameOptions): Promise<NameKey> {
+  if (keyType === 'ed25519') {
+    if (bits !== undefined) throw new BadRequestError(`only an RSA key has a size, and this one should have ${bits}`)
+    return describe(await generateKeyPair('Ed25519'))
+  }
+  if (bits !== undefined && !RSA_BITS.includes(bits))
+    throw new BadRequestError(`an RSA key can have ${RSA_BITS.join(', ')} bits, not ${bits}`)
+  return describe(await generateKeyPair('RSA', bits ?? 2048))
+}
+
+const unreadable = (reason: string): Error => new BadRequestError(`cannot import the key: ${reason}`)
+
+/** @throws {BadRequestError} */
+export function checkKeyFileSize({ length }: Uint8Array): void {
+  if (length === 0) throw unreadable('the file is empty')
+  if (length > MAX_KEY_FILE_BYTES)
+    throw unreadable(`the file has ${length} bytes, and a key has at most ${MAX_KEY_FILE_BYTES}`)
+}
+
+// The cause is dropped, because a parser may quote its input.
+const noKey = (): Error =>
+  unreadable('it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext')
+
+/** Undefined for a key of another type. */
+function parseKeyFile(file: Uint8Array): PrivateKey | undefined {
+  checkKeyFileSize(file)
+  // Without its zero bytes, PEM in UTF-16 is ASCII too.
+  const text = Buffer.from(file).toString('latin1').replaceAll('\0', '')
+  if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text))
+    throw unreadable('it is encrypted. Decrypt it first: openssl pkey -in FILE')
+  try {
+    const start = text.indexOf('-----BEGIN ')
+    return start < 0 ? privateKeyFromProtobuf(file) : fromPem(text.slice(start).replace(/\r\n?/g, '\n'))
+  } catch {
+    throw noKey()
+  }
+}
+
+/** For the keys of owners, because signing blocks the thread. It signs nothing itself. @throws {BadRequestError} */
+export function checkCheapKey(file: Uint8Array): void {
+  const key = parseKeyFile(file)
+  if (key?.type !== 'RSA') return
+  const { n, d, p, q, dp, dq, qi, e } = key.jwk
+  const fit = (bytes: number, ...parts: (string | undefined)[]): boolean =>
+    parts.every((part = '') => Buffer.from(part, 'base64url').length <= bytes)
+  // A number may have a leading zero.
+  if (!fit(513, n, d) || !fit(257, p, q, dp, dq, qi) || !fit(8, e))
+    throw unreadable('the RSA key of an owner may have at most 4096 bits')
+}
+
+/** @throws {BadRequestError} unless the file has a private key whose signatures Kubo accepts */
+export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
+  const key = parseKeyFile(file)
+  let isWhole = false
+  try {
+    const probe = Buffer.from('probe')
+    isWhole = key !== undefined && (await key.publicKey.verify(probe, await key.sign(probe)))
+  } catch {
+    // Newer releases of Node.js refuse to sign with a key whose parts do not match.
+  }
+  // The library signs with ECDSA in another encoding than Kubo verifies.
+  if (key === undefined || key.type === 'ECDSA')
+    throw unreadable('its type is not supported. These are: Ed25519, RSA, and secp256k1 as a protobuf')
+  if (!isWhole) throw unreadable('it is damaged: its public part does not match its private part')
+  if (key.type === 'RSA') {
+    const bytes = Buffer.from(key.jwk.n ?? '', 'base64url').length
+    if (bytes < RSA_MODULUS_BYTES.min || bytes > RSA_MODULUS_BYTES.max)
+      throw unreadable(`an RSA key needs 2048 to 8192 bits, and this one has ${8 * bytes}`)
+  }
+  return describe(key)
+}
+
+/** Undefined for a key of another type. */
+function fromPem(text: string): PrivateKey | undefined {
+  const key = createPrivateKey(text)
+  if (key.asymmetricKeyType === 'rsa') return privateKeyFromRaw(key.export({ type: 'pkcs1', format: 'der' }))
+  if (key.asymmetricKeyType !== 'ed25519') return undefined
+  const { d = '', x = '' } = key.export({ format: 'jwk' })
+  return privateKeyFromRaw(new Uint8Array([...Buffer.from(d, 'base64url'), ...Buffer.from(x, 'base64url')]))
+}
+
+/** @throws {BadRequestError} if the format cannot hold a key of this type */
+export function writeKeyFile({ key: stored }: NameKey, format: KeyFormat): Uint8Array {
+  if (format === 'libp2p-protobuf-cleartext') return stored.slice()
+  const key = privateKeyFromProtobuf(stored)
+  if (key.type !== 'RSA' && key.type !== 'Ed25519')
+    throw new BadRequestError(`a key of the type ${key.type} can be exported only as libp2p-protobuf-cleartext`)
+  const raw = Buffer.from(key.raw)
+  const [d, x] = [raw.toString('base64url', 0, 32), raw.toString('base64url', 32, 64)]
+  const object =
+    key.type === 'RSA'
+      ? createPrivateKey({ key: raw, type: 'pkcs1', format: 'der' })
+      : createPrivateKey({ key: { kty: 'OKP', crv: 'Ed25519', d, x }, format: 'jwk' })
+  return Buffer.from(object.export({ type: 'pkcs8', format: 'pem' }))
+}

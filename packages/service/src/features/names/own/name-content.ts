@@ -1,0 +1,250 @@
+/**
+ * Tells for each name of the cluster whether the cluster keeps the content to which it leads, and what to do if not. `GET /names` returns the result, and
+ * `name ls`, `doctor` and the web page show it.
+ *
+ * Content is kept if its root is pinned, in either version of the CID, or lies inside of a pinned DAG. No index tells the latter, so the pinned DAGs are
+ * searched for a short time.
+ */
+
+import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
+import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import type { BackupApi, ListedName, Members, OwnerClaims, PinsetReader, TrashApi, VersionStore } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
+
+const NAMES_AT_ONCE = 16
+/** For all names together. `doctor` waits six seconds for the list. */
+const CHECK_MS = 4_000
+/** For the lookup of a name that is not the cluster's, and for the search in the pinned DAGs. */
+const STEP_MS = 1_500
+const MAX_SEARCHED_BLOCKS = 10_000
+const BLOCKS_AT_ONCE = 64
+const REMEMBERED_OWNERS = 256
+
+const kept: NameContent = { state: 'kept', reason: '', advice: '' }
+const unknown = (reason: string, advice = ''): NameContent => ({ state: 'unknown', reason, advice })
+const notKept = (reason: string, advice: string): NameContent => ({ state: 'not-kept', reason, advice })
+
+export interface NameContentComponents {
+  readonly members: Members
+  readonly pins: Pick<PinsetReader, 'get' | 'list'>
+  readonly trash: Pick<TrashApi, 'list'>
+  readonly versions: Pick<VersionStore, 'list'>
+  readonly connector: Pick<IpfsConnector, 'resolve'>
+  /** Reads blocks from the members, and from nobody else. */
+  readonly blocks: BackupApi['blocks']
+  readonly survey: (call: AbortOptions) => Pick<CopySurvey, 'gapOf'>
+}
+
+/** A name whose root has no pin that keeps all of it. */
+interface Unpinned {
+  readonly name: ListedName
+  readonly root: CID
+  readonly isDirect: boolean
+}
+
+export class NameContents {
+  readonly #parts: NameContentComponents
+  /** Callers share a check, so that many of them cannot flood the members. */
+  #running: { readonly key: string; readonly result: Promise<ReadonlyMap<string, NameContent>> } | undefined
+  readonly #ofOwners = new BoundedMap<string, NameContents>(REMEMBERED_OWNERS)
+
+  constructor(components: NameContentComponents) {
+    this.#parts = components
+  }
+
+  /** A check that knows only the pins and the trash of an owner. It does not wait for the checks of others. */
+  ofOwner(owner: string, claims: OwnerClaims): NameContents {
+    const contents =
+      this.#ofOwners.get(owner) ??
+      new NameContents({
+        ...this.#parts,
+        pins: {
+          get: (cid) => claims.get(owner, cid).then((owned) => (owned?.state === 'pinned' ? owned.pin : undefined)),
+          async *list(call) {
+            for await (const page of claims.pages(owner, call))
+              for (const { pin, state } of page) if (state === 'pinned') yield pin
+          }
+        },
+        trash: { list: (selection, call) => claims.trashed(owner, selection, call) }
+      })
+    this.#ofOwners.set(owner, contents)
+    return contents
+  }
+
+  /** Adds `content` to each name that has a value. */
+  async describe(names: readonly ListedName[], call: AbortOptions): Promise<readonly ListedName[]> {
+    const key = names.map(({ id, revision }) => `${id} ${revision}`).join()
+    while (this.#running !== undefined && this.#running.key !== key) await this.#running.result
+    call.signal?.throwIfAborted()
+    this.#running ??= { key, result: this.#check(names).finally(() => (this.#running = undefined)) }
+    const contents = await this.#running.result
+    return names.map((name) => (contents.has(name.id) ? { ...name, content: contents.get(name.id) } : name))
+  }
+
+  /** @returns the results by the IDs of the names */
+  async #check(names: readonly ListedName[]): Promise<ReadonlyMap<string, NameContent>> {
+    const signal = AbortSignal.timeout(CHECK_MS)
+    const survey = this.#parts.survey({ signal })
+    const contents = new Map<string, NameContent>()
+    const unpinned: Unpinned[] = []
+    const open = names.filter(({ published }) => published !== undefined)
+    const failed = (error: unknown): NameContent => unknown(`cannot check its content: ${errorMessage(error)}`)
+    await each(open, NAMES_AT_ONCE, async (name) => {
+      const found = await this.#judge(name, names, survey, signal).catch(failed)
+      if ('root' in found) unpinned.push(found)
+      else contents.set(name.id, found)
+    })
+    if (unpinned.length === 0) return contents
+    const { places, isComplete } = await this.#search(unpinned.map(({ root }) => root))
+    // A member that is away may have the blocks that the search has missed.
+    const hasAskedAll = this.#parts.members.list().every(({ holdsPins, status }) => !holdsPins || status === 'alive')
+    for (const one of unpinned) {
+      const place = places.get(blockKey(one.root))
+      const judged =
+        typeof place === 'object'
+          ? ofPin(place, survey)
+          : this.#explain(one, hasAskedAll && (isComplete || place === 'nowhere'))
+      contents.set(one.name.id, await judged.catch(failed))
+    }
+    return contents
+  }
+
+  async #judge(
+    name: ListedName,
+    names: readonly ListedName[],
+    survey: Pick<CopySurvey, 'gapOf'>,
+    signal: AbortSignal
+  ): Promise<NameContent | Unpinned> {
+    const { pins, connector } = this.#parts
+    let path = parseContentPath(name.published!.value)
+    for (const seen = new Set([name]); path.namespace === 'ipns'; ) {
+      const key = path.root
+      const next = names.find((other) => other.name === key || other.id === key)
+      if (next === undefined) {
+        const limit = AbortSignal.any([signal, AbortSignal.timeout(STEP_MS)])
+        try {
+          path = parseContentPath(`/ipfs/${await connector.resolve(`/ipns/${key}`, { signal: limit })}`)
+        } catch (error) {
+          return unknown(`it leads to /ipns/${key}, which cannot be resolved: ${errorMessage(error)}`)
+        }
+      } else if (next.published === undefined || seen.has(next)) {
+        const reason = seen.has(next) ? 'and so in a circle' : 'which is not published'
+        return notKept(
+          `it leads to the name ${next.label}, ${reason}`,
+          `publish content: quorate-ctl name publish ${next.label} <CID>`
+        )
+      } else {
+        seen.add(next)
+        path = parseContentPath(next.published.value)
+      }
+    }
+    const root = parseCid(path.root)
+    const inline = inlineBytes(root)
+    if (inline !== undefined && linksOf(root, inline).length === 0) return kept
+    const found = (await Promise.all(spellingsOf(root).map((cid) => pins.get(cid)))).filter((pin) => pin !== undefined)
+    const whole = found.find(({ mode, type }) => mode === 'recursive' || type === 'meta-pin')
+    if (whole !== undefined) return await ofPin(whole, survey)
+    if (found[0] !== undefined && (await this.#isOneBlock(root, signal))) return await ofPin(found[0], survey)
+    return { name, root, isDirect: found.length > 0 }
+  }
+
+  async #isOneBlock(root: CID, signal: AbortSignal): Promise<boolean> {
+    if (root.code === RAW) return true
+    for await (const { bytes } of this.#parts.blocks([root], signal))
+      if (bytes !== undefined) return linksOf(root, bytes).length === 0
+    return false
+  }
+
+  /**
+   * Looks for blocks inside of the pinned DAGs. It reads folders, but not the chunks of files.
+   *
+   * @returns by `blockKey`, a pin that contains the block, or `nowhere` if no member has it; and whether all pins were searched
+   */
+  async #search(roots: readonly CID[]): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
+    const { pins, blocks } = this.#parts
+    const signal = AbortSignal.timeout(STEP_MS)
+    const places = new Map<string, Pin | 'nowhere'>()
+    const wanted = new Set(roots.map(blockKey))
+    /** The pin that each block to read belongs to. */
+    const open = new Map<CID, Pin>()
+    const seen = new Set<string>()
+    let isComplete = true
+    const meet = (cid: CID, pin: Pin, isRead: boolean): void => {
+      const key = blockKey(cid)
+      if (wanted.delete(key)) places.set(key, pin)
+      if (!isRead || cid.code === RAW || seen.has(key)) return
+      if (seen.size < MAX_SEARCHED_BLOCKS) open.set(cid, pin)
+      else isComplete = false
+      if (open.has(cid)) seen.add(key)
+    }
+    const readOpen = async (): Promise<void> => {
+      while (open.size > 0 && wanted.size > 0) {
+        for await (const { cid, bytes } of blocks([...open.keys().take(BLOCKS_AT_ONCE)], signal)) {
+          const pin = open.get(cid)!
+          open.delete(cid)
+          // A block that no member has keeps nothing below it.
+          for (const [link, isRead] of bytes === undefined ? [] : linksToSearch(cid, bytes)) meet(link, pin, isRead)
+        }
+      }
+    }
+    try {
+      for await (const { cid, bytes } of blocks(roots, signal))
+        if (bytes === undefined && wanted.delete(blockKey(cid))) places.set(blockKey(cid), 'nowhere')
+      for await (const pin of pins.list({ signal })) {
+        signal.throwIfAborted()
+        if (wanted.size === 0 || !isComplete) break
+        if (pin.mode === 'recursive' && pin.type !== 'meta-pin') meet(parseCid(pin.cid), pin, true)
+        if (open.size >= BLOCKS_AT_ONCE) await readOpen()
+      }
+      await readOpen()
+    } catch {
+      isComplete = false
+    }
+    return { places, isComplete }
+  }
+
+  /** @param isCertain - no pinned DAG contains the root */
+  async #explain({ name, root, isDirect }: Unpinned, isCertain: boolean): Promise<NameContent> {
+    const { trash, versions } = this.#parts
+    const call = { signal: AbortSignal.timeout(STEP_MS) }
+    const [removed] = (await Array.fromAsync(trash.list({ cids: spellingsOf(root) }, call)).catch(() => [])).flat()
+    const earlier = await versions.list(name.name, call).catch(() => undefined)
+    const remedies = [
+      removed === undefined || isDirect
+        ? `pin it: quorate-ctl pin add ${root}`
+        : `bring it back: quorate-ctl pin restore ${removed.pin.cid}`,
+      earlier?.versions.some(({ isCurrent }) => !isCurrent) === true
+        ? `switch to another version: quorate-ctl name rollback ${name.label}`
+        : `publish other content: quorate-ctl name publish ${name.label} <CID>`
+    ].join(', or ')
+    if (isDirect) return notKept(`only the first block of ${root} is pinned`, remedies)
+    if (removed !== undefined) return notKept(`the pin of ${removed.pin.cid} was removed`, remedies)
+    if (isCertain) return notKept(`${root} is not pinned`, remedies)
+    return unknown(
+      `${root} has no pin of its own, and was not found in the part of the pins that was searched`,
+      remedies
+    )
+  }
+}
+
+async function ofPin(pin: Pin, survey: Pick<CopySurvey, 'gapOf'>): Promise<NameContent> {
+  const gap = await survey.gapOf(pin)
+  if (gap === undefined) return kept
+  if (gap.status === 'pin_error') return notKept(gap.reason, `see what to do: quorate-ctl status ${pin.cid}`)
+  return gap.status === 'pinning' ? unknown(gap.next) : unknown(gap.reason)
+}
+
+/** A pin may have the CID in version 0 or 1. */
+function spellingsOf(cid: CID): CidString[] {
+  const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
+  return (hasVersion0 ? [cid.toV0(), cid.toV1()] : [cid]).map(String)
+}
+
+/** The links of a block, each with whether its own links matter. A link of dag-pb without a name leads to a chunk of a file. */
+function linksToSearch(cid: CID, bytes: Uint8Array): readonly (readonly [CID, boolean])[] {
+  if (cid.code !== DAG_PB) return linksOf(cid, bytes).map((link) => [link, true])
+  return decodeNamed(bytes).Links.map(({ Hash, Name }) => [Hash, Boolean(Name)])
+}

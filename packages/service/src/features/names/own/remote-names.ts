@@ -1,0 +1,113 @@
+/**
+ * The cluster's own names on a client, which asks a server for everything, and the server's answers. No call returns a key. One that is imported passes through
+ * the memory of the client, and is not kept. A call may be repeated at another server, so each is safe to repeat.
+ */
+
+import { errorCode } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import type { OwnName, OwnNames } from '@quorate/ports'
+import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import type { NameReceiver } from './followed-names.ts'
+import { checkKeyFileSize } from './key-files.ts'
+import { ownedId } from './labels.ts'
+import { NETWORK_LOOKUP_MS } from './network-record.ts'
+
+const methods = rpcMethods.names
+
+export interface RemoteNamesComponents {
+  readonly rpc: PeerRpc
+  readonly link: ServerLink
+  readonly received: Pick<NameReceiver, 'arrival'>
+}
+
+const refuseKeys = (): Promise<never> =>
+  Promise.reject(
+    new ApiError(
+      'forbidden',
+      'this peer is a client, and keys of names are not sent to clients. Ask a server, with --host'
+    )
+  )
+
+export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writeTimeoutMs: number): OwnNames {
+  const terms: Terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
+  const get: OwnNames['get'] = (which, options = {}) => link.call('read a name', methods.get, { which }, options, terms)
+  /** Waits until this client has received the changed name. */
+  const arrived = async (name: OwnName): Promise<OwnName> => {
+    await received.arrival(name.id, name.revision)
+    return name
+  }
+  return {
+    list: (options = {}) => link.collect('list the names', methods.list, null, options, terms),
+    get,
+    async create(label, options = {}) {
+      const { keyType, bits } = options
+      const isFree = await get(label, options).then(
+        () => false,
+        (error: unknown) => (errorCode(error) === 'name-not-found' ? true : Promise.reject(error))
+      )
+      let attempts = 0
+      const created = await link.ask('create a name', options, async (server, signal) => {
+        const call = { ...terms, signal }
+        const isRepeated = attempts++ > 0
+        try {
+          return await rpc.call(server, methods.create, { label, keyType, bits }, call)
+        } catch (error) {
+          // The earlier attempt has created it.
+          if (!isFree || !isRepeated || errorCode(error) !== 'name-exists') throw error
+          return await rpc.call(server, methods.get, { which: label }, call)
+        }
+      })
+      return await arrived(created)
+    },
+    async publish(which, value, options = {}) {
+      const { ttlMs, lifetimeMs, ifValue, isLimited } = options
+      const request = { which, value, ttlMs, lifetimeMs, ifValue, isLimited }
+      return await arrived(await link.call('publish a name', methods.publish, request, options, terms))
+    },
+    async rename(which, label, options = {}) {
+      const id = ownedId(await get(which, options))
+      return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, terms))
+    },
+    async remove(which, options = {}) {
+      // By its ID, so that a repeated call cannot remove a new name with the same label.
+      const name = await get(which, options)
+      await link
+        .call('remove a name', methods.remove, { which: ownedId(name) }, options, terms)
+        .catch((error: unknown) => {
+          if (errorCode(error) !== 'name-not-found') throw error
+        })
+      await received.arrival(name.id, undefined)
+      return name
+    },
+    async importKey(label, key, options = {}) {
+      checkKeyFileSize(key)
+      return await arrived(await link.call('import a key', methods.importKey, { label, key }, options, terms))
+    },
+    sign: (which, message, options = {}) =>
+      link.call('sign a message', methods.sign, { which, message }, options, terms),
+    publicKey: (which, options = {}) => link.call('read a public key', methods.publicKey, { which }, options, terms),
+    exportKey: refuseKeys,
+    saved: refuseKeys,
+    restore: (saved, options = {}) => link.call('restore a name', methods.restore, saved, options, terms)
+  }
+}
+
+/** @param names - throws if this server cannot answer yet */
+export function answerNames(rpc: PeerRpc, names: () => OwnNames): void {
+  rpc.handleStream(methods.list, async function* (_request, { signal }) {
+    yield* await names().list({ signal })
+  })
+  rpc.handle(methods.get, ({ which }, { signal }) => names().get(which, { signal }))
+  rpc.handle(methods.create, ({ label, ...options }, { signal }) => names().create(label, { ...options, signal }))
+  rpc.handle(methods.publish, ({ which, value, ...options }, { signal }) =>
+    names().publish(which, value, { ...options, signal })
+  )
+  rpc.handle(methods.rename, ({ which, label }, { signal }) => names().rename(which, label, { signal }))
+  rpc.handle(methods.remove, ({ which }, { signal }) => names().remove(which, { signal }))
+  rpc.handle(methods.importKey, ({ label, key }, { signal }) => names().importKey(label, key, { signal }))
+  rpc.handle(methods.sign, ({ which, message }, { signal }) => names().sign(which, message, { signal }))
+  rpc.handle(methods.publicKey, ({ which }, { signal }) => names().publicKey(which, { signal }))
+  rpc.handle(methods.restore, (saved, { signal }) => names().restore(saved, { signal }))
+}

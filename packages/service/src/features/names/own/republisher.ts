@@ -1,0 +1,193 @@
+/**
+ * Keeps the records of the cluster's names valid, and announces them to the DHT and the routers. Only the leader does this. What it has announced is only
+ * in its memory, so a new leader announces everything.
+ */
+
+import { backoffMs, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import { type Announcement, clusterClock } from '@quorate/ports'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import type { StoredName, StoredPublication } from '../../../state/stored-name.ts'
+import type { NameRouting } from '../resolve/ipns-records.ts'
+import type { LocalNames } from './local-names.ts'
+import { networkRecord } from './network-record.ts'
+
+const CHECK_INTERVAL_MS = 1_000
+/** As in Kubo, because the nodes of the DHT come and go. */
+const ANNOUNCE_INTERVAL_MS = 4 * 3_600_000
+const ANNOUNCE_TIMEOUT_MS = 120_000
+const RETRY_FIRST_MS = 2_000
+/** Short, so that a name is found soon after the network has returned. */
+const RETRY_LONGEST_MS = 60_000
+const MAX_RUNNING = 16
+
+export interface RepublisherComponents {
+  readonly state: Pick<PinsetState, 'names' | 'watchNames'>
+  readonly names: Pick<LocalNames, 'renew' | 'noteSequence'>
+  /** Undefined on a private node. */
+  readonly routing: NameRouting | undefined
+  readonly isLeader: () => boolean
+  readonly logger: Logger
+}
+
+/** The work on one record. A new record of the name replaces it. */
+interface Task {
+  readonly published: StoredPublication
+  /** Set while it is being announced. */
+  running: AbortController | undefined
+  dueMs: number
+  failures: number
+  announcedMs?: number
+  error: string | undefined
+}
+
+const isSameRecord = (a: StoredPublication, b: StoredPublication | undefined): boolean =>
+  a.sequence === b?.sequence && a.expiresAtMs === b.expiresAtMs
+
+export class Republisher extends LoopWorker {
+  readonly #parts: RepublisherComponents
+  readonly #byName = new Map<PeerIdString, Task>()
+  #announcingCount = 0
+  #isRenewing = false
+  #renewalError: string | undefined
+
+  constructor(components: RepublisherComponents) {
+    super('names')
+    this.#parts = components
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    const unwatch = this.#parts.state.watchNames(() => queueMicrotask(() => this.#check()))
+    while (await pause(CHECK_INTERVAL_MS, signal, { ref: false })) this.#check()
+    unwatch()
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
+    if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
+    const all = [...this.announcements()]
+    const failing = all.filter(([, { state }]) => state === 'failing')
+    if (failing[0] !== undefined) {
+      const [id, { error }] = failing[0]
+      const label = this.#parts.state.names().get(id)?.label
+      return {
+        ...status,
+        state: 'failing',
+        detail: `${failing.length} of ${all.length} names fail. ${label}: ${error}`
+      }
+    }
+    return { ...status, state: this.#announcingCount > 0 ? 'working' : 'idle', detail: `${all.length} with a value` }
+  }
+
+  /** Of the names that have a value. Empty unless this peer leads. */
+  announcements(): Map<PeerIdString, Announcement> {
+    const all = new Map<PeerIdString, Announcement>()
+    if (!this.#parts.isLeader()) return all
+    for (const { id, published, highestSequence } of this.#parts.state.names().values()) {
+      if (published === undefined) continue
+      const known = this.#byName.get(id)
+      const task = isSameRecord(published, known?.published) ? known : undefined
+      const error =
+        highestSequence > published.sequence
+          ? `the network has a newer record, with the sequence number ${highestSequence}. Somebody else may use the key. Publish again to replace it`
+          : ((isDue(published) ? this.#renewalError : undefined) ?? task?.error)
+      const { announcedMs } = task ?? {}
+      const waiting = this.#parts.routing === undefined ? 'private' : 'pending'
+      const state = error !== undefined ? 'failing' : announcedMs === undefined ? waiting : 'announced'
+      all.set(id, { state, ...(announcedMs !== undefined && { announcedMs }), ...(error !== undefined && { error }) })
+    }
+    return all
+  }
+
+  #check(): void {
+    if (this.tasks.signal.aborted) return
+    const names = this.#parts.isLeader() ? this.#parts.state.names() : new Map<PeerIdString, StoredName>()
+    for (const [id, task] of this.#byName) {
+      if (isSameRecord(task.published, names.get(id)?.published)) continue
+      task.running?.abort()
+      this.#byName.delete(id)
+    }
+    const due: StoredName[] = []
+    for (const name of names.values()) {
+      const { id, published } = name
+      if (published === undefined) continue
+      if (isDue(published)) due.push(name)
+      if (!this.#byName.has(id))
+        this.#byName.set(id, { published, running: undefined, dueMs: 0, failures: 0, error: undefined })
+    }
+    if (due.length > 0 && !this.#isRenewing) {
+      this.#isRenewing = true
+      this.tasks.run(async () => {
+        await this.#renew(due)
+        this.#isRenewing = false
+      })
+    }
+    this.#startAnnouncing()
+  }
+
+  async #renew(due: readonly StoredName[]): Promise<void> {
+    const { signal } = this.tasks
+    let failure: string | undefined
+    for (const name of due) {
+      if (signal.aborted || !this.#parts.isLeader()) return
+      await this.#parts.names.renew(name, { signal }).catch((error: unknown) => {
+        failure = `cannot renew the record: ${errorMessage(error)}`
+        if (!signal.aborted) this.#report(name.id, failure, this.#renewalError === undefined)
+        this.#renewalError = failure
+      })
+    }
+    this.#renewalError = failure
+  }
+
+  #startAnnouncing(): void {
+    const { routing } = this.#parts
+    if (routing === undefined) return
+    // The latest change comes first, because a user waits for it.
+    const waiting = [...this.#byName]
+      .filter(([, { running, dueMs }]) => running === undefined && dueMs <= Date.now())
+      .filter(([, { published }]) => published.expiresAtMs > clusterClock.now())
+      .sort(([, a], [, b]) => a.dueMs - b.dueMs || b.published.publishedMs - a.published.publishedMs)
+    for (const [id, task] of waiting.slice(0, MAX_RUNNING - this.#announcingCount)) {
+      task.running = new AbortController()
+      const signal = AbortSignal.any([task.running.signal, this.tasks.signal])
+      this.#announcingCount++
+      this.tasks.run(async () => {
+        // If the lookup or the note fails, the next announcement repeats both.
+        await this.#announce(routing, id, task, signal).catch(() => undefined)
+        task.running = undefined
+        this.#announcingCount--
+      })
+    }
+  }
+
+  async #announce(routing: NameRouting, id: PeerIdString, task: Task, signal: AbortSignal): Promise<void> {
+    try {
+      const limited = AbortSignal.any([signal, AbortSignal.timeout(ANNOUNCE_TIMEOUT_MS)])
+      await routing.putNameRecord?.(id, task.published.record, { signal: limited })
+      task.announcedMs = Date.now()
+      task.dueMs = Date.now() + ANNOUNCE_INTERVAL_MS
+      task.failures = 0
+      task.error = undefined
+      this.activity.finish()
+    } catch (error) {
+      if (signal.aborted) return
+      task.error = errorMessage(error)
+      this.#report(id, task.error, task.failures === 0)
+      task.dueMs = Date.now() + backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, task.failures++)
+    }
+    // Nodes ignore a record that is older than theirs, often without an error.
+    const found = await networkRecord(routing, id, signal)
+    const name = this.#parts.state.names().get(id)
+    if (found === undefined || name === undefined || found.sequence <= name.highestSequence) return
+    await this.#parts.names.noteSequence(name, found.sequence, { signal })
+  }
+
+  #report(id: PeerIdString, error: string, isFirst: boolean): void {
+    this.activity.noteError(error)
+    const label = this.#parts.state.names().get(id)?.label
+    if (isFirst) this.#parts.logger.warn({ label, error }, 'cannot publish a name, will try again')
+  }
+}
+
+const isDue = ({ expiresAtMs, lifetimeMs }: StoredPublication): boolean =>
+  clusterClock.now() >= expiresAtMs - lifetimeMs / 2

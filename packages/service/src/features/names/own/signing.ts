@@ -1,0 +1,85 @@
+/** Chooses the sequence numbers of the cluster's names, and signs their records. Nothing here commits or announces a record. */
+
+import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
+import { errorMessage } from '@quorate/base'
+import { BadRequestError, formatContentPath, type NameValue, parseContentPath } from '@quorate/client/api'
+import { clusterClock, idIn, LONGEST_MS, type PublishOptions, shown } from '@quorate/ports'
+import type { StoredName } from '../../../state/stored-name.ts'
+
+const DEFAULT_TTL_MS = 60_000
+/** As in Kubo. The DHT keeps a record no longer. */
+const DEFAULT_LIFETIME_MS = 48 * 3_600_000
+/** Each renewal is an entry in the log. */
+const MIN_LIFETIME_MS = 60_000
+const MAX_DURATION_MS = 3650 * 24 * 3_600_000
+/** A record contains its value twice. */
+const MAX_VALUE_BYTES = 1024
+const MAX_SEQUENCE = 2n ** 64n - 1n
+
+/** The path as it is signed. @param text - a CID or a path @throws {BadRequestError} */
+export function valueIn(text: string): string {
+  const refuse = (reason: string): never => {
+    throw new BadRequestError(`${shown(text)} cannot be the value of a name: ${reason}`)
+  }
+  if (Buffer.byteLength(text) > MAX_VALUE_BYTES) refuse(`it has more than ${MAX_VALUE_BYTES} bytes`)
+  let value = ''
+  try {
+    value = formatContentPath(parseContentPath(text.startsWith('/') ? text : `/ipfs/${text}`))
+  } catch (error) {
+    refuse(errorMessage(error))
+  }
+  if (value.startsWith('/ipld/')) refuse('it must begin with "/ipfs/" or "/ipns/"')
+  // The library would sign another value.
+  if (value !== value.trim() || !value.isWellFormed()) refuse('it ends with a space, or is not valid Unicode')
+  return value
+}
+
+function checkDuration(what: string, ms: number, minMs: number): number {
+  if (ms >= minMs && ms <= MAX_DURATION_MS) return Math.floor(ms)
+  throw new BadRequestError(`the ${what} of a name must be from ${minMs / 1000} s to ten years, not ${ms / 1000} s`)
+}
+
+/**
+ * The name with a new value. Its sequence number is at least the time in milliseconds. So it exceeds the numbers that were published after a backup, or
+ * by another Quorate cluster, also when the network is unreachable.
+ */
+export async function withValue(
+  name: StoredName,
+  text: string,
+  options: Pick<PublishOptions, 'ttlMs' | 'lifetimeMs' | 'isLimited'>
+): Promise<StoredName> {
+  const value = valueIn(text)
+  const [, namespace, root = ''] = value.split('/')
+  if (namespace === 'ipns' && idIn(root) === name.id)
+    throw new BadRequestError(`the name "${name.label}" cannot point to itself`)
+  const last = name.published ?? { ttlMs: DEFAULT_TTL_MS, lifetimeMs: DEFAULT_LIFETIME_MS }
+  const inherited = (ms: number, longestMs: number): number => (options.isLimited ? Math.min(ms, longestMs) : ms)
+  const ttlMs = checkDuration('TTL', options.ttlMs ?? inherited(last.ttlMs, LONGEST_MS.ttl), 0)
+  const lifetimeMs = checkDuration(
+    'lifetime',
+    options.lifetimeMs ?? inherited(last.lifetimeMs, LONGEST_MS.lifetime),
+    MIN_LIFETIME_MS
+  )
+  if (name.highestSequence >= MAX_SEQUENCE)
+    throw new BadRequestError(`the name "${name.label}" cannot change: it has the highest possible sequence number`)
+  const publishedMs = clusterClock.now()
+  const sequence = higherOf(name.highestSequence + 1n, BigInt(publishedMs))
+  return await signed({ ...name, highestSequence: sequence }, { value, sequence, ttlMs, lifetimeMs, publishedMs })
+}
+
+export const higherOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)
+
+/** The name with a record that is valid from now on. */
+export async function signed(name: StoredName, publication: Omit<NameValue, 'expiresAtMs'>): Promise<StoredName> {
+  const { createIPNSRecordWithExpiration, marshalIPNSRecord } = await import('ipns')
+  const { value, sequence, ttlMs, lifetimeMs } = publication
+  const expiresAtMs = clusterClock.now() + lifetimeMs
+  const record = await createIPNSRecordWithExpiration(
+    privateKeyFromProtobuf(name.key),
+    value,
+    sequence,
+    new Date(expiresAtMs).toISOString(),
+    { ttlNs: BigInt(ttlMs) * 1_000_000n, v1Compatible: true }
+  )
+  return { ...name, published: { ...publication, expiresAtMs, record: marshalIPNSRecord(record) } }
+}

@@ -1,0 +1,165 @@
+/** The versions of the cluster's names, on a server. `features/names/versions/operations.ts` waits for the copies between `stage` and `switchTo`. */
+
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type NameVersions,
+  type Pin,
+  type PinOptions,
+  versionLimits
+} from '@quorate/client/api'
+import {
+  clusterClock,
+  type OwnName,
+  type OwnNames,
+  ownerIn,
+  type PublishOptions,
+  type StageOptions,
+  type Switch,
+  type SwitchOptions,
+  type VersionStore,
+  withoutOwner
+} from '@quorate/ports'
+import { MAX_BY_LENGTH } from '../../../state/removed-pin.ts'
+import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/series.ts'
+import type { NameOperation } from '../../../state/stored-name.ts'
+import { ownedId } from '../own/labels.ts'
+import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
+
+/** One more replaces the oldest, so that failed deployments cannot block a name. */
+const MAX_PENDING = 16
+/** Content that was not published within this time is unpinned. */
+const PENDING_MS = 24 * 60 * 60_000
+
+export interface SigningNames extends Pick<OwnNames, 'get'> {
+  /** The signed change of a name, which is not committed. */
+  prepare(which: string, value: string, options: PublishOptions): Promise<NameOperation>
+}
+
+export class LocalVersions implements VersionStore {
+  readonly #writer: SeriesWriter
+  readonly #names: SigningNames
+
+  constructor(writer: SeriesWriter, names: SigningNames) {
+    this.#writer = writer
+    this.#names = names
+  }
+
+  async list(which: string, call: AbortOptions = {}): Promise<NameVersions> {
+    return this.#describe(await this.#names.get(which, call))
+  }
+
+  async stage(which: string, cid: CidString, options: PinOptions, { bytes, ...call }: StageOptions = {}): Promise<Pin> {
+    checkVersionOptions(options)
+    let owner: string | undefined
+    await this.#writer.change(async () => {
+      const { id, label } = await this.#names.get(which, call)
+      owner = ownerIn(label)
+      if (owner !== undefined && bytes === undefined)
+        throw new ApiError(
+          'not-ready',
+          `the name "${label}" is an owner's, and the peer that was asked has not measured the content. Upgrade that peer, or ask another`
+        )
+      const series = this.#seriesOf(ownedId({ id, label }))
+      const pin = await this.#writer.pinFor(
+        cid,
+        { ...options, name: options.name || withoutOwner(label) },
+        'publish',
+        owner
+      )
+      const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
+      return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
+    }, call)
+    return await this.#writer.pinOf(cid, owner)
+  }
+
+  async switchTo(which: string, to: Switch, call: SwitchOptions = {}): Promise<NameVersions> {
+    const { cid } = to
+    const name = await this.#names.get(which, call)
+    await this.#writer.change(async () => {
+      const series = this.#seriesOf(ownedId(name))
+      const update = await this.#names.prepare(ownedId(name), `/ipfs/${cid}`, call)
+      if (!cidsOf(series).includes(cid) || update.kind !== 'name-update')
+        throw new ApiError(
+          'pin-not-found',
+          `${name.label} was not switched, because ${cid} was removed from its versions meanwhile`
+        )
+      checkLasting(await this.#writer.pinOf(cid, ownerIn(name.label)), { mode: 'recursive', expireAtMs: undefined })
+      return { series: to.isRollback ? series : withVersion(series, to, call.by ?? ''), name: update.name }
+    }, call)
+    return this.#describe(name)
+  }
+
+  /** Finishes what was left: content that was never published or that a name has stopped using, and the versions of removed names. For the leader. */
+  async tidy(call: AbortOptions): Promise<void> {
+    const { state } = this.#writer
+    for (const id of state.series().keys()) {
+      const change = () => {
+        const series = this.#tidied(state.series().get(id))
+        return series && { series }
+      }
+      if (change() !== undefined) await this.#writer.change(change, { ...call, by: 'publish' })
+    }
+  }
+
+  /** @returns undefined if there is nothing to do */
+  #tidied(series: Series | undefined): Series | undefined {
+    if (series === undefined) return undefined
+    const names = this.#writer.state.names()
+    if (series.follow === undefined) {
+      // The versions stay pinned, because they have no successor.
+      const name = names.get(withoutOwner(series.id))
+      if ((name === undefined || ownedId(name) !== series.id) && cidsOf(series).length > 0) {
+        const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
+        return replaced({ ...series, versions: [], pending }, { pending: [] })
+      }
+      const pending = series.pending.filter(({ atMs }) => !clusterClock.hasPassed(atMs + PENDING_MS))
+      if (pending.length < series.pending.length) return replaced(series, { pending })
+    }
+    return series.retired.every((cid) => isNamed(names, cid, series)) ? undefined : series
+  }
+
+  #seriesOf(id: string): Series {
+    return this.#writer.state.series().get(id) ?? emptySeries(id, versionLimits.defaultKeep)
+  }
+
+  #describe({ id, label, name }: OwnName): NameVersions {
+    const { keep, versions, pending } = this.#seriesOf(ownedId({ id, label }))
+    const value = this.#writer.state.names().get(id)?.published?.value
+    return {
+      name: label,
+      key: name,
+      keep,
+      versions: versions.map(({ atMs, ...version }) => ({
+        ...version,
+        publishedAtMs: atMs,
+        isCurrent: pointsInto(value, version.cid)
+      })),
+      pending: pending.map(({ cid, atMs }) => ({ cid, sinceMs: atMs }))
+    }
+  }
+}
+
+/** @throws {BadRequestError} */
+export function checkVersionOptions(options: PinOptions): void {
+  checkSeriesOptions(options)
+  if (options.expireAtMs !== undefined || options.mode === 'direct')
+    throw new BadRequestError(
+      'the pin of a version cannot expire or be direct, because the name needs all of its content'
+    )
+}
+
+/** The same content as in the newest version makes no new one. */
+function withVersion(series: Series, { cid, keep: wanted }: Switch, by: string): Series {
+  const keep = wanted || series.keep
+  const [newest] = series.versions
+  const version =
+    newest?.cid === cid
+      ? newest
+      : { number: series.lastNumber + 1, cid, atMs: clusterClock.now(), by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
+  const versions = [version, ...series.versions.filter((other) => other.cid !== cid)].slice(0, keep)
+  const pending = series.pending.filter((other) => other.cid !== cid)
+  return { ...replaced(series, { versions, pending }), keep, lastNumber: Math.max(series.lastNumber, version.number) }
+}

@@ -1,0 +1,164 @@
+/** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { type AbortOptions, Backoff } from '@quorate/base'
+import type { Verdict } from '@quorate/client'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type NameVersions,
+  NotEnoughAllocationsError,
+  type PinOptions
+} from '@quorate/client/api'
+import type { DenyListSource } from '@quorate/ipfs/dag'
+import {
+  type Follows,
+  type Members,
+  ownerIn,
+  type Pins,
+  type PinsApi,
+  type VersionStore,
+  type VersionsApi,
+  withoutOwner
+} from '@quorate/ports'
+import type { ContentOperations } from '../../../content/operations.ts'
+import { leastCopies } from '../../../content/upload/copies.ts'
+import { type ChainComponents, chainOf } from '../../../pins/status/shard-chain.ts'
+import { refuseDenied } from '../../takedown/deny/refusing-connector.ts'
+import { checkVersionOptions } from './local-versions.ts'
+
+const FIRST_PAUSE_MS = 50
+const LONGEST_PAUSE_MS = 1000
+/** A peer may be restarting, or try again, so a failure must last this long. */
+const FAILURE_MS = 5000
+
+export interface CopyCounters {
+  readonly pins: Pick<Pins, 'get'>
+  readonly members: Members
+  readonly connector: ChainComponents['connector']
+  readonly status: PinsApi['status']
+}
+
+/** Whether a pin, or each of its shards, has its minimum number of copies. */
+export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<Verdict> {
+  const { pins, members, status } = counters
+  const pin = await pins.get(cid)
+  if (pin === undefined) return { type: 'failed', reason: `the pin of ${cid} was removed` }
+  const { shards, gap } = pin.type === 'meta-pin' ? await chainOf(pin, counters, call) : { shards: [pin] }
+  if (gap !== undefined) return { type: 'failed', reason: gap.reason }
+  const { judgeProgress } = await import('@quorate/client')
+  for (const held of shards) {
+    const limit = leastCopies(held, members)
+    const verdict = judgeProgress(await status(held.cid, { local: false }, call), { status: 'pinned', limit })
+    if (verdict.type !== 'reached') return verdict
+  }
+  return { type: 'reached' }
+}
+
+export interface VersionOperationsComponents extends CopyCounters {
+  readonly versions: VersionStore
+  readonly denyList?: DenyListSource | undefined
+  readonly content: Pick<ContentOperations, 'add'>
+  /** @throws {ApiError} if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+  /** For the operators. What they publish to the name of an owner is charged to that owner. */
+  readonly ofOwner?: (owner: string) => VersionsApi
+  /** For an owner: fetches the content and calls `claim` with its size. The blocks are kept until the result is disposed of. */
+  readonly measure?: (
+    cid: CidString,
+    pin: PinOptions,
+    claim: (bytes: number) => Promise<unknown>,
+    call: AbortOptions
+  ) => Promise<Disposable>
+}
+
+/** The follows of the operators, or of an owner. Only a peer that may change the cluster begins or ends one. */
+export function guardFollows(follows: Follows, refuseFollower: () => void, owner?: string): Follows {
+  const prefix = owner ?? ''
+  return {
+    async list(call) {
+      const own = (await follows.list(call)).filter(({ path }) => ownerIn(path) === owner)
+      return own.map((follow) => ({ ...follow, path: follow.path.slice(prefix.length) }))
+    },
+    async add(path, pin, call) {
+      refuseFollower()
+      return await follows.add(prefix + path, pin, call)
+    },
+    async end(path, call) {
+      refuseFollower()
+      await follows.end(prefix + path, call)
+    }
+  }
+}
+
+export function versionOperations(components: VersionOperationsComponents): VersionsApi {
+  const { versions: store, content, refuseFollower, measure } = components
+  const viewFor = (label: string): VersionsApi | undefined => {
+    const owner = ownerIn(label)
+    return owner === undefined ? undefined : components.ofOwner?.(owner)
+  }
+  const labelled = (name: string, versions: NameVersions): NameVersions => ({ ...versions, name })
+  return {
+    list: (which, call) => store.list(which, call),
+    async *upload(which, entries, add, call = {}) {
+      refuseFollower()
+      checkVersionOptions(add)
+      if (add.shard || add.noPin || add.onlyHash === true || add.format === 'car')
+        throw new BadRequestError(
+          'shard, no-pin, only-hash and format=car cannot be used for a version. Add the content, and publish its CID'
+        )
+      // A wrong name is reported before the upload.
+      const { name, key } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return yield* view.upload(key, entries, add, call)
+      yield* content.add(entries, add, {
+        ...call,
+        pinRoot: (root, options, bytes) => store.stage(key, root, options, { ...call, bytes })
+      })
+    },
+    async publish(which, cid, { keep, pin }, call = {}) {
+      refuseFollower()
+      checkVersionOptions(pin)
+      refuseDenied(components.denyList, cid)
+      const { name } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return labelled(name, await view.publish(withoutOwner(name), cid, { keep, pin }, call))
+      using _fetched = await measure?.(cid, pin, (bytes) => store.stage(which, cid, pin, { ...call, bytes }), call)
+      if (measure === undefined) await store.stage(which, cid, pin, call)
+      await awaitCopies(components, which, cid, call)
+      return await store.switchTo(which, { cid, keep, isRollback: false }, call)
+    },
+    async rollBack(which, to, call = {}) {
+      refuseFollower()
+      const { name, key, versions } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return labelled(name, await view.rollBack(key, to, call))
+      const version =
+        to === 0
+          ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]
+          : versions.find(({ number }) => number === to)
+      if (version === undefined) {
+        const kept = versions.map(({ number }) => number).join(', ') || 'none'
+        throw new ApiError(
+          'pin-not-found',
+          `${name} has no ${to === 0 ? 'earlier version' : `version ${to}`}. Its versions: ${kept}`
+        )
+      }
+      await awaitCopies(components, name, version.cid, call)
+      return await store.switchTo(key, { cid: version.cid, keep: 0, isRollback: true }, call)
+    }
+  }
+}
+
+async function awaitCopies(counters: CopyCounters, name: string, cid: CidString, call: AbortOptions): Promise<void> {
+  let hopefulAtMs = performance.now()
+  for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
+    const verdict = await copiesOf(counters, cid, call)
+    if (verdict.type === 'reached') return
+    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+    else if (performance.now() > hopefulAtMs + FAILURE_MS)
+      throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
+    await delay(backoff.next(), undefined, { signal: call.signal })
+  }
+}

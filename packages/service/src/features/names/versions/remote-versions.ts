@@ -1,0 +1,112 @@
+/** The versions of names and the follows on a client, which asks a server, and the server's side of these calls. */
+
+import type { AbortOptions } from '@quorate/base'
+import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
+import { ownerIn, type SeriesParts } from '@quorate/ports'
+import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
+import type { Terms } from '../../../client-role/server-link.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+import type { NameReceiver } from '../own/followed-names.ts'
+
+/** Longer than the lookup of a name and an election. */
+const TIMEOUT_MS = 120_000
+/** The server fetches the content of an owner's follow before it answers. */
+const FETCH_MS = 3_600_000
+
+const { series } = rpcMethods
+
+export interface RemoteSeriesComponents extends Pick<RemotePinsComponents, 'link' | 'seen'> {
+  readonly received: Pick<NameReceiver, 'arrival'>
+}
+
+const termsOf = (what: string): Terms => ({
+  timeoutMs: TIMEOUT_MS,
+  ifUnknown: `cannot ${what}: a server runs an older version`
+})
+
+export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): SeriesParts {
+  async function ask<M extends UnaryMethod>(
+    what: string,
+    method: M,
+    request: RpcRequest<M>,
+    options: AbortOptions,
+    timeoutMs: number = TIMEOUT_MS
+  ): Promise<RpcResponse<M>> {
+    const answer = await link.call(what, method, request, options, { ...termsOf(what), timeoutMs })
+    seen.through((answer as { readonly index: number }).index)
+    return answer
+  }
+  const versionsIn = ({ json }: { json: string }) => nameVersionsCodec.decode(parseJson(json, 'the versions'))
+  const pinIn = ({ pin }: { pin: Uint8Array }) => decodePin(pin).pin
+  return {
+    versions: {
+      list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
+      stage: (which, cid, pin, { by, bytes, ...options } = {}) =>
+        ask('pin a version', series.stage, { which, cid, options: pin, by, bytes }, options).then(pinIn),
+      async switchTo(which, to, { by, isLimited, ...options } = {}) {
+        const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
+        const versions = versionsIn(answer)
+        // The gateway of this client must serve the new version when the caller gets the answer.
+        await received.arrival(parsePeerId(versions.key), answer.revision)
+        return versions
+      }
+    },
+    follows: {
+      async list(options = {}) {
+        const rows = await link.collect('list the follows', series.follows, null, options, termsOf('list the follows'))
+        return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
+      },
+      add: (path, pin, { by, ...options } = {}) =>
+        ask(
+          'follow a name',
+          series.follow,
+          { path, options: pin, by },
+          options,
+          ownerIn(path) === undefined ? TIMEOUT_MS : FETCH_MS
+        ).then(pinIn),
+      async end(path, { by, ...options } = {}) {
+        await ask('end a follow', series.unfollow, { path, by }, options)
+      }
+    }
+  }
+}
+
+export interface AnsweringServer {
+  readonly appliedIndex: () => number
+  /** Of a name; 0 if it does not exist. */
+  readonly revisionOf: (id: string) => number
+}
+
+/** @param ready - throws if this server cannot answer yet */
+export function answerSeries(
+  rpc: PeerRpc,
+  ready: () => SeriesParts,
+  { appliedIndex, revisionOf }: AnsweringServer
+): void {
+  const withIndex = <T extends object>(answer: T) => ({ ...answer, index: appliedIndex() })
+  rpc.handle(series.list, async ({ which }, { signal }) =>
+    withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })
+  )
+  rpc.handle(series.stage, async ({ which, cid, options, by, bytes }, { signal }) =>
+    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { signal, by, bytes })) })
+  )
+  rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
+    const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })
+    return withIndex({
+      json: encodeJson(nameVersionsCodec.encode(versions)),
+      revision: revisionOf(parsePeerId(versions.key))
+    })
+  })
+  rpc.handleStream(series.follows, async function* (_request, { signal }) {
+    for (const follow of await ready().follows.list({ signal })) yield encodeJson(followCodec.encode(follow))
+  })
+  rpc.handle(series.follow, async ({ path, options, by }, { signal }) =>
+    withIndex({ pin: encodePin(await ready().follows.add(path, options, { signal, by })) })
+  )
+  rpc.handle(series.unfollow, async ({ path, by }, { signal }) => {
+    await ready().follows.end(path, { signal, by })
+    return withIndex({})
+  })
+}

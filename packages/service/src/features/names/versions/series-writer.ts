@@ -1,0 +1,140 @@
+/** Changes a series by compare-and-set, on a server. Used by `local-versions.ts` and `names/follow/`. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  InvalidPinError,
+  type Pin,
+  type PinOptions
+} from '@quorate/client/api'
+import type { ChangeOptions, Pins } from '@quorate/ports'
+import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { withCopiesOfRoot } from '../../../state/claims.ts'
+import { MANAGED_BY } from '../../../state/marks.ts'
+import type { ClaimScope } from '../../../state/ops.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import type { Series, SeriesWrite } from '../../../state/series.ts'
+
+const MAX_ATTEMPTS = 50
+const LONGEST_PAUSE_MS = 50
+
+/** If the series is an owner's, the write also has the measured sizes of `pin`. */
+export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
+
+/** What the series of owners need. Neither result tells anything of other holders. */
+export interface SeriesOwners {
+  /** An allocated claim within the owner's limit of copies. */
+  claimFor(owner: string, cid: CidString, options: PinOptions): Promise<Pin>
+  pinOf(owner: string, cid: CidString): Promise<Pin | undefined>
+}
+
+export interface SeriesWriterComponents {
+  readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
+  readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
+  readonly pins: Pick<Pins, 'plan' | 'refresh'>
+  readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
+  readonly owners?: SeriesOwners
+}
+
+export const emptySeries = (id: string, keep: number): Series => ({
+  id,
+  revision: 0,
+  keep,
+  lastNumber: 0,
+  versions: [],
+  pending: [],
+  retired: []
+})
+
+/** The series with other content. What it had before is retired; the state machine keeps what is still needed. */
+export function replaced(series: Series, next: Partial<Pick<Series, 'versions' | 'pending'>>): Series {
+  const { versions = series.versions, pending = series.pending } = next
+  const kept = new Set([...versions, ...pending].map(({ cid }) => cid))
+  const before = [...series.retired, ...[...series.versions, ...series.pending].map(({ cid }) => cid)]
+  return { ...series, versions, pending, retired: [...new Set(before)].filter((cid) => !kept.has(cid)) }
+}
+
+/** @throws {BadRequestError} for options that contradict the removal of old versions */
+export function checkSeriesOptions(options: PinOptions): void {
+  if (options.protected === true)
+    throw new BadRequestError(
+      'a pin that is replaced by its successor cannot be protected. Protect one version with: quorate-ctl pin protect'
+    )
+  if (options.pinUpdate !== undefined) throw new BadRequestError('pin-update cannot be used for a version or a follow')
+}
+
+/** @throws {InvalidPinError} if the pin keeps less than `wanted`, or for a shorter time */
+export function checkLasting(pin: Pin, wanted: Pick<PinOptions, 'mode' | 'expireAtMs'>): void {
+  const advice = `Pin it again first: quorate-ctl pin add ${pin.cid}`
+  if (pin.mode === 'direct' && wanted.mode !== 'direct')
+    throw new InvalidPinError(`${pin.cid} has a direct pin, which keeps only its first block. ${advice}`)
+  if (pin.protected !== true && pin.expireAtMs !== undefined && pin.expireAtMs < (wanted.expireAtMs ?? Infinity))
+    throw new InvalidPinError(
+      `${pin.cid} has a pin that expires at ${new Date(pin.expireAtMs).toISOString()}. ${advice}`
+    )
+}
+
+export class SeriesWriter {
+  readonly state: SeriesWriterComponents['state']
+  readonly #parts: SeriesWriterComponents
+
+  constructor(components: SeriesWriterComponents) {
+    this.#parts = components
+    this.state = components.state
+  }
+
+  /** Makes the reads that follow current, if there is a quorum. */
+  async refresh(call: AbortOptions): Promise<void> {
+    await this.#parts.pins.refresh('default', call)
+  }
+
+  /** @param change - reads the state and returns the write, or undefined for none. It is called again if another write came first */
+  async change(
+    change: () => Promise<SeriesChange | undefined> | SeriesChange | undefined,
+    call: ChangeOptions
+  ): Promise<void> {
+    const { consensus } = this.#parts
+    await consensus.withLeader('commit', call, (_leader, signal) => consensus.readBarrier({ signal }))
+    for (let attempt = 1; ; attempt++) {
+      const changed = await change()
+      if (changed === undefined) return
+      const { bytes, sharedBytes, ...write } = changed
+      const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes, sharedBytes })
+      // If the content is sharded, its shards get the copies of the new claim.
+      if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
+      if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
+      // Changes can be repeated, so an unknown result is treated like a conflict.
+      if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
+        throw new Error(`cannot change ${write.series.id}: ${result.message}`)
+      if (attempt === MAX_ATTEMPTS) throw new ApiError('name-changed', `${result.message}. Try again`)
+      await delay(Math.random() * LONGEST_PAUSE_MS, undefined, { signal: call.signal })
+    }
+  }
+
+  /** The claim for a write. Below feature level 8, a pin that exists takes its place. @throws {InvalidPinError} */
+  async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow', owner?: string): Promise<Pin> {
+    const pin = await (owner === undefined ? this.#planned(cid, options) : this.#owners().claimFor(owner, cid, options))
+    return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
+  }
+
+  async #planned(cid: CidString, options: PinOptions): Promise<Pin> {
+    const existing = await this.state.get(cid)
+    if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
+    return await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
+  }
+
+  #owners(): SeriesOwners {
+    if (this.#parts.owners === undefined) throw new ApiError('not-ready', 'this server does not know owners')
+    return this.#parts.owners
+  }
+
+  /** @throws {ApiError} `pin-not-found` */
+  async pinOf(cid: CidString, owner?: string): Promise<Pin> {
+    const pin = await (owner === undefined ? this.state.get(cid) : this.#owners().pinOf(owner, cid))
+    if (pin === undefined) throw new ApiError('pin-not-found', `the pin of ${cid} was removed meanwhile`)
+    return pin
+  }
+}

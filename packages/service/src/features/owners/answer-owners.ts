@@ -1,0 +1,157 @@
+/** The server's side of `remote-owners.ts`. Registered by `answer-clients.ts`. */
+
+import { errorCode, pause } from '@quorate/base'
+import type { CidString, OwnerChanges } from '@quorate/client/api'
+import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi } from '@quorate/ports'
+import type { Raft, SessionStamp } from '@quorate/raft'
+import { type RpcResponse, rpcMethods, type UnaryMethod } from '../../cluster/rpc/methods.ts'
+import type { CallContext, Handler, PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import type { OpResult } from '../../state/ops.ts'
+import { encodePin } from '../../state/pin-codec.ts'
+import { encodeEntry } from '../../state/removed-pin.ts'
+
+/** A client takes a longer silence for a failure of its server. */
+export const HEARTBEAT_MS = 2_000
+
+const methods = rpcMethods.owners
+
+export interface AnswerOwnersComponents {
+  readonly rpc: PeerRpc
+  readonly raft: Pick<Raft<OpResult>, 'status'>
+  /** The writes of these two take the `stamp` of `WriteOptions`. */
+  readonly owners: OwnersApi
+  readonly ownerClaims: OwnerClaims
+}
+
+export interface ClientChecks {
+  /** Resolves once this server has applied the log up to `index`. */
+  caughtUp(index: number, signal: AbortSignal): Promise<void>
+  /** @throws {ClientSessionExpiredError} if the session is not that of the client */
+  checkSession(stamp: SessionStamp, context: CallContext): Promise<void>
+}
+
+/** Registers handlers that answer once this server has the state that the client has seen. A write must be in the session of the client. */
+export const checkedHandlers =
+  (rpc: PeerRpc, { caughtUp, checkSession }: ClientChecks) =>
+  <M extends UnaryMethod>(method: M, handler: Handler<M>): void =>
+    rpc.handle(method, async (request, context) => {
+      const { after, stamp } = request as { readonly after: number; readonly stamp?: SessionStamp }
+      await caughtUp(after, context.signal)
+      if (stamp !== undefined) await checkSession(stamp, context)
+      return await handler(request, context)
+    })
+
+/** Collects the warnings of a write for its answer. */
+export function collectWarnings() {
+  const warnings: [message: string, cid: CidString][] = []
+  return { warnings, warn: (message: string, cid: CidString): void => void warnings.push([message, cid]) }
+}
+
+const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })
+const writeOf = (signal: AbortSignal, stamp: SessionStamp) => ({ signal, stamp })
+
+export function answerOwners(components: AnswerOwnersComponents, checks: ClientChecks): void {
+  const { rpc, raft, owners, ownerClaims: claims } = components
+  const { caughtUp } = checks
+  const handle = checkedHandlers(rpc, checks)
+  const withIndex = <T extends object>(answer: T) => ({ ...answer, index: raft.status().appliedIndex })
+
+  rpc.handleStream(methods.list, async function* ({ after }, { signal }) {
+    await caughtUp(after, signal)
+    for await (const page of owners.list({ signal })) yield* page
+  })
+  handle(methods.get, ({ owner }, { signal }) => owners.get(owner, { signal }))
+  handle(methods.create, async ({ owner, limits, stamp }, { signal }) =>
+    withIndex({ owner: await owners.create(owner, limits, writeOf(signal, stamp)) })
+  )
+  handle(methods.set, async ({ owner, changes, stamp }, { signal }) =>
+    withIndex({ owner: await owners.set(owner, changes as OwnerChanges, writeOf(signal, stamp)) })
+  )
+  handle(methods.remove, async ({ owner, purgeTrash = false, stamp }, { signal }) => {
+    await owners.remove(owner, { ...writeOf(signal, stamp), purgeTrash })
+    return withIndex({})
+  })
+  rpc.handle(methods.discard, ({ blocks }, { signal }) => owners.discard(blocks, { signal }))
+
+  handle(methods.pin, async ({ owner, cid }, { signal }) => {
+    const found = await claims.get(owner, cid, { signal })
+    return { found: found && encodeOwned(found) }
+  })
+  rpc.handleStream(methods.pins, async function* ({ owner, last, consistency, after }, { signal }) {
+    await caughtUp(after, signal)
+    for await (const page of claims.pages(owner, { signal, after: last, ...(consistency && { consistency }) }))
+      yield* page.map(encodeOwned)
+  })
+  handle(methods.claim, async ({ owner, requests, stamp }, { signal }) => {
+    const { warnings, warn } = collectWarnings()
+    const results = (await claims.claim(owner, requests, { ...writeOf(signal, stamp), warn })).map((result) =>
+      result instanceof Error ? { code: String(errorCode(result) ?? ''), message: result.message } : encodeOwned(result)
+    )
+    return withIndex({ results, warnings })
+  })
+  handle(methods.release, async ({ owner, cid, by, stamp }, { signal }) =>
+    withIndex({ pin: encodePin(await claims.release(owner, cid, { ...writeOf(signal, stamp), by })) })
+  )
+
+  rpc.handleStream(methods.trashed, async function* ({ owner, selection, after, last }, { signal }) {
+    await caughtUp(after, signal)
+    for await (const page of claims.trashed(owner, selection, { signal, after: last }))
+      for (const entry of page) yield encodeEntry(entry, encodePin(entry.pin))
+  })
+  rpc.handleStream(methods.restore, async function* ({ owner, selection, after }, { signal }) {
+    await caughtUp(after, signal)
+    for await (const page of claims.restore(owner, selection, { signal })) yield* page.map(withIndex)
+  })
+  rpc.handleStream(methods.purge, async function* ({ owner, selection, after }, { signal }) {
+    await caughtUp(after, signal)
+    for await (const page of claims.purge(owner, selection, { signal }))
+      for (const entry of page) yield withIndex({ entry: encodeEntry(entry, encodePin(entry.pin)) })
+  })
+
+  rpc.handleStream(
+    methods.changes,
+    async function* ({ owner, after }, { signal }) {
+      // The index may come from a reader of events, and belong to another cluster. `changes` then begins with `restored`.
+      await caughtUp(0, signal)
+      yield* rowsOf((ended) => claims.changes(owner, after, ended), after, signal)
+    },
+    0
+  )
+}
+
+type ChangeRow = RpcResponse<typeof methods.changes>[number]
+
+async function* rowsOf(
+  open: (signal: AbortSignal) => AsyncIterable<readonly OwnedChange[]>,
+  after: number,
+  signal: AbortSignal
+): AsyncGenerator<ChangeRow> {
+  const ended = new AbortController()
+  const groups = open(AbortSignal.any([signal, ended.signal]))[Symbol.asyncIterator]()
+  let index = after
+  try {
+    for (;;) {
+      const arrived = new AbortController()
+      const next = groups.next()
+      const wake = (): void => arrived.abort()
+      next.then(wake, wake)
+      do yield { index }
+      while (await pause(HEARTBEAT_MS, arrived.signal))
+      const { done, value } = await next
+      if (done === true) return
+      for (const owned of value) yield { index: owned.index, change: encodeChange(owned) }
+      index = value.at(-1)?.index ?? index
+    }
+  } finally {
+    ended.abort()
+    await groups.return?.()
+  }
+}
+
+function encodeChange({ change }: OwnedChange): ChangeRow['change'] {
+  if (change.type === 'restored') return change
+  const pin = encodePin(change.pin)
+  return change.type === 'unpin'
+    ? { type: 'unpin', pin }
+    : { type: 'pin', pin, before: change.before && encodePin(change.before) }
+}

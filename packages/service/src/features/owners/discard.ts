@@ -1,0 +1,79 @@
+/** Deletes what owners have left behind from the IPFS node of one member, when a server asks for it (`sweeper.ts`). */
+
+import { type AbortOptions, pause } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import { type Discard, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import type { KeptLookUp, Pins } from '@quorate/ports'
+import { type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
+import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
+
+/** How often, and after which pause, a member tries again if its tracker, an upload or a running pin still has a root. */
+const ATTEMPTS = 4
+const RETRY_MS = 500
+
+export type Discarded = RpcResponse<typeof rpcMethods.ipfs.discard>
+export type DiscardAt = (member: PeerIdString, content: Discard, call: Required<AbortOptions>) => Promise<Discarded>
+
+export interface DiscardComponents {
+  readonly id: PeerIdString
+  readonly rpc: PeerRpc
+  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'pinLsCid'>
+  readonly pins: Pick<Pins, 'allFollowed'>
+  readonly lookUp: KeptLookUp
+  readonly tracker: Pick<LocalPinTracker, 'releaseKept'>
+}
+
+/** Answers the calls of the servers, and returns the function that makes one. */
+export function connectDiscards(parts: DiscardComponents): DiscardAt {
+  const { id, rpc } = parts
+  rpc.handle(rpcMethods.ipfs.discard, (content, { signal }) => discardHere(parts, content, { signal }))
+  return (member, { roots, blocks, spared }, call) => {
+    const content = { roots: [...roots], blocks: [...blocks], spared: [...spared] }
+    if (member === id) return discardHere(parts, content, call)
+    return rpc.call(member, rpcMethods.ipfs.discard, content, { ...call, timeoutMs: DISCARD_MS })
+  }
+}
+
+async function discardHere(
+  parts: DiscardComponents,
+  content: Discard,
+  call: Required<AbortOptions>
+): Promise<Discarded> {
+  const { connector, pins, tracker, lookUp } = parts
+  const { roots } = content
+  /** Whether the node has a pin that the cluster no longer wants. */
+  const isStale = async ({ cid, mode }: PinRoot): Promise<boolean> => {
+    const pinned = await connector.pinLsCid(cid, call)
+    if (pinned !== 'recursive' && pinned !== mode) return false
+    const { pin, kept } = await lookUp(cid, call)
+    return kept === undefined && (pin === undefined || (pin.mode === 'direct' && mode === 'recursive'))
+  }
+  const where = async (test: (root: PinRoot) => Promise<boolean>): Promise<number[]> => {
+    const positions: number[] = []
+    for (const [at, root] of roots.entries()) if (await test(root)) positions.push(at)
+    return positions
+  }
+  // Kubo would also delete blocks of its own files (MFS), and of pins that it has yet to complete.
+  if (connector.embedded?.discard === undefined)
+    return { remaining: await where((root) => hasRoot(connector, root, call)), canDelete: false }
+  await pins.allFollowed(call)
+  for (let attempt = 1; ; attempt++) {
+    const stale = await where(isStale)
+    if (stale.length > 0 && attempt < ATTEMPTS) await tracker.releaseKept()
+    else {
+      const busy = await connector.embedded.discard(content, call)
+      if (busy.length === 0 || attempt === ATTEMPTS)
+        return { remaining: [...new Set([...stale, ...busy])], canDelete: true }
+    }
+    await pause(RETRY_MS, call.signal)
+    call.signal.throwIfAborted()
+  }
+}
+
+const hasRoot = (connector: DiscardComponents['connector'], { cid }: PinRoot, call: AbortOptions): Promise<boolean> =>
+  connector.getBlock(cid, { ...call, isLocal: true }).then(
+    () => true,
+    (error: unknown) => !(error instanceof IpfsRequestError && error.code === 'not-found')
+  )

@@ -1,0 +1,74 @@
+/** Owners and their claims as the endpoints get them: a peer that must not change the cluster only reads them, and long lists wait for memory. */
+
+import type { Pin } from '@quorate/client/api'
+import { type ClusterPeer, memoryBySignal, type PageOptions, reserveMemory } from '@quorate/ports'
+import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
+import { approximateBytes } from '../../state/recent-list.ts'
+
+const SHORT_LIST_BYTES = 128 * 1024
+
+const bytesOf = ({ name, metadata, origins }: Pin): number => 400 + approximateBytes([name, metadata, origins])
+
+/** While a list waits, its source is closed. Otherwise it would keep its pages, and on a client one of the calls that a server accepts. */
+async function* budgeted<T extends { readonly pin: Pin }>(
+  open: (call: PageOptions) => AsyncIterable<readonly T[]>,
+  call: PageOptions = {}
+): AsyncGenerator<readonly T[]> {
+  const memory = call.signal && memoryBySignal.get(call.signal)
+  // This list is probably long too, and a hundred first pages would be much garbage.
+  if (memory?.isReservedBeside('list') === true) await reserveMemory('list', call.signal)
+  let [bytes, rest] = [0, call]
+  for (;;) {
+    let waiting: Promise<void> | undefined
+    for await (const page of open(rest)) {
+      for (let at = 0; at < page.length && bytes <= SHORT_LIST_BYTES; at++) bytes += bytesOf(page[at]!.pin)
+      waiting = bytes > SHORT_LIST_BYTES ? reserveMemory('list', call.signal) : undefined
+      waiting?.catch(() => undefined)
+      if (waiting !== undefined) break
+      yield page
+      await memory?.giveWay(call.signal!)
+      if (bytes <= SHORT_LIST_BYTES && page.length > 0)
+        rest = { ...call, after: idOfCid(cidToBytes(page.at(-1)!.pin.cid)) }
+    }
+    if (waiting === undefined) return
+    await waiting
+  }
+}
+
+type OwnerParts = Pick<ClusterPeer, 'owners' | 'ownerClaims'>
+
+export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseFollower: () => void): OwnerParts {
+  async function guarded<T>(call: () => Promise<T>): Promise<T> {
+    refuseFollower()
+    return await call()
+  }
+  async function* guardedPages<T>(call: () => AsyncIterable<T>): AsyncGenerator<T> {
+    refuseFollower()
+    yield* call()
+  }
+  return {
+    owners: {
+      list: (...call) => owners.list(...call),
+      get: (...call) => owners.get(...call),
+      create: (...call) => guarded(() => owners.create(...call)),
+      set: (...call) => guarded(() => owners.set(...call)),
+      remove: (...call) => guarded(() => owners.remove(...call)),
+      discard: (...call) => guarded(() => owners.discard(...call))
+    },
+    ownerClaims: {
+      get: (...call) => claims.get(...call),
+      pages: (owner, call) => budgeted((rest) => claims.pages(owner, { ...call, ...rest }), call),
+      async *trashed(owner, selection, call) {
+        const open = (rest: PageOptions = {}) => claims.trashed(owner, selection, rest)
+        // Named entries are not sorted, so their list cannot be continued.
+        if (selection.cids.length > 1) await reserveMemory('list', call?.signal)
+        yield* selection.cids.length > 0 ? open(call) : budgeted(open, call)
+      },
+      changes: (...call) => claims.changes(...call),
+      claim: (...call) => guarded(() => claims.claim(...call)),
+      release: (...call) => guarded(() => claims.release(...call)),
+      restore: (...call) => guardedPages(() => claims.restore(...call)),
+      purge: (...call) => guardedPages(() => claims.purge(...call))
+    }
+  }
+}

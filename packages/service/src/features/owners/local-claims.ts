@@ -1,0 +1,373 @@
+/** The claims of owners on a server: prepares each request, chooses the peers, and commits it. Clients ask through `answer-owners.ts`. */
+
+import { type AbortOptions, errorMessage, Semaphore, Wakeup } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type TrashOutcome,
+  type TrashSelection
+} from '@quorate/client/api'
+import type {
+  OwnedChange,
+  OwnedPin,
+  OwnerClaims,
+  OwnerRequest,
+  OwnersApi,
+  PageOptions,
+  PendingClaims,
+  ReadConsistency,
+  RemovalOptions,
+  WarnOptions
+} from '@quorate/ports'
+import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
+import { isExpired } from '../../pins/requests/local-pins.ts'
+import { weakening } from '../../pins/requests/pin-request.ts'
+import type { KeptContent } from '../../pins/trash/kept-content.ts'
+import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
+import { ownerHolder } from '../../state/claims.ts'
+import { splitBatch } from '../../state/ops.ts'
+import {
+  listedPin,
+  noContent,
+  type OwnedContent,
+  type OwnedTrashEntry,
+  ownClaim,
+  usageOf
+} from '../../state/owned-content.ts'
+import type { NewClaim } from '../../state/owner-ops.ts'
+import { visibleEntry } from '../../state/owners-state.ts'
+import { encodePin } from '../../state/pin-codec.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { approximateBytes } from '../../state/recent-list.ts'
+import { excessOf, NO_USAGE, withUsage } from '../../state/stored-owner.ts'
+import type { LocalOwnersComponents } from './local-owners.ts'
+import type { Asker, OwnerRequests } from './owner-request.ts'
+
+/** A reader of changes that is further behind gets `restored`. */
+const MAX_UNREAD_BYTES = 256 * 1024
+/** A request of a few bytes may name a pin with 64 KiB of metadata. So named pins are read in groups, and one call may read only this much. */
+const READ_AT_ONCE = 16
+const MAX_READ_BYTES = 2 * 1024 * 1024
+/** Calls that handle more text than this run one at a time. */
+const HEAVY_BYTES = 256 * 1024
+
+export interface LocalOwnerClaimsComponents extends Omit<LocalOwnersComponents, 'sweeper'> {
+  readonly state: Pick<PinsetState, 'owners' | 'get'>
+  readonly consensus: Pick<RaftConsensus, 'logUnpin' | 'readBarrier'>
+  readonly owners: Pick<OwnersApi, 'get'>
+  readonly requests: OwnerRequests
+  readonly content: Pick<KeptContent, 'finder'>
+}
+
+const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
+
+const textBytes = ({ name, metadata, origins }: PinOptions): number => approximateBytes([name, metadata, origins])
+
+const textBytesIn = (content: OwnedContent | undefined): number =>
+  [...(content?.claims ?? []), content?.request, content?.removed].reduce(
+    (sum, part) => sum + (part ? textBytes(part.pin) : 0),
+    0
+  )
+
+const tooMuchToRead = (cid: CidString): Error =>
+  new ApiError(
+    'too-large',
+    `cannot pin ${cid}: the pins before it in this request have too much metadata. Send fewer at a time`
+  )
+
+export class LocalOwnerClaims implements OwnerClaims {
+  readonly #parts: LocalOwnerClaimsComponents
+  readonly #heavy = new Semaphore(1)
+
+  constructor(components: LocalOwnerClaimsComponents) {
+    this.#parts = components
+  }
+
+  get(owner: string, cid: CidString): Promise<OwnedPin | undefined> {
+    return this.#parts.state.owners.pin(owner, cid)
+  }
+
+  async *pages(
+    owner: string,
+    { consistency = 'local', ...call }: PageOptions & { readonly consistency?: ReadConsistency } = {}
+  ): AsyncGenerator<readonly OwnedPin[]> {
+    await this.#parts.pins.refresh(consistency, call)
+    yield* this.#parts.state.owners.pages(owner, call)
+  }
+
+  async claim(
+    name: string,
+    requests: readonly OwnerRequest[],
+    { warn, ...call }: WriteOptions & WarnOptions = {}
+  ): Promise<readonly (OwnedPin | Error)[]> {
+    const { consensus, owners } = this.#parts
+    // A pin that another peer has acknowledged must be seen here, or it would be replaced.
+    if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
+    const owner = await owners.get(name, call)
+    using turn = new DisposableStack()
+    let isHeavy = false
+    const weigh = async (bytes: number): Promise<void> => {
+      if (isHeavy || bytes <= HEAVY_BYTES) return
+      isHeavy = true
+      turn.defer(await this.#heavy.acquire())
+    }
+    const { found, count } = await this.#readFor(name, requests, weigh)
+    /** For a later request of the same CID. */
+    const asked = new Map<CidString, Pin>()
+    let copiedBytes = 0
+    const prepared = requests.map((request, at): NewClaim | Error | undefined => {
+      const { cid, options } = request
+      if (at >= count || copiedBytes > MAX_READ_BYTES) return tooMuchToRead(cid)
+      const [content, holders] = found.get(cid)!
+      const source = options.pinUpdate === undefined ? undefined : found.get(options.pinUpdate)![0]
+      try {
+        const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid) })
+        const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
+        if (excess !== undefined) return excess
+        if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)
+        // Each result has its own copy of the texts that the request has not brought.
+        copiedBytes += Math.max(0, (claim ? textBytes(claim.pin) : textBytesIn(content)) - textBytes(options))
+        return claim
+      } catch (error) {
+        return asError(error)
+      }
+    })
+    const claims = prepared.filter((claim): claim is NewClaim => claim !== undefined && !(claim instanceof Error))
+    await weigh(copiedBytes)
+    call.signal?.throwIfAborted()
+    const refusals = (await this.#commit(name, claims, call)).values()
+    const outcomes = prepared.map((claim) =>
+      claim === undefined || claim instanceof Error ? claim : (refusals.next().value ?? claim)
+    )
+    for (const claim of outcomes) {
+      if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
+      const [content] = found.get(claim.pin.cid)!
+      const warning = weakening(content && ownClaim(content, ownerHolder(name)), claim.pin)
+      if (warning !== undefined) warn?.(warning, claim.pin.cid)
+    }
+    return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
+  }
+
+  /** The log decides about the limits, but it would store a large pin even if it refuses it. */
+  #recordExcess(name: string, { pin, bytes = 0, replaces }: NewClaim): Error | undefined {
+    const owner = this.#parts.state.owners.all.get(name)
+    if (owner === undefined || replaces !== undefined) return undefined
+    const usage = usageOf({ ...noContent(name, pin.cid), bytes, request: { pin, error: '' } })
+    const excess = excessOf(owner, withUsage(owner, NO_USAGE, { ...NO_USAGE, recordBytes: usage.recordBytes }), 0)
+    return excess === undefined ? undefined : new ApiError('over-quota', excess)
+  }
+
+  /** What the owner has of the CIDs that the requests name, and their holders. @returns `count`: for how many of the requests that was read */
+  async #readFor(owner: string, requests: readonly OwnerRequest[], weigh: (bytes: number) => Promise<void>) {
+    const found = new Map<CidString, readonly [OwnedContent | undefined, readonly PeerIdString[]]>()
+    let [count, bytes] = [0, 0]
+    while (count < requests.length && bytes <= MAX_READ_BYTES) {
+      const some = requests.slice(count, count + READ_AT_ONCE)
+      const cids = new Set(some.flatMap(({ cid, options }) => [cid, options.pinUpdate ?? cid]))
+      const reads = [...cids.difference(found)].map(async (cid) => {
+        const known = await Promise.all([this.#parts.state.owners.content(owner, cid), this.#holdersOf(cid)])
+        bytes += textBytesIn(known[0])
+        found.set(cid, known)
+      })
+      await Promise.all(reads)
+      count += some.length
+      await weigh(bytes)
+    }
+    return { found, count }
+  }
+
+  /** @returns undefined if the pin stays as it is */
+  #prepare(
+    owner: Asker,
+    request: OwnerRequest,
+    known: {
+      readonly content: OwnedContent | undefined
+      readonly source: OwnedContent | undefined
+      readonly holders: readonly PeerIdString[]
+      readonly earlier: Pin | undefined
+    }
+  ): NewClaim | undefined {
+    const { requests } = this.#parts
+    const { bytes, isUnpinned, replaces, placed, stated } = request
+    const { content, source, holders, earlier } = known
+    const pinned = content && ownClaim(content, ownerHolder(owner.name))
+    const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
+    if (stated?.length === 0 && replaces === undefined && own !== undefined && own === pinned && !isExpired(own))
+      return undefined
+    // As for the operators, a pin takes the options of a version, and outlasts it.
+    const version = stated === undefined || content === undefined ? undefined : listedPin(content)
+    const base = own ?? (version && { ...version, expireAtMs: undefined })
+    const pin = requests.prepare(owner, request, base, source && (listedPin(source) ?? source.request?.pin))
+    // Also for a pin that will be pending, so that too few peers are reported at once.
+    const allocated = requests.allocated(pin, holders, { placed, isLenient: requests.asksForAll(request.options) })
+    const isMeasured = bytes !== undefined || (content?.claims.length ?? 0) > 0
+    return { pin: isMeasured ? allocated : pin, bytes, isUnpinned, replaces }
+  }
+
+  /** Each command needs its own number in the session. The request of a client has only one number, and its pins fit into one command. */
+  async #commit(
+    owner: string,
+    claims: readonly NewClaim[],
+    call: WriteOptions
+  ): Promise<readonly (Error | undefined)[]> {
+    const { log } = this.#parts
+    if (call.stamp !== undefined) return await log.claim(owner, claims, call)
+    const refusals: (Error | undefined)[] = []
+    // In turn, because a later claim may be about the same CID.
+    for (const { length } of splitBatch(claims.map(({ pin }) => encodePin(pin))))
+      refusals.push(...(await log.claim(owner, claims.slice(refusals.length, refusals.length + length), call)))
+    return refusals
+  }
+
+  async #resultOf(
+    owner: string,
+    cid: CidString,
+    outcome: NewClaim | Error | undefined,
+    before: ReadonlyMap<CidString, readonly [OwnedContent | undefined, unknown]>
+  ): Promise<OwnedPin | Error> {
+    if (outcome instanceof Error) return outcome
+    const present = outcome?.isUnpinned === true ? undefined : await this.get(owner, cid)
+    if (present !== undefined) return present
+    // It is in no list, or was removed meanwhile.
+    const content = before.get(cid)![0]
+    const { pin, bytes } = outcome ?? { pin: listedPin(content!)!, bytes: content!.bytes }
+    return { pin, state: bytes === undefined ? 'pending' : 'pinned', bytes: bytes ?? 0, error: '' }
+  }
+
+  async #holdersOf(cid: CidString): Promise<readonly PeerIdString[]> {
+    return (await this.#parts.state.get(cid))?.allocations ?? []
+  }
+
+  /** The claim of a version or a follow, which `series-writer.ts` commits. */
+  async ofSeries(owner: string, cid: CidString, options: PinOptions): Promise<Pin> {
+    const { owners, requests } = this.#parts
+    return requests.ofSeries(await owners.get(owner), cid, options, await this.#holdersOf(cid))
+  }
+
+  release(owner: string, cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
+    return this.#parts.consensus.logUnpin(cid, { ...call, holder: ownerHolder(owner) })
+  }
+
+  trashed(owner: string, selection: TrashSelection, call: PageOptions = {}): AsyncIterable<readonly OwnedTrashEntry[]> {
+    return this.#selected(owner, selection, 'default', call)
+  }
+
+  async *#selected(
+    owner: string,
+    selection: TrashSelection,
+    consistency: ReadConsistency,
+    call: PageOptions
+  ): AsyncGenerator<readonly OwnedTrashEntry[]> {
+    const { state, pins } = this.#parts
+    await pins.refresh(consistency, call)
+    async function* named(cids: CidString[]): AsyncGenerator<readonly OwnedTrashEntry[]> {
+      while (cids.length > 0) {
+        const found = await Promise.all(cids.splice(0, READ_AT_ONCE).map((cid) => state.owners.content(owner, cid)))
+        yield found.flatMap((one) => visibleEntry(one) ?? [])
+      }
+    }
+    const pages = selection.cids.length > 0 ? named([...new Set(selection.cids)]) : state.owners.trashPages(owner, call)
+    for await (const page of pages) yield page.filter((entry) => isSelected(entry, selection))
+  }
+
+  async *restore(
+    name: string,
+    selection: TrashSelection,
+    call: AbortOptions = {}
+  ): AsyncGenerator<readonly TrashOutcome[]> {
+    const { owners, requests, content } = this.#parts
+    const find = content.finder(call)
+    const unseen = new Set(selection.cids)
+    for await (const entries of this.#selected(name, selection, 'linearizable', call)) {
+      const owner = await owners.get(name, call)
+      const found = await find(entries.map(({ pin }) => pin))
+      const claims = new Map<number, NewClaim>()
+      const outcomes = entries.map(({ pin: removed, bytes }, at): TrashOutcome => {
+        const { cid } = removed
+        const { content, peers } = found[at]!
+        unseen.delete(cid)
+        try {
+          const pin = requests.allocated(requests.capped(owner, renewed(removed)), peers, { placed: peers })
+          claims.set(at, { pin, bytes })
+          return { cid, name: pin.name, content, hadExpired: pin.expireAtMs !== removed.expireAtMs, error: '' }
+        } catch (error) {
+          return failure(removed, errorMessage(error))
+        }
+      })
+      const refusals = await this.#commit(name, [...claims.values()], call)
+      for (const [position, at] of [...claims.keys()].entries())
+        if (refusals[position] !== undefined) outcomes[at] = failure(entries[at]!.pin, refusals[position].message)
+      yield outcomes
+    }
+    yield await Promise.all([...unseen].map(async (cid) => failure({ cid, name: '' }, await this.#whyNot(name, cid))))
+  }
+
+  async #whyNot(owner: string, cid: CidString): Promise<string> {
+    const content = await this.#parts.state.owners.content(owner, cid)
+    const entry = visibleEntry(content)
+    if (entry !== undefined)
+      return `it was removed at ${new Date(entry.removedAtMs).toISOString()} by ${entry.by}, which was not asked for`
+    return content !== undefined && listedPin(content) !== undefined ? 'it is pinned already' : 'it is not in the trash'
+  }
+
+  async *purge(
+    owner: string,
+    selection: TrashSelection,
+    call: AbortOptions = {}
+  ): AsyncGenerator<readonly OwnedTrashEntry[]> {
+    for await (const entries of this.#selected(owner, selection, 'linearizable', call)) {
+      await this.#parts.log.purge(owner, entries, call)
+      yield entries
+    }
+  }
+
+  async *changes(
+    owner: string,
+    after: number | undefined,
+    signal: AbortSignal
+  ): AsyncGenerator<readonly OwnedChange[]> {
+    const wakeup = new Wakeup()
+    let unread: OwnedChange[] = []
+    let bytes = 0
+    const listener = (owned: OwnedChange): void => {
+      bytes += approximateBytes(owned.change)
+      if (bytes > MAX_UNREAD_BYTES) unread = [{ change: { type: 'restored' }, index: owned.index }]
+      else unread.push(owned)
+      wakeup.wake()
+    }
+    using following = new DisposableStack()
+    following.defer(this.#parts.state.owners.follow(owner, listener, after))
+    yield []
+    while (!signal.aborted) {
+      if (unread.length === 0) await wakeup.wait(undefined, signal)
+      bytes = 0
+      if (unread.length > 0) yield unread.splice(0)
+    }
+  }
+
+  /** For the fetch worker. */
+  pending(): PendingClaims {
+    const { state, log, requests } = this.#parts
+    const replacedBy: PendingClaims['replacedBy'] = async (owner, cid) =>
+      (await state.owners.content(owner, cid))?.request?.replaces
+    return {
+      owners: () => state.owners.withPending(),
+      of: async (owner, limit, call) =>
+        (await state.owners.pending(owner, limit, call)).map(({ request }) => request!.pin),
+      settle: async (owner, pin, result, call) => {
+        const holders = await this.#holdersOf(pin.cid)
+        // The holders of a replaced pin have most of the blocks.
+        const replaced = holders.length === 0 ? await replacedBy(owner, pin.cid) : undefined
+        const placed = replaced === undefined ? [] : await this.#holdersOf(replaced)
+        // The request was checked against the peers when it was made. Repair adds the copies that are missing now.
+        const settled = 'bytes' in result ? requests.allocated(pin, holders, { placed, isLenient: true }) : pin
+        await log.settle(owner, settled, result, call)
+      },
+      replacedBy,
+      onChange: (listener) => state.owners.onPending(listener)
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/** The owners on a server. Clients ask through `answer-owners.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
+import { clusterClock, type OwnerRemovalOptions, type OwnersApi, type Pins } from '@quorate/ports'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { OwnerLog } from './owner-log.ts'
+
+const PAGE_OWNERS = 256
+
+export interface LocalOwnersComponents {
+  readonly state: Pick<PinsetState, 'owners'>
+  readonly log: OwnerLog
+  readonly pins: Pick<Pins, 'refresh'>
+  readonly sweeper: Pick<OwnersApi, 'discard'>
+}
+
+function shown(owner: StoredOwner): Owner {
+  const { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, recordBytes, leftoverBytes } = owner
+  const more = { ...(recordBytes > 0 && { recordBytes }), ...(leftoverBytes > 0 && { leftoverBytes }) }
+  return { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, ...more }
+}
+
+export class LocalOwners implements OwnersApi {
+  readonly #parts: LocalOwnersComponents
+
+  constructor(components: LocalOwnersComponents) {
+    this.#parts = components
+  }
+
+  async *list(call: AbortOptions = {}): AsyncGenerator<readonly Owner[]> {
+    const { state, pins } = this.#parts
+    await pins.refresh('default', call)
+    const names = state.owners.names()
+    for (let from = 0; from < names.length; from += PAGE_OWNERS)
+      yield names
+        .slice(from, from + PAGE_OWNERS)
+        .flatMap((name) => state.owners.all.get(name) ?? [])
+        .map(shown)
+  }
+
+  async get(name: string, { signal }: AbortOptions = {}): Promise<Owner> {
+    const { state, pins } = this.#parts
+    // Another peer may have created it just now.
+    if (!state.owners.all.has(name)) await pins.refresh('default', signal && { signal })
+    const owner = state.owners.all.get(name)
+    if (owner === undefined) throw new ApiError('owner-not-found', `there is no owner ${JSON.stringify(name)}`)
+    return shown(owner)
+  }
+
+  async create(name: string, limits: OwnerLimits, call?: AbortOptions): Promise<Owner> {
+    await this.#parts.log.create(name, limits, clusterClock.now(), call)
+    return await this.get(name, call)
+  }
+
+  async set(name: string, changes: OwnerChanges, call?: AbortOptions): Promise<Owner> {
+    await this.#parts.log.set(name, changes, call)
+    return await this.get(name, call)
+  }
+
+  remove(name: string, call?: OwnerRemovalOptions): Promise<void> {
+    return this.#parts.log.remove(name, call)
+  }
+
+  discard(blocks: readonly Uint8Array[], call?: AbortOptions): Promise<boolean> {
+    return this.#parts.sweeper.discard(blocks, call)
+  }
+}

@@ -1,0 +1,190 @@
+/** Commits the commands of owners (`state/owner-ops.ts`), and turns their results into the errors of the API. A pin is removed with `logUnpin`. */
+
+import { type AbortOptions, pause } from '@quorate/base'
+import {
+  ApiError,
+  ConsensusUnavailableError,
+  checkPin,
+  type OwnerChanges,
+  type OwnerLimits,
+  type Pin
+} from '@quorate/client/api'
+import { clusterClock, type Measurement, ownerIn, type RemovalOptions, type TrashEntry } from '@quorate/ports'
+import { errorOfOwner, keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
+import { purgeEntries } from '../../cluster/consensus/purge.ts'
+import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
+import { ownerHolder, successorOf } from '../../state/claims.ts'
+import type { Operation, OpResult } from '../../state/ops.ts'
+import { type OwnedContent, ownClaim } from '../../state/owned-content.ts'
+import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owner-ops.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+
+/** The leftovers of one command. */
+const SWEPT_AT_ONCE = 1024
+
+export interface OwnerLogComponents {
+  readonly consensus: Pick<
+    RaftConsensus,
+    'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
+  >
+  readonly state: Pick<PinsetState, 'owners' | 'names'>
+  /** How long the removal of an owner waits for the members to delete its content. @default 0 */
+  readonly sweepMs?: number
+}
+
+/** Each method resolves once this peer can read the change. All throw the `ApiError` `not-ready` below feature level 9, and `owner-not-found`. */
+export class OwnerLog {
+  readonly #parts: OwnerLogComponents
+
+  constructor(components: OwnerLogComponents) {
+    this.#parts = components
+  }
+
+  /** @throws {ApiError} `owner-exists` */
+  async create(owner: string, limits: OwnerLimits, createdMs: number, call: WriteOptions = {}): Promise<void> {
+    await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
+    // If this fails, the leader does it a moment later.
+    if (this.canSweep()) await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
+  }
+
+  async set(owner: string, limits: OwnerChanges, call: WriteOptions = {}): Promise<void> {
+    await this.#commit({ kind: 'owner-set', owner, limits }, call)
+  }
+
+  /**
+   * First ends the owner's trash and its uploads without a pin, which may be too many for one command.
+   *
+   * @param call - `purgeTrash`: also if they still keep content
+   * @throws {ApiError} `owner-in-use`
+   */
+  async remove(
+    owner: string,
+    { purgeTrash = false, ...call }: WriteOptions & { readonly purgeTrash?: boolean } = {}
+  ): Promise<void> {
+    const { consensus, state } = this.#parts
+    const own = { ...(call.signal && { signal: call.signal }) }
+    await consensus.readBarrier(own)
+    const isIdle = (): boolean =>
+      state.owners.all.get(owner)?.pins === 0 &&
+      !state
+        .names()
+        .values()
+        .some(({ label }) => ownerIn(label) === owner)
+    const holder = ownerHolder(owner, 'upload')
+    const isKept = (content: OwnedContent): boolean => {
+      const upload = ownClaim(content, holder)
+      return (
+        keepsContent(content.removed) ||
+        (upload !== undefined && !clusterClock.hasPassed(upload.expireAtMs ?? Infinity))
+      )
+    }
+    if (!purgeTrash && isIdle()) {
+      for await (const page of state.owners.contentPages(owner, own)) {
+        const kept = page.find(isKept)
+        if (kept !== undefined) throw keptContentError(owner, kept.cid, keepsContent(kept.removed) ? 'trash' : 'upload')
+      }
+    }
+    for await (const all of state.owners.contentPages(owner, own)) {
+      if (!isIdle()) break
+      // What the owner has added since the check stays, and the log then refuses the removal.
+      const page = purgeTrash ? all : all.filter((content) => !isKept(content))
+      await this.purge(
+        owner,
+        page.flatMap(({ removed }) => removed ?? []),
+        own
+      )
+      const uploads = page.filter((content) => ownClaim(content, holder) !== undefined)
+      await consensus.logUnpins(
+        uploads.map(({ cid }) => cid),
+        { ...own, holder }
+      )
+      // Their successors are gone, so the leader would release them in a moment.
+      for (const { cid, claims } of page)
+        for (const claim of claims.filter(successorOf))
+          await consensus.logUnpins([cid], { ...own, holder: claim.holder })
+    }
+    if (isIdle()) await this.#forgetLeftovers(owner, own)
+    await this.#commit({ kind: 'owner-remove', owner }, call)
+  }
+
+  async #forgetLeftovers(owner: string, call: AbortOptions): Promise<void> {
+    const { state, sweepMs = 0 } = this.#parts
+    const endMs = performance.now() + sweepMs
+    while (state.owners.all.get(owner)?.abandoned && performance.now() < endMs && (await pause(50, call.signal)));
+    if (!state.owners.all.get(owner)?.leftovers) return
+    for await (const page of state.owners.contentPages(owner, call)) {
+      const swept = page.flatMap(({ cid, left }) => (left ? { cid, index: left.index, remains: false } : []))
+      if (swept.length > 0) await this.sweep(owner, swept, call)
+    }
+  }
+
+  /** Whether all servers know leftovers. They came with the same feature level as superseded claims. */
+  canSweep(): boolean {
+    return this.#parts.consensus.hasSuperseded()
+  }
+
+  /** Records which leftovers the members have deleted. The first call for an owner also starts the counting, so the list may be empty. */
+  async sweep(owner: string, swept: readonly SweptLeftover[], call: AbortOptions = {}): Promise<void> {
+    for (let at = 0; at === 0 || at < swept.length; at += SWEPT_AT_ONCE)
+      await this.#commit({ kind: 'owner-sweep', owner, swept: swept.slice(at, at + SWEPT_AT_ONCE) }, call)
+  }
+
+  /**
+   * Makes claims with one command, so they must be at most `batchLimits.changes`, and fit into an entry of the log.
+   *
+   * @param call - `isUnlimited`: the quota and `maxPins` are not checked
+   * @returns why each was refused, in their order; undefined for each that is pinned or pending
+   */
+  async claim(
+    owner: string,
+    claims: readonly NewClaim[],
+    { isUnlimited = false, ...call }: WriteOptions & RemovalOptions & { readonly isUnlimited?: boolean } = {}
+  ): Promise<readonly (Error | undefined)[]> {
+    for (const { pin } of claims) checkPin(pin)
+    const removal = this.#parts.consensus.removal({ by: call.by ?? 'replacement' })
+    const result = await this.#commit(
+      { kind: 'owner-claim', owner, claims: claims.map((claim) => this.#superseding(claim)), isUnlimited, removal },
+      call
+    )
+    if (!result.ok || result.kind !== 'claims')
+      throw new ConsensusUnavailableError('the pins were committed, but their results are no longer stored')
+    const errors: (Error | undefined)[] = claims.map(() => undefined)
+    for (const refused of result.refusals) errors[refused.at] = errorOfOwner(refused) ?? new Error(refused.message)
+    return errors
+  }
+
+  /**
+   * Makes a pending pin pinned or failed. Does nothing if the owner has changed or removed it.
+   *
+   * @param pin - the pending pin, with the allocations that it is to get
+   * @throws {ApiError} `rate-limited` if it stays pending until earlier replacements have ended
+   */
+  async settle(owner: string, pin: Pin, result: Measurement, call: AbortOptions = {}): Promise<void> {
+    const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
+    const claim = this.#superseding({ pin, replaces, ...('bytes' in result && result) })
+    const error = 'error' in result ? result.error.slice(0, MAX_ERROR_LENGTH).toWellFormed() : ''
+    const removal = this.#parts.consensus.removal({ by: 'replacement' })
+    const { result: outcome } = await this.#parts.consensus.commit(
+      { kind: 'owner-settle', owner, claim, error, removal },
+      call
+    )
+    if (!outcome.ok && outcome.code === 'REPLACEMENTS_WAITING') throw new ApiError('rate-limited', outcome.message)
+  }
+
+  /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */
+  async purge(owner: string, removed: readonly TrashEntry[], call: AbortOptions = {}): Promise<void> {
+    await purgeEntries(this.#parts.consensus, removed, call, owner)
+  }
+
+  /** Lets a claim keep the pin that it replaces, if all servers can. */
+  #superseding({ sharedBytes = 0, ...claim }: NewClaim): NewClaim {
+    return claim.replaces !== undefined && this.#parts.consensus.hasSuperseded() ? { ...claim, sharedBytes } : claim
+  }
+
+  async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {
+    this.#parts.consensus.requireOwners()
+    const { result } = await this.#parts.consensus.commit(operation, call)
+    if (result.ok || result.code === 'RESULT_GONE') return result
+    throw errorOfOwner(result) ?? new ApiError('bad-request', result.message)
+  }
+}

@@ -1,0 +1,198 @@
+/** Owners and their claims on a client, which asks a server (`answer-owners.ts`). Reads and writes have the guarantees of `remote-pins.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError, type Owner, type TrashSelection } from '@quorate/client/api'
+import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '@quorate/ports'
+import type { RemotePins, RemotePinsComponents } from '../../client-role/remote-pins.ts'
+import { asApiError, type Terms } from '../../client-role/server-link.ts'
+import { OWNERS_ARE_OFF } from '../../cluster/consensus/feature-levels.ts'
+import { keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
+import { DISCARD_MS, MAX_PINS_AT_ONCE } from '../../cluster/rpc/schemas.ts'
+import { decodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
+import { decodeEntry } from '../../state/removed-pin.ts'
+import { HEARTBEAT_MS } from './answer-owners.ts'
+
+const methods = rpcMethods.owners
+
+const TERMS: Terms = { ifOff: OWNERS_ARE_OFF }
+/** A server may read a long list, or wait for the peers, before it has something to say. */
+const SLOW: Terms = { ...TERMS, timeoutMs: 120_000 }
+const PAGE_ROWS = 256
+const PAGE_BYTES = 64 * 1024
+/** Each reader of changes holds one of the 256 calls that a server accepts from a client. */
+const MAX_READERS = { ofOwner: 16, inAll: 128 } as const
+
+export interface RemoteOwnersComponents extends Pick<RemotePinsComponents, 'rpc' | 'link' | 'seen'> {
+  readonly pins: Pick<RemotePins, 'write'>
+}
+
+type Write = (typeof methods)['create' | 'set' | 'remove' | 'claim' | 'release']
+
+function write<M extends Write>(
+  { rpc, seen, pins }: RemoteOwnersComponents,
+  what: string,
+  method: M,
+  request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
+  call: AbortOptions = {}
+): Promise<RpcResponse<M> & { readonly index: number }> {
+  return pins.write(what, { ...call, ...TERMS }, async (server, stamp, _again, limits) => {
+    const answer = await rpc.call(server, method, { ...request, stamp, after: seen.index } as RpcRequest<M>, limits)
+    return answer as RpcResponse<M> & { readonly index: number }
+  })
+}
+
+export function remoteOwners(parts: RemoteOwnersComponents): OwnersApi {
+  const { link, seen } = parts
+  return {
+    /** If the server fails, the next one begins again. */
+    async *list(call = {}) {
+      const all: readonly Owner[] = await link.collect(
+        'list the owners',
+        methods.list,
+        { after: seen.index },
+        call,
+        TERMS
+      )
+      for (let from = 0; from < all.length; from += PAGE_ROWS) yield all.slice(from, from + PAGE_ROWS)
+    },
+    get: (owner, call = {}) =>
+      link.call('read an owner', methods.get, () => ({ owner, after: seen.index }), call, TERMS),
+    create: async (owner, limits, call) =>
+      (await write(parts, 'create an owner', methods.create, { owner, limits }, call)).owner,
+    set: async (owner, changes, call) =>
+      (await write(parts, 'change an owner', methods.set, { owner, changes }, call)).owner,
+    async remove(owner, { purgeTrash = false, ...call } = {}) {
+      // A server of an earlier release would purge the trash without a confirmation.
+      if (!purgeTrash) {
+        for await (const page of remoteOwnerClaims(parts).trashed(owner, { cids: [] }, call)) {
+          const kept = page.find(keepsContent)
+          if (kept !== undefined) throw keptContentError(owner, kept.pin.cid, 'trash')
+        }
+      }
+      await write(parts, 'remove an owner', methods.remove, { owner, purgeTrash }, call)
+    },
+    discard: (blocks, call = {}) =>
+      link.call('discard blocks', methods.discard, { blocks: [...blocks] }, call, { ...TERMS, timeoutMs: DISCARD_MS })
+  }
+}
+
+const decodeOwned = (row: RpcResponse<typeof methods.pins>[number]): OwnedPin => ({
+  ...row,
+  pin: decodePin(row.pin).pin
+})
+
+export function remoteOwnerClaims(parts: RemoteOwnersComponents): OwnerClaims {
+  const { link, seen } = parts
+  const requestOf = (owner: string, { cids, sinceMs, by }: TrashSelection) => ({
+    owner,
+    selection: { cids: [...cids], sinceMs, by },
+    after: seen.index
+  })
+  return {
+    async get(owner, cid, call = {}) {
+      const request = () => ({ owner, cid, after: seen.index })
+      const { found } = await link.call('read a pin', methods.pin, request, call, TERMS)
+      return found && decodeOwned(found)
+    },
+    /** If the server fails, the next one continues after the last pin. */
+    async *pages(owner, { after: last, consistency, ...call } = {}) {
+      let page: OwnedPin[] = []
+      let bytes = 0
+      const request = () => ({ owner, last, consistency, after: seen.index })
+      for await (const row of link.stream('list the pins', methods.pins, request, call, SLOW)) {
+        last = readPinKey(row.pin)
+        bytes += row.pin.length + row.error.length
+        if (page.push(decodeOwned(row)) < PAGE_ROWS && bytes < PAGE_BYTES) continue
+        yield page
+        page = []
+        bytes = 0
+      }
+      if (page.length > 0) yield page
+    },
+    async claim(owner, all, call) {
+      const results: (OwnedPin | Error)[] = []
+      // In turn, because a later request may be about the same CID.
+      for (let from = 0; from < all.length; from += MAX_PINS_AT_ONCE) {
+        const requests = all.slice(from, from + MAX_PINS_AT_ONCE)
+        const answer = await write(parts, 'pin', methods.claim, { owner, requests }, call)
+        for (const warning of answer.warnings ?? []) call?.warn?.(...warning)
+        for (const row of answer.results)
+          results.push('code' in row ? asApiError(row.code, row.message) : decodeOwned(row))
+      }
+      return results
+    },
+    release: async (owner, cid, { by, ...call } = {}) =>
+      decodePin((await write(parts, 'unpin', methods.release, { owner, cid, by }, call)).pin).pin,
+    async *trashed(owner, selection, { after: last, ...call } = {}) {
+      const request = () => ({ ...requestOf(owner, selection), last })
+      for await (const row of link.stream('list the removed pins', methods.trashed, request, call, SLOW)) {
+        const { pin, removedAtMs, keptUntilMs, by, cidBytes } = decodeEntry(row)
+        last = idOfCid(cidBytes)
+        yield [{ pin, removedAtMs, keptUntilMs, by }]
+      }
+    },
+    /** If the server fails, the next one restores the rest. */
+    async *restore(owner, selection, call = {}) {
+      const rows = link.stream('restore pins', methods.restore, () => requestOf(owner, selection), call, SLOW)
+      for await (const { index, ...restored } of rows) {
+        seen.through(index)
+        yield [restored]
+      }
+    },
+    async *purge(owner, selection, call = {}) {
+      const rows = link.stream('purge removed pins', methods.purge, () => requestOf(owner, selection), call, SLOW)
+      for await (const { index, entry } of rows) {
+        seen.through(index)
+        const { pin, removedAtMs, keptUntilMs, by } = decodeEntry(entry)
+        yield [{ pin, removedAtMs, keptUntilMs, by }]
+      }
+    },
+    changes: remoteChanges(parts)
+  }
+}
+
+/** If the server fails, the next one continues after the last complete group of changes. */
+function remoteChanges({ link, seen }: RemoteOwnersComponents): OwnerClaims['changes'] {
+  const readers: string[] = []
+  async function* read(owner: string, after: number, signal: AbortSignal): AsyncGenerator<readonly OwnedChange[]> {
+    if (readers.length >= MAX_READERS.inAll || readers.filter((name) => name === owner).length >= MAX_READERS.ofOwner)
+      throw new ApiError('too-many-streams', 'this peer has too many readers of the events of owners. Ask a server')
+    readers.push(owner)
+    let group: OwnedChange[] = []
+    let hasBegun = false
+    const request = () => {
+      group = []
+      return { owner, after }
+    }
+    try {
+      const terms = { ...TERMS, timeoutMs: 3 * HEARTBEAT_MS }
+      for await (const { index, change } of link.stream(
+        'follow the pins',
+        methods.changes,
+        request,
+        { signal },
+        terms
+      )) {
+        if (change !== undefined) group.push({ index, change: decodeChange(change) })
+        else if (group.length > 0 || !hasBegun) {
+          hasBegun = true
+          after = index
+          yield group.splice(0)
+        }
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      readers.splice(readers.indexOf(owner), 1)
+    }
+  }
+  return (owner, after, signal) => read(owner, after ?? seen.index, signal)
+}
+
+function decodeChange(change: NonNullable<RpcResponse<typeof methods.changes>[number]['change']>): PinsetChange {
+  if (change.type === 'restored') return change
+  const { pin } = decodePin(change.pin)
+  if (change.type === 'unpin') return { type: 'unpin', cid: pin.cid, pin }
+  return { type: 'pin', pin, ...(change.before && { before: decodePin(change.before).pin }) }
+}

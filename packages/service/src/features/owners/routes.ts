@@ -1,0 +1,20 @@
+/** The owners, `/owners`, and the one that calls, `/owner`. */
+
+import { ApiError, routes } from '@quorate/client/api'
+import type { RouteServer } from '@quorate/http'
+import type { ClusterPeer } from '@quorate/ports'
+
+export function ownerRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'owners'>): void {
+  server.pages(routes.owners, ({ signal }) => peer.owners.list({ signal }))
+  server.object(routes.ownerCreate, ({ body: { name, ...limits }, signal }) =>
+    peer.owners.create(name, limits, { signal })
+  )
+  server.object(routes.ownerGet, ({ params, signal }) => peer.owners.get(params.name, { signal }))
+  server.object(routes.ownerSet, ({ params, body, signal }) => peer.owners.set(params.name, body, { signal }))
+  server.none(routes.ownerRemove, ({ params, query, signal }) => peer.owners.remove(params.name, { ...query, signal }))
+  server.object(routes.ownOwner, async ({ sender, signal }) => {
+    if (sender?.owner === undefined)
+      throw new ApiError('owner-not-found', 'the caller is one of the operators, and not an owner')
+    return await peer.owners.get(sender.owner, { signal })
+  })
+}

@@ -1,0 +1,189 @@
+/**
+ * The worker `leftovers`: it lets the members delete content that owners no longer claim, so that it cannot serve as free hosting (decision 0074).
+ * The leader does this for the leftovers in the log. Every server does it for the blocks of refused uploads that it is given.
+ */
+
+import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import type { Discard, PinRoot } from '@quorate/ipfs'
+import type { Member, Members } from '@quorate/ports'
+import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
+import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owned-content.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { DiscardAt, Discarded } from './discard.ts'
+import type { OwnerLog } from './owner-log.ts'
+
+/** The shortest pause between two rounds. It also lets the holders end the upload whose blocks are to be discarded. */
+const LOOK_MS = 500
+/** A round reads all pins on every member, so the pause after it is this many times as long as the round. */
+const PAUSE_FACTOR = 3
+const LONGEST_PAUSE_MS = 10_000
+/** The pause before the members are asked again about content that one of them could not delete. It doubles each time. */
+const RECHECK_MS = { first: 2000, longest: 10 * 60_000 } as const
+/** A member that only stores cannot delay a round for longer. */
+const STORING_MS = 30_000
+const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
+
+export interface SweeperComponents {
+  readonly state: Pick<PinsetState, 'owners' | 'trashPages'>
+  readonly log: Pick<OwnerLog, 'canSweep' | 'sweep'>
+  readonly members: Pick<Members, 'list'>
+  readonly isLeader: () => boolean
+  readonly discardAt: DiscardAt
+}
+
+interface Found extends PinRoot, Leftover {
+  readonly owner: string
+  readonly isAbandoned: boolean
+  /** The leader may be fetching it again. */
+  readonly isPending: boolean
+}
+
+interface Queued {
+  readonly blocks: readonly Uint8Array[]
+  readonly resolve: (canDelete: boolean) => void
+}
+
+/** How much of its leftovers an owner has beyond the room that its quota leaves. */
+const excessOf = ({ quotaBytes, bytes, leftoverBytes }: StoredOwner): number =>
+  quotaBytes === 0 ? 0 : Math.min(leftoverBytes, bytes + leftoverBytes - quotaBytes)
+
+const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
+
+export class Sweeper extends LoopWorker {
+  readonly #parts: SweeperComponents
+  readonly #queue: Queued[] = []
+  /** By `performance.now()`. */
+  #recheckAtMs = 0
+  #rechecks = 0
+  /** The members that were alive at the last recheck. */
+  #alive = ''
+
+  constructor(components: SweeperComponents) {
+    super('leftovers')
+    this.#parts = components
+  }
+
+  /** See `OwnersApi.discard`. The blocks are deleted even if the caller does not wait. */
+  async discard(blocks: readonly Uint8Array[], _call?: AbortOptions): Promise<boolean> {
+    const queued = this.#queue.reduce((sum, { blocks }) => sum + blocks.length + 1, blocks.length)
+    if (queued > MAX_QUEUED_BLOCKS || this.tasks.signal.aborted)
+      throw new ApiError('rate-limited', `this server has ${queued} blocks to discard already`)
+    return await new Promise((resolve) => this.#queue.push({ blocks, resolve }))
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    for (let pauseMs = LOOK_MS; await pause(pauseMs, signal, { ref: false }); ) {
+      const beganMs = performance.now()
+      await this.#round({ signal }).catch((error: unknown) => signal.aborted || this.activity.fail(error))
+      pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(LOOK_MS, PAUSE_FACTOR * (performance.now() - beganMs)))
+    }
+    for (const { resolve } of this.#queue.splice(0)) resolve(false)
+  }
+
+  async #round(call: Required<AbortOptions>): Promise<void> {
+    const { state, log, members, isLeader } = this.#parts
+    const owners = isLeader() && log.canSweep() ? [...state.owners.all.values()] : []
+    for (const { name } of owners.filter(({ isCounted }) => !isCounted)) await log.sweep(name, [], call)
+    const alive = members.list().flatMap(({ id, status }) => (status === 'alive' ? id : []))
+    const isRecheck =
+      owners.some(({ leftovers }) => leftovers > 0) &&
+      (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
+    const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
+    if (!isDue && this.#queue.length === 0) {
+      // For example, this server has lost the lead in the middle of a round.
+      if (this.status().state === 'failing') this.activity.finish()
+      return
+    }
+    if (isRecheck) {
+      // A member that has just returned may not be ready yet.
+      this.#planRecheck(alive.join() === this.#alive ? this.#rechecks + 1 : 0)
+      this.#alive = alive.join()
+    }
+    // So that the large uploads of one owner do not delay the others.
+    this.#queue.sort((a, b) => a.blocks.length - b.blocks.length)
+    const taken: Queued[] = []
+    for (let room = MAX_DISCARDED_BLOCKS; room >= (this.#queue[0]?.blocks.length ?? Infinity); ) {
+      room -= this.#queue[0]!.blocks.length
+      taken.push(this.#queue.shift()!)
+    }
+    let canDelete = false
+    try {
+      const { due, spared } = await this.#choose(isDue, isRecheck, call)
+      if (due.length + taken.length === 0) return
+      this.activity.begin('removed pins deleted')
+      const content = { roots: due.map(rootOf), blocks: taken.flatMap(({ blocks }) => blocks), spared }
+      const answers = await Promise.all(members.list().map((member) => this.#ask(member, content, call)))
+      canDelete = answers.some((answer) => answer.canDelete)
+      const remaining = new Set(answers.flatMap((answer) => answer.remaining))
+      const swept = due.map((found, at) => ({ ...found, remains: remaining.has(at) }))
+      const changed = swept.filter(({ remains, bytes }) => !remains || bytes > 0)
+      if (changed.some(({ remains }) => remains)) this.#planRecheck(0)
+      for (const [owner, own] of Map.groupBy(changed, ({ owner }) => owner))
+        if (state.owners.all.has(owner)) await log.sweep(owner, own, call)
+      this.activity.advance(due.length - remaining.size)
+      this.activity.finish(remaining.size === 0 ? '' : `a member may still have ${remaining.size} of them`)
+    } finally {
+      for (const { resolve } of taken) resolve(canDelete)
+    }
+  }
+
+  #planRecheck(count: number): void {
+    this.#rechecks = count
+    this.#recheckAtMs = performance.now() + backoffMs(RECHECK_MS.first, RECHECK_MS.longest, count)
+  }
+
+  /** A member that cannot delete must not block an owner. Its leftovers then stay in the log without their bytes. */
+  async #ask(member: Member, content: Discard, { signal }: Required<AbortOptions>): Promise<Discarded> {
+    using deadline = new Deadline(member.storing === undefined ? DISCARD_MS : STORING_MS, signal)
+    try {
+      if (member.status === 'alive') return await this.#parts.discardAt(member.id, content, { signal: deadline.signal })
+    } catch (error) {
+      signal.throwIfAborted()
+      this.activity.noteError(`${member.peername || member.id} cannot delete: ${errorMessage(error)}`)
+    }
+    return { remaining: [...content.roots.keys()], canDelete: false }
+  }
+
+  /** The leftovers to delete, the largest first, and the removed pins that a restore may still need. */
+  async #choose(
+    isDue: boolean,
+    isRecheck: boolean,
+    call: AbortOptions
+  ): Promise<{ readonly due: Found[]; readonly spared: PinRoot[] }> {
+    const { state } = this.#parts
+    const spared: PinRoot[] = []
+    for await (const page of state.trashPages(call)) {
+      spared.push(...page.flatMap(({ pin }) => (pin.type === 'meta-pin' ? [] : rootOf(pin))))
+      if (spared.length >= MAX_SPARED_ROOTS) break
+    }
+    let due: Found[] = []
+    let own: Found[] = []
+    const decide = (): void => {
+      const owner = own[0] && state.owners.all.get(own[0].owner)
+      let excess = owner === undefined ? 0 : excessOf(owner)
+      // The oldest go first, so that a recent mistake can be undone.
+      for (const found of own.sort((a, b) => Number(b.isAbandoned) - Number(a.isAbandoned) || a.index - b.index)) {
+        const isWanted = found.bytes === 0 ? isRecheck : found.isAbandoned || excess > 0
+        if (isDue && isWanted && !found.isPending) {
+          due.push(found)
+          excess -= found.bytes
+        } else if (found.bytes > 0 && spared.length < MAX_SPARED_ROOTS) spared.push(rootOf(found))
+      }
+      due = due.sort((a, b) => b.bytes - a.bytes || b.index - a.index).slice(0, MAX_DISCARDED_ROOTS)
+      own = []
+    }
+    for await (const page of state.owners.having('left', call)) {
+      if (own[0] !== undefined && own[0].owner !== page[0]!.owner) decide()
+      own.push(...page.map(foundOf))
+    }
+    decide()
+    return { due, spared: spared.slice(0, MAX_SPARED_ROOTS) }
+  }
+}
+
+function foundOf(content: OwnedContent): Found {
+  const { owner, cid, left } = content
+  return { owner, cid, ...left!, isAbandoned: isAbandoned(content), isPending: isPending(content) }
+}

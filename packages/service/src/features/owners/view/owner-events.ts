@@ -1,0 +1,167 @@
+/**
+ * The events of one owner: the changes of its pins, and the status of this peer's copy of each changed pin until it is made. The tracker's own events
+ * are not used, because it has none for content that another holder has pinned before. Used by `event-hub.ts`.
+ */
+
+import { Backoff, BoundedMap, each, Wakeup } from '@quorate/base'
+import { ApiError, type CidString, type ClusterEvent, type EventsQuery, type EventType } from '@quorate/client/api'
+import type { ClusterPeer, Members, OwnedChange, PinsApi, SentEvent } from '@quorate/ports'
+import { eventOf, SILENCE_MS, sent } from '../../../api/events/sent-event.ts'
+import { withHolders } from './view-status.ts'
+
+/** Apart from those of the operators. One owner cannot take them all. */
+const MAX_READERS = 256
+const MAX_READERS_OF_ONE = 16
+/** The copies that one reader waits for. */
+const MAX_WATCHED = 256
+const CONCURRENT_COPIES = 16
+const LONGEST_POLL_MS = 5_000
+const OF_OPERATORS: readonly EventType[] = ['member', 'leader', 'alert', 'stats']
+
+export interface OwnerEventsComponents {
+  readonly peer: Pick<ClusterPeer, 'id' | 'owners' | 'ownerClaims' | 'ofOwner'>
+  readonly members: Members
+}
+
+export class OwnerEvents {
+  readonly #parts: OwnerEventsComponents
+  /** The owner of each running stream. */
+  readonly #readers: string[] = []
+
+  constructor(components: OwnerEventsComponents) {
+    this.#parts = components
+  }
+
+  async *follow(owner: string, query: EventsQuery, signal: AbortSignal): AsyncGenerator<readonly SentEvent[]> {
+    // The reader would wait for them forever.
+    const refused = OF_OPERATORS.find((type) => query.types?.has(type))
+    if (refused !== undefined)
+      throw new ApiError('forbidden', `events of the type ${refused} are for the operators, not for the owner ${owner}`)
+    if (this.#readers.filter((other) => other === owner).length >= MAX_READERS_OF_ONE)
+      throw new ApiError(
+        'too-many-streams',
+        `this peer already sends ${MAX_READERS_OF_ONE} streams of events to ${owner}`
+      )
+    if (this.#readers.length >= MAX_READERS)
+      throw new ApiError('too-many-streams', `this peer already sends ${MAX_READERS} streams of events to owners`)
+    const ending = new AbortController()
+    const running = AbortSignal.any([signal, ending.signal])
+    const changes = new Arrivals(this.#parts.peer.ownerClaims.changes(owner, query.after, running))
+    this.#readers.push(owner)
+    try {
+      yield* this.#read(owner, query, changes, running)
+    } finally {
+      this.#readers.splice(this.#readers.indexOf(owner), 1)
+      ending.abort()
+      changes.close()
+    }
+  }
+
+  async *#read(
+    owner: string,
+    { types }: EventsQuery,
+    changes: Arrivals<OwnedChange>,
+    signal: AbortSignal
+  ): AsyncGenerator<readonly SentEvent[]> {
+    const { peer } = this.#parts
+    const isWanted = (type: EventType): boolean => types === undefined || types.has(type) || type === 'restored'
+    const state = async (): Promise<SentEvent[]> => {
+      if (!isWanted('state')) return []
+      const { pins } = await peer.owners.get(owner, { signal })
+      return [sent({ type: 'state', pins, leader: undefined, members: [], alerts: [] }, undefined)]
+    }
+    const copies = new CopyWatch(peer.ofOwner(owner).pins, peer.id)
+    // The first batch comes when the changes are followed, so that the reader misses none after the state.
+    let batch = await changes.next(SILENCE_MS, signal)
+    yield await state()
+    while (batch !== undefined && !signal.aborted) {
+      const events = this.#eventsOf(batch).filter(({ type }) => isWanted(type))
+      if (events.some(({ type }) => type === 'restored')) events.push(...(await state()))
+      if (events.length > 0) yield events
+      const changed = isWanted('copy') ? await copies.look(batch, signal) : []
+      if (changed.length > 0 || events.length === 0) yield changed.map((event) => sent(event, undefined))
+      batch = await changes.next(copies.pauseMs(), signal)
+    }
+  }
+
+  #eventsOf(batch: readonly OwnedChange[]): SentEvent[] {
+    return batch.map(({ change, index }, at) => {
+      const shown = change.type === 'pin' ? { ...change, pin: withHolders(change.pin, this.#parts.members) } : change
+      return sent(eventOf(shown), batch[at + 1]?.index === index ? undefined : index)
+    })
+  }
+}
+
+/** Reads batches with a time limit. */
+class Arrivals<T> {
+  readonly #source: AsyncIterator<readonly T[]>
+  readonly #wakeup = new Wakeup()
+  #reading: Promise<IteratorResult<readonly T[]>> | undefined
+  #hasArrived = false
+
+  constructor(source: AsyncIterable<readonly T[]>) {
+    this.#source = source[Symbol.asyncIterator]()
+  }
+
+  /** @returns an empty batch at the time limit, and undefined at the end. @param signal - also ends the source */
+  async next(limitMs: number, signal: AbortSignal): Promise<readonly T[] | undefined> {
+    if (this.#reading === undefined) {
+      const arrive = (): void => {
+        this.#hasArrived = true
+        this.#wakeup.wake()
+      }
+      this.#hasArrived = false
+      this.#reading = this.#source.next()
+      this.#reading.then(arrive, arrive)
+    }
+    if (!this.#hasArrived && !(await this.#wakeup.wait(limitMs, signal))) return []
+    const step = await this.#reading
+    this.#reading = undefined
+    return step.done === true ? undefined : step.value
+  }
+
+  /** Lets the source clean up. Its signal must have aborted, because a read may be running. */
+  close(): void {
+    this.#source.return?.().catch(() => undefined)
+  }
+}
+
+/** Asks for the status of changed pins, less and less often, until their copies are made. */
+class CopyWatch {
+  readonly #pins: Pick<PinsApi, 'status'>
+  readonly #peer: string
+  /** The status and the error that the reader knows. */
+  readonly #known = new BoundedMap<CidString, string>(MAX_WATCHED)
+  readonly #backoff = new Backoff(50, LONGEST_POLL_MS)
+  #dueMs = 0
+
+  constructor(pins: Pick<PinsApi, 'status'>, peer: string) {
+    this.#pins = pins
+    this.#peer = peer
+  }
+
+  pauseMs(): number {
+    return this.#known.size === 0 ? SILENCE_MS : Math.max(0, this.#dueMs - performance.now())
+  }
+
+  async look(batch: readonly OwnedChange[], signal: AbortSignal): Promise<ClusterEvent[]> {
+    const cids = new Set(batch.flatMap(({ change }) => (change.type === 'pin' ? [change.pin.cid] : [])))
+    if (cids.size > 0) this.#backoff.reset()
+    if (performance.now() >= this.#dueMs) {
+      for (const cid of this.#known.keys()) cids.add(cid)
+      this.#dueMs = Number.POSITIVE_INFINITY
+    }
+    const events: ClusterEvent[] = []
+    await each(cids, CONCURRENT_COPIES, async (cid) => {
+      const { name, peerMap } = await this.#pins.status(cid, { local: true }, { signal })
+      const { status = 'remote', error = '' } = peerMap[this.#peer] ?? {}
+      const hasCopy = status !== 'remote' && status !== 'unpinned'
+      if (hasCopy && this.#known.get(cid) !== status + error)
+        events.push({ type: 'copy', cid, name, peer: this.#peer, status, error })
+      if (hasCopy && status !== 'pinned') this.#known.set(cid, status + error)
+      else this.#known.delete(cid)
+    })
+    this.#dueMs = Math.min(this.#dueMs, performance.now() + this.#backoff.next())
+    return events
+  }
+}

@@ -1,0 +1,325 @@
+/** Uploads, fetches and downloads of one owner. Content is counted while it arrives (`room.ts`), and measured before its claim (`measure.ts`). */
+
+import type { AbortOptions } from '@quorate/base'
+import {
+  type AddOptions,
+  ApiError,
+  type CidString,
+  defaultPinOptions,
+  InvalidPinError,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
+import {
+  type AddCall,
+  type ClusterPeer,
+  type ContentApi,
+  clusterClock,
+  holdMemory,
+  type OwnedContent,
+  type OwnerRequest,
+  reserveMemory,
+  type UploadKeeper
+} from '@quorate/ports'
+import { type Copies, worse } from '../../../content/upload/copies.ts'
+import { isEverywhere } from '../../../pins/requests/pin-request.ts'
+import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../arrived-blocks.ts'
+import { MAX_BLOCKS, measureDag } from '../measure.ts'
+import { refuseCopies } from '../owner-request.ts'
+import { resolveCounting } from '../resolve-counting.ts'
+import { NoRoomError, type Room, type Rooms } from '../room.ts'
+
+/** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
+const UNPINNED_MS = 3_600_000
+/** The roots of an upload are claimed in groups, each after the copies of the last. So other pins get between them in the queues of the holders. */
+const ROOTS_AT_ONCE = 32
+/** An upload remembers the lengths of this many blocks without links. Further ones are read again. */
+const MAX_KNOWN_LEAVES = MAX_LISTED_BLOCKS
+/** The memory for a block while it is in those lists, and for each further one. */
+const BLOCK_MEMORY = { listed: 300, further: 48 } as const
+/** A link with a hash has at least this many bytes, so a DAG within the quota cannot have more blocks than such links fit into it. */
+const LINK_BYTES = 24
+/** Roots have no link. */
+const MAX_FREE_BLOCKS = 10_000
+const MANY_BLOCKS = 512
+const SMALL_BLOCK_BYTES = 16 * 1024
+
+export interface OwnerContentComponents {
+  /** As the operators see it. */
+  readonly peer: Pick<ClusterPeer, 'id' | 'content' | 'ownerClaims'>
+  readonly connector: IpfsConnector
+  readonly copies: Pick<Copies, 'wait'>
+  readonly rooms: Rooms
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+}
+
+export function ownerContent(
+  parts: OwnerContentComponents,
+  owner: string
+): Pick<ContentApi, 'add' | 'cat'> & { readonly owned: OwnedContent } {
+  const { peer, connector, rooms, refuseFollower } = parts
+  return {
+    // A node keeps each block that it fetches, and no quota would count it.
+    cat: (path, call) => peer.content.cat(path, { elsewhere: async () => undefined, ...call }),
+
+    async *add(entries, options, { warn, ...call } = {}) {
+      if (options.onlyHash === true) return yield* peer.content.add(entries, options, call)
+      refuseFollower()
+      refuseOptions(options)
+      using room = await rooms.open(owner, call)
+      refuseCopies(room.owner, options)
+      const keeper = new OwnerUpload(parts, room, options, { ...call, warn })
+      // The cluster has all blocks of an upload, so its origins have no use.
+      yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, keeper })
+    },
+
+    owned: {
+      async putBlock(block, isPinned, call = {}) {
+        refuseFollower()
+        using room = await rooms.open(owner, call)
+        const upload = new OwnerUpload(parts, room, { noPin: !isPinned, format: 'unixfs' }, call)
+        await upload.admit(block)
+        const stored = await connector.putBlocks(ReadableStream.from([block]), call)
+        try {
+          await upload.keepBlock(block.cid)
+        } finally {
+          stored.release()
+        }
+      },
+
+      resolve: (path, call = {}) => resolveCounting(parts, owner, path, call),
+
+      async awaitCopy(cid, call = {}) {
+        const had = await peer.ownerClaims.get(owner, cid, call)
+        if (had?.state === 'pinned') await parts.copies.wait(withHolders(had.pin), call)
+      },
+
+      async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, ...call } = {}) {
+        refuseFollower()
+        const had = await peer.ownerClaims.get(owner, root.cid, call)
+        if (had?.state === 'pinned' && had.pin.mode === root.mode)
+          return { value: await claim(had.bytes, 0), [Symbol.dispose]: () => undefined }
+        using room = await rooms.open(owner, call, progress.bytes)
+        const older = replaces === undefined ? undefined : await peer.ownerClaims.get(owner, replaces, call)
+        room.replacedBytes = older?.bytes ?? 0
+        let sharedBytes = 0
+        const fetch = await connector.openFetch?.(root, origins, call)
+        try {
+          const bytes = await measureDag(root, {
+            ...call,
+            stallMs,
+            getBlock: (cid, options) => (fetch ?? connector).getBlock(cid, options),
+            older: older?.state === 'pinned' ? older.pin : undefined,
+            count(length, isShared) {
+              if (isShared) sharedBytes += length
+              return room.take(length)
+            }
+          })
+          await fetch?.keep(call)
+          return {
+            value: await room.commit(bytes, () => claim(bytes, sharedBytes)),
+            [Symbol.dispose]: () => fetch?.release()
+          }
+        } catch (error) {
+          fetch?.release()
+          progress.bytes = Math.max(progress.bytes, room.bytes)
+          throw error
+        }
+      }
+    }
+  }
+}
+
+/** @throws {ApiError} before the upload is read */
+function refuseOptions({ shard, local, userAllocations, protected: isProtected }: AddOptions): void {
+  const asked = { shard, local, 'user-allocations': userAllocations.length > 0, protected: isProtected }
+  const [name] = Object.entries(asked).find(([, isSet]) => isSet === true) ?? []
+  if (name !== undefined)
+    throw new ApiError('forbidden', `the option ${name} is for the operators of the cluster, not for an owner`)
+}
+
+interface MeasuredRoot {
+  readonly cid: CidString
+  readonly bytes: number
+}
+
+/** After any other error, the claim may have been committed. */
+const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
+
+class MissingBlockError extends InvalidPinError {}
+
+class OwnerUpload implements UploadKeeper {
+  readonly #parts: OwnerContentComponents
+  readonly #room: Room
+  readonly #isUnpinned: boolean
+  readonly #pinRoot: AddCall['pinRoot']
+  readonly #warn: AddCall['warn']
+  readonly #call: AbortOptions
+  readonly #blocks = new MultihashSet()
+  /** Lengths by `packCid`. */
+  readonly #leaves = new Map<string, number>()
+  /** Of all roots so far. */
+  #measuredBytes = 0
+  #measuredBlocks = 0
+  readonly #arrived: ArrivedBlocks
+  /** False until a claim is sent, and again if the only one was refused. */
+  #mayBeClaimed = false
+
+  constructor(
+    parts: OwnerContentComponents,
+    room: Room,
+    { noPin, format }: Pick<AddOptions, 'noPin' | 'format'>,
+    { pinRoot, signal, warn }: AddCall
+  ) {
+    this.#parts = parts
+    this.#room = room
+    this.#isUnpinned = noPin
+    this.#arrived = new ArrivedBlocks(format === 'car')
+    this.#pinRoot = pinRoot
+    this.#warn = warn
+    this.#call = signal === undefined ? {} : { signal }
+    room.unclaimed = () => {
+      const listed = this.#arrived.unclaimed(this.#mayBeClaimed)
+      const count = this.#blocks.size - (this.#mayBeClaimed ? this.#measuredBlocks : 0)
+      return { ...listed, unlisted: Math.max(0, count - listed.blocks.length) }
+    }
+  }
+
+  get maxCopies(): number {
+    return this.#room.owner.maxCopies
+  }
+
+  async admit({ cid: text, bytes }: IpfsBlock): Promise<void> {
+    const cid = parseCid(text)
+    if (inlineBytes(cid) !== undefined || !this.#blocks.add(cid)) return
+    if (this.#blocks.size > MAX_BLOCKS)
+      throw new ApiError('too-large', `an upload of an owner may have ${MAX_BLOCKS} blocks. Send it in parts`)
+    const { owner } = this.#room
+    const linkBytes = LINK_BYTES * (this.#blocks.size - MAX_FREE_BLOCKS)
+    if (owner.quotaBytes > 0 && linkBytes > Math.max(owner.quotaBytes, owner.bytes))
+      throw new NoRoomError(owner, linkBytes, 0)
+    // Few bytes may make many blocks, and each of them takes time and memory on its way.
+    if (this.#blocks.size === MANY_BLOCKS && this.#room.bytes < MANY_BLOCKS * SMALL_BLOCK_BYTES)
+      await reserveMemory('smallBlocks', this.#call.signal)
+    const waiting = holdMemory(
+      BLOCK_MEMORY[this.#blocks.size > MAX_LISTED_BLOCKS ? 'further' : 'listed'],
+      this.#call.signal
+    )
+    if (waiting !== undefined) await waiting
+    if (this.#leaves.size < MAX_KNOWN_LEAVES && !mayHaveLinks(cid, bytes)) this.#leaves.set(packCid(cid), bytes.length)
+    await this.#room.take(bytes.length, () => this.#isStored(text))
+    this.#arrived.add(text, bytes.length)
+  }
+
+  async keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined> {
+    if (roots.every((root) => inlineBytes(parseCid(root))?.length === 0) && this.#blocks.size > 0)
+      throw new InvalidPinError('the CAR file has no root. An owner must send each DAG whole, with its root')
+    const measured: MeasuredRoot[] = []
+    for (const cid of roots) measured.push(await this.#measure({ cid, mode: 'recursive' }))
+    let shortfall: Shortfall | undefined
+    for (let at = 0; at < measured.length; at += ROOTS_AT_ONCE)
+      shortfall = worse(shortfall, await this.#claim(measured.slice(at, at + ROOTS_AT_ONCE), options))
+    return shortfall
+  }
+
+  /** The links of a single block may lead to content that is elsewhere. Its pin is then pending, like a pin by CID. */
+  async keepBlock(cid: CidString): Promise<void> {
+    if (!this.#isUnpinned) {
+      try {
+        return void (await this.keep([cid], defaultPinOptions))
+      } catch (error) {
+        if (!(error instanceof MissingBlockError)) throw error
+      }
+    }
+    const { bytes } = await this.#measure({ cid, mode: 'direct' })
+    await this.#commit(bytes, true, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
+    if (!this.#isUnpinned) await this.#request([{ cid, options: defaultPinOptions }])
+  }
+
+  async #isStored(cid: CidString): Promise<boolean> {
+    const { connector } = this.#parts
+    if (connector.embedded !== undefined) return (await connector.embedded.findNear([cid], this.#call)).length > 0
+    return await connector.getBlock(cid, { ...this.#call, isLocal: true }).then(
+      () => true,
+      () => false
+    )
+  }
+
+  /** The roots may be content that the owner has already, so only the log knows whether they fit. More than the whole quota never does. */
+  async #measure(root: PinRoot): Promise<MeasuredRoot> {
+    const bytes = await measureDag(root, {
+      ...this.#call,
+      leafBytes: (cid) => {
+        this.#arrived.reach(cid)
+        return this.#leaves.get(packCid(cid))
+      },
+      getBlock: (cid, call) =>
+        this.#parts.connector.getBlock(cid, { ...call, isLocal: true }).catch((cause: unknown) => {
+          if (!(cause instanceof IpfsRequestError) || cause.code === 'denied') throw cause
+          const message = `the DAG of ${root.cid} lacks block ${cid}. An owner must send each DAG whole, in one upload`
+          throw new MissingBlockError(message, { cause })
+        }),
+      count: (length) => {
+        const { owner } = this.#room
+        this.#measuredBytes += length
+        this.#measuredBlocks++
+        if (owner.quotaBytes > 0 && this.#measuredBytes > Math.max(owner.quotaBytes, owner.bytes))
+          throw new NoRoomError(owner, this.#measuredBytes, 0)
+      }
+    })
+    return { cid: root.cid, bytes }
+  }
+
+  async #claim(roots: readonly MeasuredRoot[], options: PinOptions): Promise<Shortfall | undefined> {
+    const { userAllocations: placed } = options
+    const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
+    const pins = await this.#commit(sum, roots.length === 1, async () => {
+      if (this.#isUnpinned) return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive'))))
+      if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
+      return await this.#request(
+        roots.map((root) => ({ ...root, placed, options: { ...options, userAllocations: [] } }))
+      )
+    })
+    const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), this.#call))
+    return (await Promise.all(waits)).reduce(worse, undefined)
+  }
+
+  /** @param isSingle - whether a refusal means that no root of this commit has a claim */
+  async #commit<T>(bytes: number, isSingle: boolean, claim: () => Promise<T>): Promise<T> {
+    const before = this.#mayBeClaimed
+    this.#mayBeClaimed = true
+    return await this.#room.commit(bytes, claim).catch((error: unknown) => {
+      if (isSingle && error instanceof ApiError && REFUSALS.has(error.code)) this.#mayBeClaimed = before
+      throw error
+    })
+  }
+
+  #unpinned(root: MeasuredRoot, mode: PinOptions['mode']): OwnerRequest {
+    const oneCopy = { replicationFactorMin: 1, replicationFactorMax: 1 }
+    const options = { ...defaultPinOptions, ...oneCopy, mode, expireAtMs: clusterClock.after(UNPINNED_MS) }
+    return { ...root, options, isUnpinned: true, placed: [this.#parts.peer.id] }
+  }
+
+  async #request(requests: readonly OwnerRequest[]): Promise<Pin[]> {
+    const results = await this.#parts.peer.ownerClaims.claim(this.#room.owner.name, requests, {
+      ...this.#call,
+      warn: this.#warn
+    })
+    return results.map((result) => {
+      if (result instanceof Error) throw result
+      return result.pin
+    })
+  }
+}
+
+/** An owner's pin has no allocations if another holder wants the content on every peer. @param placed - the peers to ask for copies then */
+function withHolders(pin: Pin, placed: readonly PeerIdString[] = []): Pin {
+  if (pin.allocations.length > 0 || isEverywhere(pin)) return pin
+  if (placed.length > 0) return { ...pin, allocations: placed }
+  return { ...pin, replicationFactorMin: -1, replicationFactorMax: -1 }
+}

@@ -1,0 +1,222 @@
+/** The pins of one owner, their sizes and its trash. It reads only the owner's claims, so a CID of another holder looks like an unknown one. */
+
+import { type AbortOptions, Backoff, threadTurns } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  errorCodes,
+  type Pin,
+  type PinClaim,
+  type PinClaims,
+  type PinOptions,
+  type PinPage,
+  type PinSearch,
+  type SizedPin
+} from '@quorate/client/api'
+import {
+  clusterClock,
+  holdMemory,
+  type OwnedPin,
+  type OwnerRequest,
+  type PinCall,
+  type PinsApi,
+  reserveMemory,
+  type SizesApi,
+  type TrashApi,
+  type TrashEntry,
+  type WarnOptions
+} from '@quorate/ports'
+import { pinOperations } from '../../../api/operations/pins.ts'
+import { cidToBytes, idOfCid } from '../../../state/pin-codec.ts'
+import { matcherOf, SEARCH_RESULT_BYTES } from '../../../state/pin-search.ts'
+import { approximateBytes } from '../../../state/recent-list.ts'
+import { pointsInto } from '../../../state/series.ts'
+import { resolveCounting } from '../resolve-counting.ts'
+import type { OwnerViewComponents } from './owner-view.ts'
+import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
+
+/** How long a single pin waits for its measurement, so that content that is at hand is pinned or refused at once. */
+const SETTLE_MS = 2_000
+/** A search ends after this time, and the next one continues. */
+const SEARCH_MS = 100
+/** Of the pins that a request names, each of which may have 64 KiB of metadata. */
+const READ_AT_ONCE = 16
+
+const forOperators = (owner: string, what: string): ApiError =>
+  new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner}`)
+
+/** Why an owner may not pin with these options. */
+function refusalOf(owner: string, options: PinOptions): ApiError | undefined {
+  if (options.protected === true) return forOperators(owner, 'protect a pin')
+  return options.userAllocations.length > 0 ? forOperators(owner, 'choose the peers of a pin') : undefined
+}
+
+export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
+  const { peer, pins, members, refuseFollower, batchSlots } = parts
+  const { ownerClaims } = peer
+  return pinOperations({
+    connector: { resolve: (path, call = {}) => resolveCounting(parts, owner, path, call) },
+    denyList: parts.denyList,
+    refuseFollower,
+    batchSlots,
+    // The remedies are for the operators.
+    advised: (error) => error,
+    status: new OwnerStatus(parts, owner),
+    pins: {
+      pin: async (cid, options, { replaces, ...call }: PinCall = {}) =>
+        shownPin(await pinOne(parts, owner, { cid, options, replaces }, call), members),
+      async pinMany(requests, call) {
+        const refusals = requests.map(({ options }) => refusalOf(owner, options))
+        const allowed = requests.filter((_request, at) => refusals[at] === undefined)
+        const results = allowed.length === 0 ? [] : await ownerClaims.claim(owner, allowed, call)
+        const errors = results.map((result) => (result instanceof Error ? result : undefined)).values()
+        return refusals.map((refusal) => refusal ?? errors.next().value)
+      },
+      unpin: async (cid, call) => withHolders(await ownerClaims.release(owner, cid, call), members),
+      replacements() {
+        throw forOperators(owner, 'list all replacements')
+      },
+      protect: () => Promise.reject(forOperators(owner, 'protect a pin')),
+      async get(cid) {
+        const owned = await ownerClaims.get(owner, cid)
+        return owned && shownPin(owned, members)
+      },
+      async *list(call) {
+        for await (const page of ownerClaims.pages(owner, call))
+          for (const owned of page) yield shownPin(owned, members)
+      },
+      search: (query, call = {}) => search(parts, owner, query, call),
+      claims: (cid, call = {}) => claimsOf(parts, owner, cid, call),
+      refresh: (consistency, call) => pins.refresh(consistency, call)
+    }
+  })
+}
+
+/** @throws {ApiError} `over-quota` also if the measurement shows that in time. A new claim is then removed */
+async function pinOne(
+  { peer: { ownerClaims } }: OwnerViewComponents,
+  owner: string,
+  request: OwnerRequest,
+  call: WarnOptions
+): Promise<OwnedPin> {
+  const { cid } = request
+  const refusal = refusalOf(owner, request.options)
+  if (refusal !== undefined) throw refusal
+  const isNew = (await ownerClaims.get(owner, cid, call)) === undefined
+  const [claimed] = await ownerClaims.claim(owner, [request], call)
+  if (claimed instanceof Error) throw claimed
+  let owned = claimed!
+  const endMs = performance.now() + SETTLE_MS
+  const backoff = new Backoff(5, 200)
+  while (owned.state === 'pending' && performance.now() < endMs && (await backoff.wait(call.signal))) {
+    // The claim is committed, so a failed read must not fail the request.
+    const found = await ownerClaims.get(owner, cid, call).catch(() => undefined)
+    if (found === undefined) break
+    owned = found
+  }
+  if (owned.state !== 'failed' || !owned.error.startsWith(errorCodes['over-quota'].message)) return owned
+  // If this fails, the pin stays as a failed one, which the owner can see and remove.
+  if (isNew) await ownerClaims.release(owner, cid, call).catch(() => undefined)
+  throw new ApiError('over-quota', owned.error)
+}
+
+async function search(
+  { peer, members }: OwnerViewComponents,
+  owner: string,
+  query: PinSearch,
+  call: AbortOptions
+): Promise<PinPage> {
+  const matches = matcherOf(query)
+  const endMs = performance.now() + SEARCH_MS
+  const after = query.after && idOfCid(cidToBytes(query.after))
+  const pins: Pin[] = []
+  let bytes = 0
+  let next: CidString | undefined
+  for await (const page of peer.ownerClaims.pages(owner, { ...call, after })) {
+    if (next !== undefined && performance.now() > endMs) return { pins, next }
+    for (const owned of page) {
+      next = owned.pin.cid
+      if (!matches.name(owned.pin.name) || matches.metadata?.(owned.pin.metadata) === false) continue
+      bytes += approximateBytes(owned.pin)
+      if (pins.push(shownPin(owned, members)) === query.limit || bytes >= SEARCH_RESULT_BYTES) return { pins, next }
+    }
+  }
+  return { pins, next: undefined }
+}
+
+async function claimsOf(
+  { peer, pins, members }: OwnerViewComponents,
+  owner: string,
+  cid: CidString,
+  call: AbortOptions
+): Promise<PinClaims> {
+  const { trash, names } = peer.ofOwner(owner)
+  const owned = await peer.ownerClaims.get(owner, cid, call)
+  const claims: PinClaim[] = owned === undefined ? [] : [{ holder: 'owner', id: owner, pin: shownPin(owned, members) }]
+  for (const { pin, by, keptUntilMs = 0 } of (await Array.fromAsync(trash.list({ cids: [cid] }, call))).flat())
+    if (!clusterClock.hasPassed(keptUntilMs))
+      claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
+  const kept = await pins.claims(cid, call)
+  // The pin of the cluster has the allocations of other holders.
+  for (const claim of kept.claims.filter(({ holder, id }) => holder === 'owner-superseded' && id === owner))
+    claims.push({ ...claim, pin: { ...claim.pin, allocations: [], protected: undefined } })
+  const pointing = (await names.list(call)).filter(({ published }) => pointsInto(published?.value, cid))
+  return { cid, claims, names: pointing.map(({ label }) => label) }
+}
+
+const memories = new WeakMap<OwnedPin, number>()
+const memoryOf = (owned: OwnedPin): number =>
+  memories.get(owned) ?? memories.set(owned, approximateBytes(owned.pin)).get(owned)!
+
+/** The sizes that count for the quota. That of a pending or failed pin is unknown. */
+export function ownerSizes({ peer: { ownerClaims }, pins, members }: OwnerViewComponents, owner: string): SizesApi {
+  const sized = (owned: OwnedPin): SizedPin => ({
+    pin: shownPin(owned, members),
+    bytes: owned.state === 'pinned' ? owned.bytes : undefined
+  })
+  async function* named(cids: readonly CidString[], call: AbortOptions = {}): AsyncGenerator<readonly OwnedPin[]> {
+    for (let at = 0; at < cids.length; at += READ_AT_ONCE) {
+      if (cids.length > READ_AT_ONCE) await reserveMemory('list', call.signal)
+      const found = await Promise.all(cids.slice(at, at + READ_AT_ONCE).map((cid) => ownerClaims.get(owner, cid, call)))
+      yield found.filter((owned) => owned !== undefined)
+    }
+  }
+  return {
+    async *list({ cids, filter }, call) {
+      await pins.refresh(cids.length > 0 ? 'default' : 'local', call)
+      for await (const page of cids.length > 0 ? named(cids, call) : ownerClaims.pages(owner, call))
+        yield page.flatMap((owned) => (filter?.has(owned.pin.type) === false ? [] : sized(owned)))
+    },
+    async largest(limit, call) {
+      await pins.refresh('default', call)
+      let largest: OwnedPin[] = []
+      let heldBytes = 0
+      for await (const page of threadTurns.pace(ownerClaims.pages(owner, call))) {
+        const measured = [...largest, ...page.filter(({ state }) => state === 'pinned')]
+        largest = measured.sort((a, b) => b.bytes - a.bytes || (a.pin.cid < b.pin.cid ? -1 : 1)).slice(0, limit)
+        // As objects, and as the text of the answer.
+        const bytes = 3 * largest.reduce((sum, owned) => sum + memoryOf(owned), 0)
+        await holdMemory(Math.max(0, bytes - heldBytes), call?.signal)
+        heldBytes = Math.max(heldBytes, bytes)
+      }
+      return { pins: largest.map(sized), reported: [], gaps: [] }
+    }
+  }
+}
+
+export function ownerTrash({ peer, members, refuseFollower }: OwnerViewComponents, owner: string): TrashApi {
+  async function* shown(pages: AsyncIterable<readonly TrashEntry[]>): AsyncGenerator<readonly TrashEntry[]> {
+    for await (const page of pages) yield page.map((entry) => ({ ...entry, pin: withHolders(entry.pin, members) }))
+  }
+  return {
+    list: (selection, call) => shown(peer.ownerClaims.trashed(owner, selection, call)),
+    async *restore(selection, call) {
+      refuseFollower()
+      yield* peer.ownerClaims.restore(owner, selection, call)
+    },
+    async *purge(selection, call) {
+      refuseFollower()
+      yield* shown(peer.ownerClaims.purge(owner, selection, call))
+    }
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The status of an owner's pins. A peer reports on the cluster's pin, which has merged the claims of all holders. So only the state of each copy is
+ * taken from the peers, and the names, times and texts are the owner's own or the same for everybody.
+ */
+
+import { hash } from 'node:crypto'
+import type { AbortOptions } from '@quorate/base'
+import {
+  type CidString,
+  type GlobalPinInfo,
+  type GlobalStatusCount,
+  type PeerIdString,
+  type Pin,
+  type PinInfoShort,
+  PinNotFoundError,
+  type TrackerStatus
+} from '@quorate/client/api'
+import type { Member, Members, OwnedPin } from '@quorate/ports'
+import { holdersIn } from '../../../content/upload/copies.ts'
+import { isEverywhere } from '../../../pins/requests/pin-request.ts'
+import type { CopyStatuses } from '../../../pins/status/chosen-copies.ts'
+import type { StatusQuery } from '../../../pins/status/cluster-status.ts'
+import { globalOf, markedAs, sumCounts, synthesize } from '../../../pins/status/global-status.ts'
+import { nextOfSettled } from '../../../pins/tracker/next-step.ts'
+import type { OwnerViewComponents } from './owner-view.ts'
+
+const PINS_AT_ONCE = 128
+const CONCURRENT_RECOVERIES = 16
+
+type Shown = readonly [status: TrackerStatus, error: string, next: string]
+
+const queued: Shown = ['pin_queued', '', 'starts when its turn comes']
+const pending: Shown = ['pin_queued', '', 'the cluster fetches the content and measures it']
+const remote: Shown = ['remote', '', nextOfSettled('remote')]
+const silent: Shown = ['cluster_error', 'the peer or its IPFS node does not answer', 'is known again when it answers']
+/** A peer with another status has not got the owner's pin yet. */
+const shownAs: Partial<Record<TrackerStatus, Shown>> = {
+  pinned: ['pinned', '', ''],
+  pinning: ['pinning', '', 'fetches the content'],
+  pin_error: ['pin_error', 'the peer could not fetch or store the content', 'tries again; "recover" tries at once'],
+  unexpectedly_unpinned: ['unexpectedly_unpinned', '', 'is pinned again; "recover" does it at once'],
+  cluster_error: silent
+}
+const recoverable: ReadonlySet<TrackerStatus> = new Set(['pin_error', 'unexpectedly_unpinned'])
+
+/** Gives allocations to a pin that has none because another holder wants it everywhere. Every peer picks the same ones. */
+export function withHolders(pin: Pin, members: Members): Pin {
+  if (isEverywhere(pin) || pin.allocations.length > 0) return pin
+  const rankOf = ({ id, status, draining, storing }: Member): string =>
+    `${Number(status !== 'alive')}${Number(draining || storing !== undefined)}${hash('sha256', id + pin.cid)}`
+  const ranked = holdersIn(members).map((member) => ({ id: member.id, rank: rankOf(member) }))
+  ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1))
+  return { ...pin, allocations: ranked.slice(0, pin.replicationFactorMax).map(({ id }) => id) }
+}
+
+/** The pin that an owner is shown. */
+export const shownPin = ({ pin, state }: OwnedPin, members: Members): Pin =>
+  state === 'pinned' ? withHolders(pin, members) : pin
+
+/** Has the methods of `ClusterStatus` that the API needs. */
+export class OwnerStatus {
+  readonly #parts: OwnerViewComponents
+  readonly #owner: string
+
+  constructor(parts: OwnerViewComponents, owner: string) {
+    this.#parts = parts
+    this.#owner = owner
+  }
+
+  async one(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
+    const owned = await this.#parts.peer.ownerClaims.get(this.#owner, cid, call)
+    if (owned !== undefined) return (await this.describe([owned], local, call))[0]!
+    const nowMs = Date.now()
+    const copies = this.#peers(local).map((peer) => {
+      return [peer.id, markedAs(peer, synthesize(peer, 'unpinned', '', nowMs, nextOfSettled('unpinned')))] as const
+    })
+    return globalOf(cid, undefined, Object.fromEntries(copies), nowMs)
+  }
+
+  async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
+    const silentPeers = new Set<PeerIdString>()
+    for await (const page of this.#parts.peer.ownerClaims.pages(this.#owner, { ...call, after })) {
+      for (let at = 0; at < page.length; at += PINS_AT_ONCE) {
+        const infos = await this.describe(page.slice(at, at + PINS_AT_ONCE), local, call, silentPeers)
+        yield filter === undefined ? infos : infos.flatMap((info) => filtered(info, filter))
+      }
+    }
+  }
+
+  async count({ local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalStatusCount> {
+    const peers = new Map(
+      this.#peers(local).map(({ id, peername }) => {
+        return [id, { peername, copies: {} as Partial<Record<TrackerStatus, number>>, error: '' }] as const
+      })
+    )
+    let pins = 0
+    for await (const page of this.all({ local, filter: undefined }, call)) {
+      pins += page.length
+      for (const [id, { status }] of page.flatMap(({ peerMap }) => Object.entries(peerMap))) {
+        const copies = peers.get(id)?.copies
+        if (copies !== undefined && status !== 'remote') copies[status] = (copies[status] ?? 0) + 1
+      }
+    }
+    const copies = sumCounts([...peers.values()].map((peer) => peer.copies))
+    return { pins, copies, peerMap: Object.fromEntries(peers) }
+  }
+
+  /** A failed pin becomes pending again. */
+  async recover(cid: CidString, scope: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
+    const { peer, refuseFollower } = this.#parts
+    const owned = await peer.ownerClaims.get(this.#owner, cid, call)
+    if (owned === undefined && scope.local) throw new PinNotFoundError()
+    if (owned?.state === 'pinned') await peer.pins.recover(cid, scope, call)
+    else if (owned?.state === 'failed') {
+      refuseFollower()
+      const options = { ...owned.pin, pinUpdate: undefined }
+      const [result] = await peer.ownerClaims.claim(this.#owner, [{ cid, options }], call)
+      if (result instanceof Error) throw result
+    }
+    return await this.one(cid, scope, call)
+  }
+
+  async *recoverAll({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<GlobalPinInfo> {
+    for await (const page of this.all({ local, filter: recoverable }, call)) {
+      for (let at = 0; at < page.length; at += CONCURRENT_RECOVERIES) {
+        const some = page.slice(at, at + CONCURRENT_RECOVERIES)
+        yield* await Promise.all(some.map(({ cid }) => this.recover(cid, { local }, call)))
+      }
+    }
+  }
+
+  /** @param silentPeers - are not asked. A peer that does not answer is added */
+  async describe(
+    owned: readonly OwnedPin[],
+    local: boolean,
+    call: AbortOptions,
+    silentPeers = new Set<PeerIdString>()
+  ): Promise<GlobalPinInfo[]> {
+    const { members, askCopies } = this.#parts
+    const rows = owned.map((one) => ({ ...one, holders: withHolders(one.pin, members).allocations }))
+    const sharded = new Map<CidString, Promise<TrackerStatus>>()
+    const ofShards = (cid: CidString): Promise<TrackerStatus> =>
+      sharded.get(cid) ?? sharded.set(cid, this.#ofShards(cid, call)).get(cid)!
+    const copiesAt = async (peer: Member): Promise<PinInfoShort[]> => {
+      const holds = ({ holders }: (typeof rows)[number]): boolean =>
+        holders.length === 0 ? peer.holdsPins : holders.includes(peer.id)
+      const cids = rows.filter((row) => row.state === 'pinned' && holds(row)).map(({ pin }) => pin.cid)
+      let answer: CopyStatuses | undefined
+      if (cids.length > 0 && !silentPeers.has(peer.id)) {
+        answer = await askCopies(peer, cids, call).catch(() => void silentPeers.add(peer.id))
+        call.signal?.throwIfAborted()
+      }
+      const ofCopy = (status: TrackerStatus, at: number) => (status === 'sharded' ? ofShards(cids[at]!) : status)
+      const statuses = answer && (await Promise.all(answer.statuses.map(ofCopy))).values()
+      const shown = (row: (typeof rows)[number]): Shown => {
+        // A pin that is not in the pinset has no holders, so the peer that was asked shows its state.
+        if (!holds(row) && (row.state === 'pinned' || !local)) return remote
+        if (row.state === 'failed') return ['pin_error', row.error, 'nothing; "recover" tries again']
+        if (row.state === 'pending') return pending
+        return statuses === undefined ? silent : (shownAs[statuses.next().value!] ?? queued)
+      }
+      return rows.map((row) => {
+        const [status, error, next] = shown(row)
+        const label = status === 'remote' || row.state !== 'pinned' ? peer : { ...peer, ...answer }
+        return markedAs(peer, synthesize(label, status, error, row.pin.timestampMs, next))
+      })
+    }
+    const peers = this.#peers(local)
+    const copies = await Promise.all(peers.map(copiesAt))
+    return rows.map(({ pin, state, holders }, at) => {
+      const peerMap = Object.fromEntries(peers.map(({ id }, column) => [id, copies[column]![at]!]))
+      return globalOf(pin.cid, state === 'pinned' ? { ...pin, allocations: holders } : pin, peerMap, pin.timestampMs)
+    })
+  }
+
+  /** The operators have added the same content in shards. Its status is `sharded` only while each shard has a copy. */
+  async #ofShards(cid: CidString, call: AbortOptions): Promise<TrackerStatus> {
+    const { peerMap } = await this.#parts.peer.pins.status(cid, { local: false }, call)
+    return Object.values(peerMap).some(({ status }) => status === 'sharded') ? 'pinned' : 'pin_queued'
+  }
+
+  #peers(local: boolean): readonly Member[] {
+    const { members, peer } = this.#parts
+    const peers = local ? members.list().filter(({ id }) => id === peer.id) : holdersIn(members)
+    return peers.toSorted((a, b) => (a.id < b.id ? -1 : 1))
+  }
+}
+
+/** With only the copies that have one of the statuses; nothing if there is none. */
+function filtered(info: GlobalPinInfo, filter: ReadonlySet<TrackerStatus>): GlobalPinInfo[] {
+  const copies = Object.entries(info.peerMap).filter(([, { status }]) => filter.has(status))
+  return copies.length === 0 ? [] : [{ ...info, peerMap: Object.fromEntries(copies) }]
+}

@@ -1,0 +1,95 @@
+/** Brings the denied blocks to a client, in the stream of `follow-stream.ts`: all of them when the stream begins, and then the changes. The reasons stay on the servers. */
+
+import type { CidString } from '@quorate/client/api'
+import type { DeniedBlock } from '@quorate/ports'
+import type { RpcResponse, rpcMethods } from '../../../cluster/rpc/methods.ts'
+import { hashOfCid, type StoredDenials } from '../../../state/stored-denial.ts'
+
+/** Each has about 90 bytes. */
+const BLOCKS_PER_ROW = 700
+
+export type DenialNews = NonNullable<RpcResponse<typeof rpcMethods.cluster.follow>[number]['denials']>
+
+/** The server's side, for one stream. */
+export class DenialSender {
+  /** What the client has once `#unsent` is empty. */
+  #told: StoredDenials | undefined
+  #unsent: DenialNews['changes'] = []
+
+  hasNews(denials: StoredDenials): boolean {
+    return denials !== this.#told || this.#unsent.length > 0
+  }
+
+  /** For the next row. */
+  take(denials: StoredDenials): DenialNews {
+    const told = this.#told
+    if (this.#unsent.length === 0) {
+      for (const [hash, { cid }] of told ?? []) if (!denials.has(hash)) this.#unsent.push({ cid })
+      for (const [hash, { cid, erasedIndex }] of denials) {
+        const before = told?.get(hash)
+        if (before?.cid !== cid || before.erasedIndex !== erasedIndex) this.#unsent.push({ cid, erasedIndex })
+      }
+      this.#told = denials
+    }
+    const changes = this.#unsent.splice(0, BLOCKS_PER_ROW)
+    return { isFirst: told === undefined, changes, isLast: this.#unsent.length === 0 }
+  }
+}
+
+/** The client's side. It changes when all rows of a change have arrived. */
+export class DenialReceiver {
+  #byHash: ReadonlyMap<string, DeniedBlock> | undefined
+  #blocks: readonly DeniedBlock[] = []
+  #arriving: Map<string, DeniedBlock> | undefined
+  #isReceived = false
+  readonly #listeners = new Set<() => void>()
+
+  isKnown(): boolean {
+    return this.#byHash !== undefined
+  }
+
+  blocks(): readonly DeniedBlock[] {
+    return this.#blocks
+  }
+
+  has(cid: CidString): boolean {
+    return this.#byHash?.has(hashOfCid(cid)) === true
+  }
+
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** Whether a server has sent the whole list. */
+  isReceived(): boolean {
+    return this.#isReceived
+  }
+
+  /** Takes the list of the last run, unless a server was faster. None counts as erased, because the denial may have ended since. */
+  assume(cids: readonly CidString[]): void {
+    if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
+  }
+
+  receive(news: DenialNews): void {
+    const next = news.isFirst ? new Map<string, DeniedBlock>() : (this.#arriving ?? new Map(this.#byHash))
+    for (const { cid, erasedIndex } of news.changes) {
+      if (erasedIndex === undefined) next.delete(hashOfCid(cid))
+      else next.set(hashOfCid(cid), { cid, erasedIndex })
+    }
+    this.#arriving = news.isLast ? undefined : next
+    this.#isReceived ||= news.isLast
+    if (news.isLast) this.#publish(next)
+  }
+
+  #publish(next: ReadonlyMap<string, DeniedBlock>): void {
+    const before = this.#byHash
+    const isSame = ([hash, { cid, erasedIndex }]: [string, DeniedBlock]): boolean =>
+      before?.get(hash)?.cid === cid && before.get(hash)?.erasedIndex === erasedIndex
+    // Each new stream sends the whole list, and a change makes the peer drop its caches.
+    if (before?.size === next.size && next.entries().every(isSame)) return
+    this.#byHash = next
+    this.#blocks = [...next.values()]
+    for (const listener of this.#listeners) listener()
+  }
+}

@@ -1,0 +1,83 @@
+/** The list of denied content on a server. Clients ask through `features/takedown/deny/remote-denials.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
+import { clusterClock, type DenialRequest, type Denials, type DeniedBlock, type Pins } from '@quorate/ports'
+import type { WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import { hashOfCid, newDenial, type StoredDenials, shownDenial } from '../../../state/stored-denial.ts'
+import { commitDenial, type DenialLog, requireDenials } from './denial-log.ts'
+
+const PAGE_DENIALS = 256
+
+export interface LocalDenialsComponents extends DenialLog {
+  readonly state: Pick<PinsetState, 'denials'>
+  readonly pins: Pick<Pins, 'refresh'>
+  /** Resolves once this server answers from its state. */
+  readonly answers: Promise<void>
+}
+
+export class LocalDenials implements Denials {
+  readonly #parts: LocalDenialsComponents
+  readonly #listeners = new Set<() => void>()
+  #blocks: { readonly of: StoredDenials; readonly list: readonly DeniedBlock[] } | undefined
+  #isKnown = false
+
+  constructor(components: LocalDenialsComponents) {
+    this.#parts = components
+    const tell = (): void => {
+      for (const listener of this.#listeners) listener()
+    }
+    components.state.denials.watch(tell)
+    void components.answers.then(() => {
+      this.#isKnown = true
+      tell()
+    })
+  }
+
+  isKnown(): boolean {
+    return this.#isKnown
+  }
+
+  blocks(): readonly DeniedBlock[] {
+    const { all } = this.#parts.state.denials
+    if (this.#blocks?.of !== all)
+      this.#blocks = { of: all, list: Array.from(all.values(), ({ cid, erasedIndex }) => ({ cid, erasedIndex })) }
+    return this.#blocks.list
+  }
+
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  async *list(call: AbortOptions = {}): AsyncGenerator<readonly Denial[]> {
+    await this.#parts.pins.refresh('default', call)
+    const all = Array.from(this.#parts.state.denials.all.values(), shownDenial)
+    all.sort((a, b) => a.deniedAtMs - b.deniedAtMs || (a.cid < b.cid ? -1 : 1))
+    for (let from = 0; from < all.length; from += PAGE_DENIALS) yield all.slice(from, from + PAGE_DENIALS)
+  }
+
+  async add(request: DenialRequest, call: WriteOptions = {}): Promise<Denial> {
+    checkDenial(request)
+    const denial = newDenial(request, clusterClock.now())
+    await commitDenial(this.#parts, { kind: 'deny-add', denial }, call)
+    return this.#get(denial.cid) ?? { ...denial, erased: false }
+  }
+
+  async remove(cid: CidString, call: WriteOptions = {}): Promise<Denial> {
+    requireDenials(this.#parts.raft)
+    await this.#parts.pins.refresh('default', call.signal && { signal: call.signal })
+    const before = this.#get(cid)
+    // A client may repeat a removal that another server has committed. Its session then has the result.
+    if (before === undefined && call.stamp === undefined)
+      throw new ApiError('denial-not-found', `${cid} is not in the list of denied content`)
+    await commitDenial(this.#parts, { kind: 'deny-remove', cid }, call)
+    return before ?? { cid, path: '', reason: '', by: '', deniedAtMs: clusterClock.now(), erased: false }
+  }
+
+  #get(cid: CidString): Denial | undefined {
+    const stored = this.#parts.state.denials.all.get(hashOfCid(cid))
+    return stored && shownDenial(stored)
+  }
+}

@@ -1,0 +1,88 @@
+/** The IPFS node as callers of the APIs may use it. The tracker, repairs and backups have the node itself, because members keep denied blocks. */
+
+import type { AbortOptions } from '@quorate/base'
+import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
+import type { DagFetch, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import {
+  DeniedBlockError,
+  type DenyListSource,
+  inlineBytes,
+  isDenied,
+  parseCid,
+  resolvePath,
+  sourceAlong
+} from '@quorate/ipfs/dag'
+import { forwardTo } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+
+/** Undefined if the block is allowed. */
+export function refusalOf(source: DenyListSource | undefined, text: CidString): DeniedBlockError | undefined {
+  const list = source?.get()
+  if (list === undefined || list.isEmpty) return undefined
+  const cid = parseCid(text)
+  return isDenied(list, cid) ? new DeniedBlockError(cid) : undefined
+}
+
+/** @throws {DeniedBlockError} */
+export function refuseDenied(source: DenyListSource | undefined, cid: CidString): void {
+  const refusal = refusalOf(source, cid)
+  if (refusal !== undefined) throw refusal
+}
+
+/** It neither gives nor takes a denied block, and resolves no path through one. A path may end at one, so that its pin can be found and removed. */
+export function refusingConnector(connector: IpfsConnector, source: DenyListSource): IpfsConnector {
+  const readFrom =
+    (node: Pick<IpfsConnector, 'getBlock'>): IpfsConnector['getBlock'] =>
+    async (cid, { along, ...options } = {}) => {
+      refuseDenied(along ? sourceAlong(source, along) : source, cid)
+      return await node.getBlock(cid, options)
+    }
+
+  async function* allowed(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
+    for await (const block of blocks) {
+      refuseDenied(source, block.cid)
+      yield block
+    }
+  }
+
+  async function checkPath(
+    path: string,
+    list: DenyListSource,
+    { signal = new AbortController().signal }: AbortOptions
+  ): Promise<void> {
+    let denied: CID | undefined
+    const read = async (cid: CID): Promise<Uint8Array> => {
+      if (denied !== undefined) throw new DeniedBlockError(denied)
+      if (isDenied(list.get(), cid)) denied = cid
+      return inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal }))
+    }
+    // The node reports all other faults in its own words.
+    const end = await resolvePath(path, read, signal).catch(() => undefined)
+    if (denied !== undefined && !denied.equals(end)) throw new DeniedBlockError(denied)
+  }
+
+  async function resolve(path: string, options: AbortOptions = {}): Promise<CidString> {
+    if (source.get().isEmpty) return await connector.resolve(path, options)
+    const { namespace, root, segments } = parseContentPath(path)
+    if (segments.length === 0) return await connector.resolve(path, options)
+    const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, options) : root
+    const along = sourceAlong(source, { namespace: 'ipfs', root: first, segments })
+    refuseDenied(along, first)
+    const whole = namespace === 'ipns' ? formatContentPath({ namespace: 'ipfs', root: first, segments }) : path
+    await checkPath(whole, along, options)
+    return await connector.resolve(whole, options)
+  }
+
+  const openFetch: NonNullable<IpfsConnector['openFetch']> = async (root, ...rest): Promise<DagFetch> => {
+    refuseDenied(source, root.cid)
+    const fetch = await connector.openFetch!(root, ...rest)
+    return forwardTo(() => fetch, { getBlock: readFrom(fetch) })
+  }
+
+  return forwardTo(() => connector, {
+    getBlock: readFrom(connector),
+    putBlocks: (blocks, options) => connector.putBlocks(allowed(blocks), options),
+    resolve,
+    ...(connector.openFetch && { openFetch })
+  })
+}

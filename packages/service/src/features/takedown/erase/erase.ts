@@ -1,0 +1,220 @@
+/** `TakedownApi.erase`, on the peer that is asked: finds the claims, commits the erasure, and asks the members whether their worker has finished (`erasing.ts`). */
+
+import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  checkDenial,
+  type ErasureReport,
+  type PeerIdString,
+  type PeerProblem,
+  type PinClaims
+} from '@quorate/client/api'
+import { DAG_PB, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import type {
+  DenialRequest,
+  Denials,
+  DenialsApi,
+  EraseOptions,
+  ErasureLog,
+  Member,
+  Members,
+  TakedownApi
+} from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
+import { protectedMessage } from '../../../state/erase-writes.ts'
+import { hashOfCid } from '../../../state/stored-denial.ts'
+import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
+import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
+import { BlockList, type ReadBlocks } from './block-list.ts'
+import type { Erasing, Progress } from './erasing.ts'
+import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
+
+/** Each is a search through all pins. */
+const MAX_GIVEN_VARIANTS = 64
+const ASK_MS = 10_000
+/** A member that only stores could say for ever that it works. */
+const STORING_PATIENCE_MS = 10_000
+
+export interface EraseComponents extends UnsearchedComponents {
+  readonly members: Members
+  readonly denials: Pick<Denials, 'blocks' | 'list' | 'add'>
+  readonly variantsOf: DenialsApi['variants']
+  readonly erasures: ErasureLog
+  readonly search: TakedownApi['search']
+  /** Reads from the members that answer now, and stores nothing. */
+  readonly readBlocks: ReadBlocks
+  readonly erasing: Pick<Erasing, 'progress'>
+}
+
+const NO_NEWS: ErasureReport = { removed: [], erasedAt: [], outstanding: [], done: false }
+
+/** One block that is to be erased, and the roots that contain it. */
+interface Target {
+  readonly list: BlockList
+  readonly found: ReadonlyMap<CidString, PinClaims>
+}
+
+export async function* erase(
+  parts: EraseComponents,
+  request: DenialRequest,
+  {
+    signal = new AbortController().signal,
+    confirm,
+    allowUnsearched = false,
+    variants: given,
+    hashTimeoutMs
+  }: EraseOptions = {}
+): AsyncGenerator<ErasureReport> {
+  const { erasures } = parts
+  const { cid } = request
+  const call = { signal }
+  if ((given?.length ?? 0) > MAX_GIVEN_VARIANTS)
+    throw new BadRequestError(`the request has ${given?.length} variants, and the limit is ${MAX_GIVEN_VARIANTS}`)
+  for (const one of [cid, ...(given ?? [])]) checkDenial({ ...request, cid: one, reason: request.reason || 'none' })
+  if (!hasBlock(cid))
+    throw new BadRequestError(`${cid} has no block, because its content is in the CID. Erase the folder that names it`)
+  const compute = (signal: AbortSignal) => parts.variantsOf(cid, { signal, hashTimeoutMs })
+  const { cids, error } = given === undefined ? yield* withSignsOfLife(compute, NO_NEWS, signal) : { cids: given }
+  const listed = await groupOf(parts.denials, [cid, ...cids], call)
+  const variants = othersOf(cid, [...cids, ...listed.map((entry) => entry.cid)]).filter(hasBlock)
+  // Nothing changes before all of them are known to be free of protected pins.
+  const targets: Target[] = []
+  for (const one of [cid, ...variants]) targets.push(yield* prepare(parts, one, allowUnsearched, signal))
+
+  await confirm?.()
+  const found = new Map(targets.flatMap((target) => [...target.found]))
+  const roots = [...found.keys()]
+  // The path is noted afterwards, because the present one may be what connects the variants.
+  await erasures.begin({ ...request, path: '' }, roots.slice(0, MAX_CIDS), call)
+  // The list must have the variants before the content is gone, or a repetition could not find them.
+  await denyGroup(parts.denials, request, variants, call)
+  for (const { list } of targets) await list.store(erasures, call)
+  const indexes = new Map<CidString, number>()
+  // The first command ends all claims, so that no peer keeps a shared block for a pin that is about to go.
+  for (const [at, { list }] of targets.entries())
+    indexes.set(list.cid, await endClaims(erasures, list, at === 0 ? roots : [], false, call))
+  const removed = [...found.values()].filter(({ claims, names }) => claims.length + names.length > 0)
+  for (let at = 0; at < removed.length; at += MAX_CIDS) yield { ...NO_NEWS, removed: removed.slice(at, at + MAX_CIDS) }
+  for await (const report of awaitPeers(parts, indexes, signal))
+    yield { ...report, variants, ...(error && { variantsError: error }) }
+}
+
+const hasBlock = (cid: CidString): boolean => inlineBytes(parseCid(cid)) === undefined
+
+/** Changes nothing. @throws {ApiError} `pin-protected` */
+async function* prepare(
+  parts: EraseComponents,
+  cid: CidString,
+  allowUnsearched: boolean,
+  signal: AbortSignal
+): AsyncGenerator<ErasureReport, Target> {
+  const call = { signal }
+  const found = new Map<CidString, PinClaims>()
+  let unasked: readonly PeerProblem[] = []
+  const beganMs = performance.now()
+  for await (const report of parts.search(cid, call)) {
+    unasked = report.unasked
+    for (const root of report.found) found.set(root.cid, root)
+    if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
+  }
+  // No peer that is up may have the block of such a pin.
+  for (const spelling of spellingsOf(cid).filter((other) => !found.has(other)))
+    found.set(spelling, await parts.pins.claims(spelling, call))
+  const protectedRoot = found.values().find(({ claims }) => claims.some(({ pin }) => pin.protected === true))
+  if (protectedRoot !== undefined) throw new ApiError('pin-protected', protectedMessage(protectedRoot.cid))
+  const list = await BlockList.read(parts.erasures, cid, call)
+  // For a block that is erased already, the command only shows the present state.
+  if (!allowUnsearched && list.erasedIndex === 0)
+    yield* withSignsOfLife((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
+  if (!list.isComplete) await list.extend(parts.readBlocks, signal)
+  return { list, found }
+}
+
+/** @returns the `erasedIndex` afterwards */
+export async function endClaims(
+  log: Pick<ErasureLog, 'end'>,
+  { cid, isComplete }: BlockList,
+  roots: readonly CidString[],
+  isRepeat: boolean,
+  call: AbortOptions
+): Promise<number> {
+  for (let at = 0; ; at += MAX_CIDS) {
+    const index = await log.end(cid, roots.slice(at, at + MAX_CIDS), { isComplete, isRepeat, shards: [] }, call)
+    if (at + MAX_CIDS >= roots.length) return index
+  }
+}
+
+/** The CIDs under which files with this block are usually pinned. */
+function spellingsOf(text: CidString): CidString[] {
+  const { multihash, code } = parseCid(text)
+  const cids: CID[] = [code, DAG_PB, RAW].map((codec) => CID.createV1(codec, multihash))
+  if (multihash.code === SHA2_256 && multihash.size === 32) cids.push(CID.createV1(DAG_PB, multihash).toV0())
+  return [...new Set(cids.map(String))]
+}
+
+/** @param committed - the `erasedIndex` of each CID */
+async function* awaitPeers(
+  parts: EraseComponents,
+  committed: ReadonlyMap<CidString, number>,
+  signal: AbortSignal
+): AsyncGenerator<ErasureReport> {
+  // A peer that finds further pins erases again, and then all must.
+  const indexOf = (cid: CidString): number => {
+    const hash = hashOfCid(cid)
+    const listed = parts.denials.blocks().find((block) => hashOfCid(block.cid) === hash)
+    return Math.max(committed.get(cid)!, listed?.erasedIndex ?? 0)
+  }
+  const latestIndex = (): number => Math.max(...committed.keys().map(indexOf))
+  const askAll = async (member: Member): Promise<Progress> => {
+    for (const cid of committed.keys()) {
+      const progress = await ask(parts, member, cid, indexOf(cid), signal)
+      if (progress.state !== 'erased') return progress
+    }
+    return { state: 'erased', why: '' }
+  }
+  const members = parts.members.list()
+  const beganMs = performance.now()
+  const answers = new Map<PeerIdString, Progress & { readonly index: number }>()
+  const isOpen = ({ id, storing }: Member): boolean => {
+    const { state, index = 0 } = answers.get(id) ?? {}
+    if (state === 'working') return storing === undefined || performance.now() - beganMs < STORING_PATIENCE_MS
+    return state === undefined || (state === 'erased' && index < latestIndex())
+  }
+  for (let open = members; open.length > 0; ) {
+    const index = latestIndex()
+    await Promise.all(open.map(async (member) => answers.set(member.id, { ...(await askAll(member)), index })))
+    open = members.filter(isOpen)
+    const hasErased = (member: Member): boolean => answers.get(member.id)!.state === 'erased' && !open.includes(member)
+    yield {
+      removed: [],
+      erasedAt: members.filter(hasErased).map(({ id }) => id),
+      outstanding: members
+        .filter((member) => !hasErased(member))
+        .map(({ id, peername }) => ({ peer: id, peername, why: answers.get(id)!.why || 'it is still erasing' })),
+      done: open.length === 0
+    }
+  }
+}
+
+async function ask(
+  { id, rpc, erasing }: EraseComponents,
+  member: Member,
+  cid: CidString,
+  index: number,
+  signal: AbortSignal
+): Promise<Progress> {
+  if (member.id === id) return await erasing.progress(cid, index, signal)
+  try {
+    return await rpc.call(member.id, rpcMethods.erasures.progress, { cid, index }, { signal, timeoutMs: ASK_MS })
+  } catch (error) {
+    signal.throwIfAborted()
+    const why = ['forbidden', 'unknown-method'].includes(String(errorCode(error)))
+      ? 'it is starting, or runs a release that cannot erase. It erases when it can'
+      : `it does not answer, and erases when it returns (${errorMessage(error)})`
+    return { state: 'failed', why }
+  }
+}

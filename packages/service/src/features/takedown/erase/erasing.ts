@@ -1,0 +1,353 @@
+/**
+ * The worker `erasing`, which every peer has: it removes erased content from the disks of this peer (decision 0069).
+ *
+ * Each erased block has a log index, which grows whenever it is erased again. A file in the data folder has the index that this peer has completed. So a
+ * peer that was down, or was killed in the middle, continues by itself. It may then have pins with the block that no other peer knew of.
+ */
+
+import { join } from 'node:path'
+import {
+  type AbortOptions,
+  Backoff,
+  backoffMs,
+  errorMessage,
+  type Logger,
+  LoopWorker,
+  pause,
+  Wakeup,
+  type WorkerStatus
+} from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
+import type { Denials, DeniedBlock, ErasureLog, KeptLookUp, LocalSearch, Pins, Refusal } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+import * as z from 'zod'
+import { MAX_WHY_LENGTH } from '../../../cluster/rpc/erasure-methods.ts'
+import type { RpcResponse, rpcMethods } from '../../../cluster/rpc/methods.ts'
+import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
+import { readChecked, writeChecked } from '../../../node/data-folder/group-file.ts'
+import type { LocalPinTracker } from '../../../pins/tracker/tracker.ts'
+import { hashOfCid } from '../../../state/stored-denial.ts'
+import { BlockList, MAX_LISTED_BLOCKS, type ReadBlocks } from './block-list.ts'
+import { endClaims } from './erase.ts'
+
+const NOTE_FILE = 'erased.json'
+const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.string(), z.number()) })
+
+/** The pause after a failure doubles from the first to the longest. */
+const RETRY_FIRST_MS = 1000
+const RETRY_LONGEST_MS = 5 * 60_000
+/** How long one attempt waits for the tracker, and for uploads and reads that have a listed block. */
+const PATIENCE_MS = 30_000
+const ANSWER_MS = 1000
+const POLL_MS = 25
+/** The blocks of a refused upload may still be on their way. It also limits how often a sender can make all peers wipe. */
+const REFUSAL_PAUSE_MS = 2000
+/** So many are kept with the bytes of their block. */
+const MAX_REFUSALS = 64
+const ALLOWED = 'it was allowed again meanwhile'
+const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc", and may leave traces of them'
+
+export type Progress = RpcResponse<typeof rpcMethods.erasures.progress>
+
+export interface ErasingComponents {
+  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'unpin' | 'pinLsCid'>
+  readonly denials: Pick<Denials, 'blocks' | 'watch'>
+  readonly erasures: ErasureLog
+  readonly pins: Pick<Pins, 'allFollowed'>
+  readonly lookUp: KeptLookUp
+  readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
+  readonly search: LocalSearch
+  /** Such a member cannot change the log, so it wipes only what the others have listed and released. */
+  readonly onlyStores: () => boolean
+  readonly logger: Logger
+}
+
+interface Failure {
+  /** The `erasedIndex` when the attempt began. */
+  readonly index: number
+  readonly why: string
+  readonly count: number
+  /** By `performance.now()`. */
+  retryAtMs: number
+}
+
+export class Erasing extends LoopWorker {
+  readonly #parts: ErasingComponents
+  readonly #init: { readonly folder: string; readonly clusterId: string }
+  /** All four by `hashOfCid`. */
+  #completed = new Map<string, number>()
+  readonly #failures = new Map<string, Failure>()
+  readonly #refusals = new Map<string, Refusal>()
+  /** The erased blocks whose pins in Kubo were reported. Kubo would pin them again for a mirror, so this happens once. */
+  readonly #reported = new Set<string>()
+  #erased: { readonly of: readonly DeniedBlock[]; readonly byHash: ReadonlyMap<string, DeniedBlock> } | undefined
+  readonly #news = new Wakeup()
+
+  constructor(components: ErasingComponents, init: { readonly folder: string; readonly clusterId: string }) {
+    super('erasing')
+    this.#parts = components
+    this.#init = init
+  }
+
+  /** Answers when the erasure of this index has ended here, or after a second. */
+  async progress(cid: CidString, index: number, signal: AbortSignal): Promise<Progress> {
+    const hash = hashOfCid(cid)
+    for (const endMs = performance.now() + ANSWER_MS; performance.now() < endMs; await pause(POLL_MS, signal)) {
+      signal.throwIfAborted()
+      const { erasedIndex = 0 } = this.#erasedBlocks().get(hash) ?? {}
+      const failure = this.#failures.get(hash)
+      if (erasedIndex >= index && this.#completed.get(hash) === erasedIndex) return { state: 'erased', why: '' }
+      if (failure !== undefined && failure.index >= index) return { state: 'failed', why: failure.why }
+      // Somebody waits, and may have removed the cause.
+      if (failure !== undefined && erasedIndex >= index) failure.retryAtMs = 0
+      this.#news.wake()
+    }
+    // This peer may only be behind.
+    if (!this.#erasedBlocks().has(hash)) await this.#parts.pins.allFollowed({ signal })
+    return this.#erasedBlocks().has(hash) ? { state: 'working', why: '' } : { state: 'failed', why: ALLOWED }
+  }
+
+  /** If the block is erased, the blocks that came with it are wiped. */
+  refused({ cid, bytes, shards = [] }: Refusal): void {
+    const hash = hashOfCid(cid)
+    if (!this.#erasedBlocks().has(hash)) return
+    const [before, { size }] = [this.#refusals.get(hash), this.#refusals]
+    this.#refusals.set(hash, {
+      cid,
+      // Without the bytes, the blocks that the log has listed are still wiped.
+      bytes: before?.bytes ?? (size < MAX_REFUSALS ? bytes : undefined),
+      shards: [...new Set([...(before?.shards ?? []), ...shards])].slice(0, MAX_CIDS)
+    })
+    if (size === 0) this.tasks.run((signal) => this.#eraseRefused(signal))
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
+    // No operator can mend that.
+    if (this.#parts.connector.embedded === undefined) return { ...status, state: 'off', detail: 'Kubo cannot erase' }
+    return this.#failures.size === 0 ? status : { ...status, state: 'failing' }
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    // A damaged note only causes more work.
+    const note = await readChecked(join(this.#init.folder, NOTE_FILE), noteSchema).catch(() => undefined)
+    if (note?.clusterId === this.#init.clusterId) this.#completed = new Map(Object.entries(note.completed))
+    // A block may also have been allowed again while this peer was down.
+    this.#retryErasedPins()
+    let known = this.#erasedBlocks()
+    const unwatch = this.#parts.denials.watch(() => {
+      const erased = this.#erasedBlocks()
+      if (erased !== known && known.keys().some((hash) => !erased.has(hash))) this.#retryErasedPins()
+      known = erased
+      this.#news.wake()
+    })
+    try {
+      while (!signal.aborted) {
+        const erased = this.#erasedBlocks()
+        for (const notes of [this.#failures, this.#reported])
+          for (const hash of notes.keys()) if (!erased.has(hash)) notes.delete(hash)
+        const open = [...erased].filter(([hash, { erasedIndex }]) => this.#completed.get(hash) !== erasedIndex)
+        const waitMsOf = (hash: string): number => (this.#failures.get(hash)?.retryAtMs ?? 0) - performance.now()
+        const due = open.filter(([hash]) => waitMsOf(hash) <= 0).map(([, block]) => block)
+        if (due.length > 0) await this.#attempt(due, signal)
+        else {
+          const waitMs = open.reduce((least, [hash]) => Math.min(least, waitMsOf(hash)), RETRY_LONGEST_MS)
+          await this.#news.wait(waitMs, signal, { ref: false })
+        }
+      }
+    } finally {
+      unwatch()
+    }
+  }
+
+  #retryErasedPins(): void {
+    this.tasks.run((signal) =>
+      this.#parts.tracker.retryErased(signal).catch((error: unknown) => this.activity.noteError(error))
+    )
+  }
+
+  #erasedBlocks(): ReadonlyMap<string, DeniedBlock> {
+    const of = this.#parts.denials.blocks()
+    if (this.#erased?.of !== of) {
+      const erased = of.filter(({ erasedIndex }) => erasedIndex > 0)
+      this.#erased = { of, byHash: new Map(erased.map((block) => [hashOfCid(block.cid), block])) }
+    }
+    return this.#erased.byHash
+  }
+
+  /** One wipe serves all, because each reads every pin. */
+  async #attempt(due: readonly DeniedBlock[], signal: AbortSignal): Promise<void> {
+    const lists = new Map<DeniedBlock, BlockList>()
+    let affected = due
+    this.activity.begin('erased CIDs', due.length)
+    try {
+      await this.#awaitTracker(signal)
+      let count = 0
+      for (const block of due) {
+        if (count > MAX_LISTED_BLOCKS) break
+        try {
+          lists.set(block, await this.#prepare(block.cid, signal))
+          count += lists.get(block)!.count
+        } catch (error) {
+          signal.throwIfAborted()
+          this.#fail(block, error)
+        }
+      }
+      affected = [...lists.keys()]
+      if (lists.size === 0) return
+      // The lists may be newer than what the tracker had followed.
+      await this.#awaitTracker(signal)
+      const kept = await this.#wipe([...lists.values()], signal)
+      const completed = new Map(this.#completed.entries().filter(([hash]) => this.#erasedBlocks().has(hash)))
+      const ended: DeniedBlock[] = []
+      for (const [block, { cid, erasedIndex }] of lists) {
+        if (await this.#has(parseCid(cid), signal))
+          this.#fail(block, `${kept.get(hashOfCid(cid)) ?? 'another pin'} still needs it`)
+        else {
+          completed.set(hashOfCid(cid), erasedIndex)
+          ended.push(block)
+        }
+      }
+      const note = { clusterId: this.#init.clusterId, completed: Object.fromEntries(completed) }
+      await writeChecked(this.#init.folder, NOTE_FILE, note)
+      this.#completed = completed
+      for (const { cid } of ended) this.#failures.delete(hashOfCid(cid))
+      this.activity.advance(ended.length)
+      if (ended.length === 0) return
+      this.activity.finish()
+      this.#parts.logger.info({ cid: ended[0]!.cid, count: ended.length }, 'erased content is gone from this peer')
+    } catch (error) {
+      signal.throwIfAborted()
+      for (const block of affected) this.#fail(block, error)
+    } finally {
+      this.activity.wait('idle', '')
+    }
+  }
+
+  #fail({ cid, erasedIndex }: DeniedBlock, error: unknown): void {
+    const hash = hashOfCid(cid)
+    const why = errorMessage(error).slice(0, MAX_WHY_LENGTH)
+    const before = this.#failures.get(hash)
+    const count = before?.count ?? 0
+    const retryAtMs = performance.now() + (why === KUBO ? Infinity : backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, count))
+    this.#failures.set(hash, { index: erasedIndex, why, count: count + 1, retryAtMs })
+    if (why === KUBO) return
+    this.activity.noteError(`cannot erase ${cid}: ${why}`)
+    if (before?.why !== why) this.#parts.logger.warn({ cid, reason: why }, 'cannot erase content, will try again')
+  }
+
+  /** Reports the pins and the blocks that only this peer knows of. */
+  async #prepare(cid: CidString, signal: AbortSignal): Promise<BlockList> {
+    const { connector, erasures, search, tracker, onlyStores } = this.#parts
+    const call = { signal }
+    const list = await BlockList.read(erasures, cid, call)
+    if (list.erasedIndex === 0) throw new Error(ALLOWED)
+    if (onlyStores() || this.#reported.has(hashOfCid(cid))) return list
+    const wasComplete = list.isComplete
+    if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
+    const roots = new Set<CidString>()
+    // Without the block no pin here is whole, and a mirror would only make its failing pin again.
+    if (await this.#has(parseCid(cid), signal))
+      for await (const { found } of search(cid, call)) for (const root of found) roots.add(root)
+    if (roots.size > 0 || list.hasUnstored || list.isComplete !== wasComplete) {
+      await list.store(erasures, call)
+      await endClaims(erasures, list, [...roots], true, call)
+    }
+    if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
+    else if (roots.size > 0) {
+      // A mirror may claim a root again before the tracker has dropped it. That pin must begin again, so that it fails.
+      for (const root of roots) await connector.unpin(root, call)
+      tracker.compare()
+    }
+    return list
+  }
+
+  /** Resolves when the IPFS node has no pin whose last claim has ended before the call. */
+  async #awaitTracker(signal: AbortSignal): Promise<void> {
+    const { connector, pins, tracker, lookUp } = this.#parts
+    const call = { signal }
+    await pins.allFollowed(call)
+    await tracker.releaseKept()
+    const isLeft = async (cid: CidString): Promise<boolean> => {
+      const { pin, kept } = await lookUp(cid, call)
+      return pin === undefined && kept === undefined && (await connector.pinLsCid(cid, call)) !== undefined
+    }
+    for await (const page of tracker.keptPins(signal))
+      for (const { cid } of page) await this.#until(async () => !(await isLeft(cid)), `${cid} is not unpinned`, call)
+  }
+
+  /** @returns a pin that needs each of some kept blocks, by `hashOfCid` */
+  async #wipe(lists: readonly BlockList[], signal: AbortSignal): Promise<ReadonlyMap<string, CidString | undefined>> {
+    const { embedded } = this.#parts.connector
+    if (embedded?.wipe === undefined) throw new Error(KUBO)
+    async function* blocks(): AsyncGenerator<readonly Uint8Array[]> {
+      for (const list of lists) yield* list.multihashes()
+    }
+    const isComplete = lists.every((list) => list.isComplete)
+    let vias = new Map<string, CidString | undefined>()
+    const wipe = async (): Promise<boolean> => {
+      const { busy, kept } = await embedded.wipe!(blocks(), { isComplete, signal })
+      vias = new Map(kept.map(({ cid, via }) => [hashOfCid(cid), via]))
+      return busy === 0
+    }
+    await this.#until(wipe, 'an upload, a read or a running pin has some of its blocks', { signal })
+    return vias
+  }
+
+  async #until(isReached: () => Promise<boolean>, blocker: string, { signal }: Required<AbortOptions>): Promise<void> {
+    const endMs = performance.now() + PATIENCE_MS
+    const backoff = new Backoff(POLL_MS, PATIENCE_MS / 10)
+    while (!(await isReached())) {
+      if (performance.now() > endMs) throw new Error(`${blocker} at the moment`)
+      await backoff.wait(signal)
+      signal?.throwIfAborted()
+    }
+  }
+
+  async #eraseRefused(signal: AbortSignal): Promise<void> {
+    const { erasures, logger } = this.#parts
+    const call = { signal }
+    while (this.#refusals.size > 0 && (await pause(REFUSAL_PAUSE_MS, signal))) {
+      for (const [hash, refusal] of [...this.#refusals]) {
+        const { cid, bytes, shards = [] } = refusal
+        try {
+          const list = await BlockList.read(erasures, cid, call)
+          const given = bytes && { cid: parseCid(cid), bytes }
+          if (list.erasedIndex > 0 && !list.isComplete) {
+            await list.extend((cids) => this.#readHere(cids, signal, given), signal)
+            await list.store(erasures, call)
+          }
+          if (list.erasedIndex > 0)
+            await erasures.end(cid, [], { isComplete: list.isComplete, isRepeat: true, shards }, call)
+          if (this.#refusals.get(hash) === refusal) this.#refusals.delete(hash)
+        } catch (error) {
+          logger.debug({ cid, error: errorMessage(error) }, 'cannot erase a refused upload, will try again')
+        }
+      }
+    }
+  }
+
+  async *#readHere(
+    cids: readonly CID[],
+    signal: AbortSignal,
+    given?: { readonly cid: CID; readonly bytes: Uint8Array }
+  ): ReturnType<ReadBlocks> {
+    for (const cid of cids) yield given?.cid.equals(cid) ? given : { cid, bytes: await this.#read(cid, signal) }
+  }
+
+  async #has(cid: CID, signal: AbortSignal): Promise<boolean> {
+    return (await this.#read(cid, signal)) !== undefined
+  }
+
+  async #read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    try {
+      return await this.#parts.connector.getBlock(cid.toString(), { signal, isLocal: true })
+    } catch (error) {
+      if (error instanceof IpfsRequestError && ['not-found', 'corrupt', 'denied', 'unsupported'].includes(error.code))
+        return undefined
+      throw error
+    }
+  }
+}

@@ -1,0 +1,176 @@
+/** Commits erasures on a server (`state/erase-ops.ts`), and finds the claims that they end. Clients ask through `features/takedown/erase/remote-erasures.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError, type CidString, checkDenial, type Pin } from '@quorate/client/api'
+import {
+  clusterClock,
+  type DenialRequest,
+  type ErasedBlocks,
+  type ErasureEnd,
+  type ErasureLog,
+  type Pins
+} from '@quorate/ports'
+import type { ShardClaims } from '../../../pins/shards/shard-claims.ts'
+import { listShards, type ShardListComponents } from '../../../pins/shards/shard-list.ts'
+import { claimOf, ownerHolder, ownerOf, rootHolder, UPLOAD } from '../../../state/claims.ts'
+import type { Ending } from '../../../state/erase-ops.ts'
+import { protectedMessage } from '../../../state/erase-writes.ts'
+import { SHARD_OF } from '../../../state/marks.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
+import { isPart } from '../../../state/removed-pin.ts'
+import { hashOfCid, newDenial } from '../../../state/stored-denial.ts'
+import { commitDenial, type DenialLog, requireDenials } from '../deny/denial-log.ts'
+
+/** Half of what an entry of the log may have. A root and its shards should end in one command, because each shard leads to the next. */
+const COMMAND_CHARACTERS = 512 * 1024
+
+export interface LocalErasuresComponents extends DenialLog {
+  readonly state: Pick<PinsetState, 'denials' | 'withEntry' | 'claims' | 'trashPages' | 'owners'>
+  readonly pins: Pick<Pins, 'refresh'>
+  readonly shards: Pick<ShardClaims, 'rootsOf' | 'settle'>
+  readonly connector: ShardListComponents['connector']
+}
+
+export class LocalErasures implements ErasureLog {
+  readonly #parts: LocalErasuresComponents
+
+  constructor(components: LocalErasuresComponents) {
+    this.#parts = components
+  }
+
+  async begin(request: DenialRequest, roots: readonly CidString[], call: AbortOptions): Promise<void> {
+    checkDenial({ ...request, reason: request.reason || 'none' })
+    const [endings] = await this.#endingsOf(roots, [], call)
+    await commitDenial(
+      this.#parts,
+      { kind: 'erase-begin', denial: newDenial(request, clusterClock.now()), endings },
+      call
+    )
+  }
+
+  async addBlocks(erased: CidString, blocks: readonly Uint8Array[], call: AbortOptions): Promise<void> {
+    await commitDenial(this.#parts, { kind: 'erase-list', erased, blocks }, call)
+  }
+
+  async end(
+    erased: CidString,
+    roots: readonly CidString[],
+    { shards, ...how }: ErasureEnd,
+    call: AbortOptions
+  ): Promise<number> {
+    // The shards of an import have claims of the operators until then.
+    if (roots.length > 0) await this.#parts.shards.settle(call)
+    for (const endings of await this.#endingsOf(roots, shards, call))
+      await commitDenial(this.#parts, { kind: 'erase', erased, endings, ...how }, call)
+    return this.#parts.state.denials.all.get(hashOfCid(erased))?.erasedIndex ?? 0
+  }
+
+  async *listed(cid: CidString, call: AbortOptions): AsyncGenerator<ErasedBlocks> {
+    const { denials } = this.#parts.state
+    const { erasedIndex = 0, isComplete = false, chunkCount = 0 } = denials.all.get(hashOfCid(cid)) ?? {}
+    yield { erasedIndex, isComplete, blocks: [] }
+    for (let number = 0; number < chunkCount; number++) {
+      call.signal?.throwIfAborted()
+      const blocks = await denials.chunk(cid, number)
+      if (blocks === undefined) throw new ApiError('denial-not-found', `${cid} was allowed again meanwhile`)
+      yield { erasedIndex, isComplete, blocks }
+    }
+  }
+
+  /** @returns at least one list, each for one command. @throws {ApiError} `pin-protected` */
+  async #endingsOf(
+    found: readonly CidString[],
+    uploaded: readonly CidString[],
+    call: AbortOptions
+  ): Promise<[Ending[], ...Ending[][]]> {
+    const { raft, state, pins } = this.#parts
+    await pins.refresh('linearizable', call)
+    requireDenials(raft)
+    const roots = new Set(found)
+    const endings = await this.#withSharded(roots, uploaded, call)
+    for (const cid of roots) {
+      const { claims = [] } = (await state.claims(cid)) ?? {}
+      for (const owner of new Set(claims.flatMap(({ holder }) => ownerOf(holder) ?? [])))
+        endings.push({ cid, holder: ownerHolder(owner) })
+      endings.push({ cid })
+    }
+    // No pin names the owners that have only these.
+    for (const part of roots.size === 0 ? [] : (['request', 'removed', 'left'] as const))
+      for await (const page of state.owners.having(part, call))
+        for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, holder: ownerHolder(owner) })
+    for (const cid of new Set(endings.map((ending) => ending.cid)))
+      if ((await state.withEntry(cid)).pin?.protected === true)
+        throw new ApiError('pin-protected', protectedMessage(cid))
+    return split(endings)
+  }
+
+  /**
+   * Adds the sharded roots that have one of `roots` as a shard.
+   *
+   * @param uploaded - the shards of an upload that has failed
+   * @returns the endings for the other shards, which have the blocks below the erased one
+   */
+  async #withSharded(roots: Set<CidString>, uploaded: readonly CidString[], call: AbortOptions): Promise<Ending[]> {
+    const { state, shards } = this.#parts
+    const endings = uploaded.map((cid): Ending => ({ cid, holder: UPLOAD }))
+    /** The roots, also those that are gone, whose shards in the trash go. */
+    const marks = new Set<string | undefined>()
+    // The loop also gets the roots that it adds.
+    for (const cid of roots) {
+      const [claimed, { entry }] = [await state.claims(cid), await state.withEntry(cid)]
+      for (const { type, metadata } of [claimed?.pin ?? [], entry?.pin ?? []].flat())
+        if (type !== 'pin') marks.add(type === 'meta-pin' ? cid : metadata[SHARD_OF])
+      if (claimed === undefined || !isPart(claimed.pin)) continue
+      for (const root of await shards.rootsOf(claimed, call)) roots.add(root)
+      for (const shard of (claimOf(claimed, UPLOAD) && (await this.#shardsOf(claimed.pin, call))) ?? [])
+        endings.push({ cid: shard.cid, holder: UPLOAD })
+    }
+    if (marks.size + endings.length === 0) return []
+    const lists: [root: CidString, shards: readonly Pin[] | undefined][] = []
+    for await (const page of state.trashPages(call))
+      for (const { pin, removedAtMs } of page) {
+        if (pin.type === 'meta-pin') lists.push([pin.cid, await this.#shardsOf(pin, { ...call, removedAtMs })])
+        // No root lists the shards that a later upload of the same content has replaced.
+        const mark = isPart(pin) ? pin.metadata[SHARD_OF] : undefined
+        if (mark !== undefined && marks.has(mark)) endings.push({ cid: pin.cid, holder: UPLOAD })
+      }
+    for (const [root, list] of lists) if (list?.some(({ cid }) => roots.has(cid))) roots.add(root)
+    for (const root of roots) {
+      const { pin } = await state.withEntry(root)
+      if (pin?.type === 'meta-pin') lists.push([root, await this.#shardsOf(pin, call)])
+    }
+    const others = lists.filter(([root]) => !roots.has(root))
+    // Only a list of IPFS Cluster can be unreadable, and its shards have no mark.
+    const isInDoubt = others.some(([, list]) => list === undefined)
+    for (const [root, list = []] of lists.filter(([root]) => roots.has(root)))
+      for (const { cid, metadata } of list)
+        if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, holder: rootHolder(root) })
+    // The leader moves a shard that another removed root has to the trash, as after any removal.
+    const needed = new Set(others.flatMap(([, list = []]) => list.map(({ cid }) => cid)))
+    return endings.filter(({ cid }) => !needed.has(cid))
+  }
+
+  async #shardsOf(root: Pin, call: Parameters<typeof listShards>[2]): Promise<readonly Pin[] | undefined> {
+    try {
+      return (await listShards(root, this.#parts, call)).shards
+    } catch {
+      call.signal?.throwIfAborted()
+      return undefined
+    }
+  }
+}
+
+function split(endings: readonly Ending[]): [Ending[], ...Ending[][]] {
+  const lists: [Ending[], ...Ending[][]] = [[]]
+  let characters = 0
+  for (const ending of endings) {
+    const length = ending.cid.length + (ending.holder?.length ?? 0)
+    if (characters + length > COMMAND_CHARACTERS) {
+      lists.push([])
+      characters = 0
+    }
+    lists.at(-1)!.push(ending)
+    characters += length
+  }
+  return lists
+}

@@ -1,0 +1,70 @@
+/** The log of erasures on a client, and the server's side of it. Each call may be repeated at another server, which changes no result. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { ErasureLog } from '@quorate/ports'
+import type { Raft } from '@quorate/raft'
+import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
+import type { Terms } from '../../../client-role/server-link.ts'
+import { DENIALS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import type { OpResult } from '../../../state/ops.ts'
+import { type ClientChecks, checkedHandlers } from '../../owners/answer-owners.ts'
+
+const methods = rpcMethods.erasures
+
+/** A server may read a long trash first. */
+const TERMS: Terms = { timeoutMs: 120_000, ifOff: DENIALS_ARE_OFF }
+const WHAT = 'erase content'
+
+export function remoteErasures({ link, seen }: Pick<RemotePinsComponents, 'link' | 'seen'>): ErasureLog {
+  const noted = async (written: Promise<{ index: number }>): Promise<number> => {
+    const { index } = await written
+    seen.through(index)
+    return index
+  }
+  return {
+    async begin(request, roots, call) {
+      await noted(link.call(WHAT, methods.begin, { request, roots: [...roots], after: seen.index }, call, TERMS))
+    },
+    async addBlocks(cid, blocks, call) {
+      await noted(link.call(WHAT, methods.addBlocks, { cid, blocks: [...blocks], after: seen.index }, call, TERMS))
+    },
+    end: (cid, roots, how, call) =>
+      noted(
+        link.call(
+          WHAT,
+          methods.end,
+          { cid, roots: [...roots], ...how, shards: [...how.shards], after: seen.index },
+          call,
+          TERMS
+        )
+      ),
+    listed: (cid, call: AbortOptions) => link.stream(WHAT, methods.listed, { cid, after: seen.index }, call, TERMS)
+  }
+}
+
+export interface AnswerErasuresComponents {
+  readonly rpc: PeerRpc
+  readonly raft: Pick<Raft<OpResult>, 'status'>
+  readonly erasures: ErasureLog
+}
+
+export function answerErasures({ rpc, raft, erasures }: AnswerErasuresComponents, checks: ClientChecks): void {
+  const handle = checkedHandlers(rpc, checks)
+  handle(methods.begin, async ({ request, roots }, { signal }) => {
+    await erasures.begin(request, roots, { signal })
+    return { index: raft.status().appliedIndex }
+  })
+  handle(methods.addBlocks, async ({ cid, blocks }, { signal }) => {
+    await erasures.addBlocks(cid, blocks, { signal })
+    return { index: raft.status().appliedIndex }
+  })
+  handle(methods.end, async ({ cid, roots, isComplete, isRepeat, shards }, { signal }) => ({
+    index: await erasures.end(cid, roots, { isComplete, isRepeat, shards }, { signal })
+  }))
+  rpc.handleStream(methods.listed, async function* ({ cid, after }, { signal }) {
+    await checks.caughtUp(after, signal)
+    for await (const page of erasures.listed(cid, { signal })) yield { ...page, blocks: [...page.blocks] }
+  })
+}

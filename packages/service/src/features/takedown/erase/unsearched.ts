@@ -1,0 +1,106 @@
+/**
+ * Stops an erasure if a protected pin may contain the block, and its copies were not searched. Used by `erase.ts`.
+ *
+ * The allocations of a pin do not say who has its content: a pin may have been moved from a peer that is down to one that cannot fetch it. So a pin counts
+ * as searched only if a member that has completed the search confirms a whole copy.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { ApiError, type CidString, type PeerIdString, type PeerProblem, type Pin } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { Members, Pins } from '@quorate/ports'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
+import { concerns, covers } from '../../../pins/tracker/decide.ts'
+import { isPart } from '../../../state/removed-pin.ts'
+import { hashOfCid } from '../../../state/stored-denial.ts'
+
+export interface UnsearchedComponents {
+  readonly id: PeerIdString
+  readonly members: Pick<Members, 'list'>
+  readonly pins: Pick<Pins, 'list' | 'claims'>
+  readonly rpc: Pick<PeerRpc, 'call'>
+  readonly connector: Pick<IpfsConnector, 'pinLsCid'>
+}
+
+/** @param unasked - the members whose search is missing or incomplete. @throws {ApiError} `pin-protected` */
+export async function refuseUnsearched(
+  parts: UnsearchedComponents,
+  block: CidString,
+  unasked: readonly PeerProblem[],
+  call: AbortOptions
+): Promise<void> {
+  if (unasked.length === 0) return
+  const isUnasked = (id: PeerIdString): boolean => unasked.some(({ peer }) => peer === id)
+  const holders = parts.members.list().filter(({ holdsPins }) => holdsPins)
+  const searched = new Set(holders.map(({ id }) => id).filter((id) => !isUnasked(id)))
+  // A member that only stores is never searched, so it raises a doubt only about the pins that it holds.
+  const isStoring = (id: PeerIdString): boolean => holders.some((one) => one.id === id && one.storing !== undefined)
+  const mayBeThere = (pin: Pin): boolean => unasked.some(({ peer }) => !isStoring(peer) || concerns(pin, peer))
+  // A direct pin contains only its root.
+  const mayContain = ({ mode, cid }: Pin): boolean => mode !== 'direct' || hashOfCid(cid) === hashOfCid(block)
+
+  const withoutCopy = async (pins: readonly Pin[]): Promise<readonly Pin[]> => {
+    let open = pins
+    for (const peer of searched) {
+      const held = open.filter((pin) => concerns(pin, peer))
+      if (held.length === 0) continue
+      const answers = await pinnedAt(parts, peer, held, call).catch(() => {
+        call.signal?.throwIfAborted()
+        searched.delete(peer)
+        return []
+      })
+      const confirmed = new Set(held.filter((_pin, at) => answers[at]))
+      open = open.filter((pin) => !confirmed.has(pin))
+    }
+    return open
+  }
+  const refuse = (root: CidString): never => {
+    const peers = unasked.slice(0, 3).map(({ peer, peername, why }) => `${peername || peer}: ${why}`)
+    throw new ApiError(
+      'pin-protected',
+      `nothing was erased, because the protected pin ${root} may contain ${block}, and no peer that was searched has a complete copy of that pin. ` +
+        `Not searched: ${peers.join('; ')}${unasked.length > 3 ? `; and ${unasked.length - 3} more` : ''}. ` +
+        'Start these peers, or erase anyway with --allow-unsearched (allow_unsearched in the API)'
+    )
+  }
+
+  const sharded = new Set<CidString>()
+  const isChecked = (pin: Pin): boolean => {
+    if (pin.protected !== true) return false
+    if (pin.type === 'meta-pin') sharded.add(pin.cid)
+    return pin.type !== 'meta-pin' && mayContain(pin) && mayBeThere(pin)
+  }
+  for await (const page of pagesOf(parts.pins.list(call), isChecked))
+    for (const { cid } of await withoutCopy(page)) refuse(cid)
+  if (sharded.size === 0) return
+  // The content of a sharded root is in its shards, which are not protected themselves.
+  for await (const page of pagesOf(parts.pins.list(call), (pin) => isPart(pin) && mayContain(pin) && mayBeThere(pin))) {
+    for (const { cid } of await withoutCopy(page)) {
+      const { claims } = await parts.pins.claims(cid, call)
+      for (const { holder, id } of claims) if (holder === 'root' && sharded.has(id)) refuse(id)
+    }
+  }
+}
+
+/** Whether the IPFS node of a member has each pin completely. */
+async function pinnedAt(
+  { id, rpc, connector }: UnsearchedComponents,
+  peer: PeerIdString,
+  pins: readonly Pin[],
+  call: AbortOptions
+): Promise<readonly boolean[]> {
+  if (peer === id)
+    return await Array.fromAsync(pins, async (pin) =>
+      covers((await connector.pinLsCid(pin.cid, call)) ?? 'absent', pin)
+    )
+  const letters = await rpc.call(peer, rpcMethods.ipfs.pinned, { cids: pins.map(({ cid }) => cid), retry: false }, call)
+  return pins.map(({ mode }, at) => letters[at] === 'r' || letters[at] === mode[0])
+}
+
+async function* pagesOf(pins: AsyncIterable<Pin>, isWanted: (pin: Pin) => boolean): AsyncGenerator<readonly Pin[]> {
+  const page: Pin[] = []
+  for await (const pin of pins) if (isWanted(pin) && page.push(pin) === MAX_CIDS) yield page.splice(0)
+  yield page
+}

@@ -1,0 +1,43 @@
+/** The list of denied content: `/denials`. */
+
+import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
+import { confirmAdmitted, type RouteServer } from '@quorate/http'
+import type { ClusterPeer } from '@quorate/ports'
+
+export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials' | 'takedown'>): void {
+  server.pages(routes.denials, ({ signal }) => peer.denials.list({ signal }))
+  server.object(
+    routes.denialAdd,
+    async ({ body: { cid: given, path = '', reason, hashTimeoutMs }, by, sender, signal }) => {
+      if ((given === undefined) === (path === ''))
+        throw new BadRequestError('the body must have either "cid" or "path"')
+      checkDenial({ cid: given ?? '', path, reason })
+      const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
+      const confirm = () => confirmAdmitted(sender, signal)
+      await confirm()
+      return await peer.denials.add({ cid, path, reason, by }, { signal, hashTimeoutMs, confirm })
+    }
+  )
+  server.object(routes.denialRemove, ({ params, signal }) => peer.denials.remove(params.cid, { signal }))
+  server.object(routes.denialRemovePath, async ({ query, sender, signal }) => {
+    if (query.path === '') throw new BadRequestError('the parameter path is missing')
+    const cid = await peer.denials.find(query.path, 'remove', { signal })
+    await confirmAdmitted(sender, signal)
+    return await peer.denials.remove(cid, { signal })
+  })
+  server.object(routes.denialResolve, async ({ query, signal }) => {
+    if (query.path === '') throw new BadRequestError('the parameter path is missing')
+    return { cid: await peer.denials.find(query.path, 'add', { signal }) }
+  })
+  server.pages(routes.denialVariants, async function* ({ params, query, signal }) {
+    for await (const line of peer.denials.reportVariants(params.cid, { ...query, signal })) yield [line]
+  })
+  server.pages(routes.erase, async function* ({ body, by, sender, signal }) {
+    const { cid: given, path = '', reason = '', ...options } = body
+    if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
+    const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
+    const confirm = () => confirmAdmitted(sender, signal)
+    for await (const report of peer.takedown.erase({ cid, path, reason, by }, { ...options, signal, confirm }))
+      yield [report]
+  })
+}

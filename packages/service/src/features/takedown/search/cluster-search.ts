@@ -1,0 +1,141 @@
+/**
+ * The search for the pins that contain a block, on a server: it asks each member (`local-search.ts`), and adds who needs the roots. Clients ask a
+ * server for it (`features/takedown/search/remote-search.ts`).
+ */
+
+import { type AbortOptions, each, errorCode, errorMessage } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  type PeerIdString,
+  type PeerProblem,
+  type SearchReport,
+  searchReportCodec
+} from '@quorate/client/api'
+import type { PinRoot } from '@quorate/ipfs'
+import type { LocalSearch, Member, Members, Pins, SearchProgress, ServerSearch } from '@quorate/ports'
+import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
+import { stepsOf } from '../steps.ts'
+import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
+import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
+
+/** A peer that searches reports twice a second. */
+const SILENCE_MS = 20_000
+const CONCURRENT_MEMBERS = 64
+const MAX_SEARCHES = 16
+const REPORT_ROOTS = 16
+
+export interface ClusterSearchComponents extends FoundClaimsComponents {
+  readonly id: PeerIdString
+  readonly rpc: Pick<PeerRpc, 'stream' | 'handleStream'>
+  readonly members: Pick<Members, 'list'>
+  readonly pins: Pick<Pins, 'refresh'>
+}
+
+export class ClusterSearch implements ServerSearch {
+  readonly #parts: ClusterSearchComponents
+  #runningCount = 0
+
+  constructor(components: ClusterSearchComponents) {
+    this.#parts = components
+  }
+
+  /** Registers the RPC methods that clients call. */
+  answerClients(here: LocalSearch): void {
+    const { rpc } = this.#parts
+    const everywhere = this.everywhere.bind(this)
+    rpc.handleStream(rpcMethods.search.unlisted, (_request, { signal }) => this.unlisted({ signal }), 0)
+    rpc.handleStream(
+      rpcMethods.search.everywhere,
+      async function* ({ cid }, { signal }) {
+        for await (const report of everywhere(cid, here, { signal })) {
+          // The claims of one root may nearly fill a message.
+          for (const found of report.found.length === 0 ? [[]] : report.found.map((root) => [root]))
+            yield JSON.stringify(searchReportCodec.encode({ ...report, found }))
+        }
+      },
+      0
+    )
+  }
+
+  async *unlisted(call: AbortOptions): AsyncGenerator<PinRoot[]> {
+    for await (const page of unlistedPins(this.#parts.state, call)) {
+      const roots = page.map(({ pin: { cid, mode } }) => ({ cid, mode }))
+      while (roots.length > 0) yield roots.splice(0, MAX_ROOTS)
+    }
+  }
+
+  async *everywhere(cid: CidString, here: LocalSearch, call: AbortOptions = {}): AsyncGenerator<SearchReport> {
+    if (this.#runningCount >= MAX_SEARCHES)
+      throw new ApiError('too-many-streams', `this server runs ${MAX_SEARCHES} searches already`)
+    this.#runningCount++
+    try {
+      yield* this.#search(cid, here, call)
+    } finally {
+      this.#runningCount--
+    }
+  }
+
+  async *#search(cid: CidString, here: LocalSearch, call: AbortOptions): AsyncGenerator<SearchReport> {
+    const { id: self, members, pins } = this.#parts
+    await pins.refresh('default', call)
+    const found = new FoundClaims(this.#parts, cid)
+    const steps = new Map<PeerIdString, SearchProgress>()
+    const unasked = new Map<PeerIdString, PeerProblem>()
+    const note = (peer: PeerIdString, why: string): void => {
+      const peername = members.list().find(({ id }) => id === peer)?.peername ?? ''
+      unasked.set(peer, { peer, peername, why: why.slice(0, 500) })
+    }
+    const ask = async (member: Member, signal: AbortSignal): Promise<void> => {
+      for await (const step of member.id === self ? here(cid, { signal }) : this.#searchAt(member, cid, signal)) {
+        steps.set(member.id, step)
+        for (const root of step.found) {
+          if (found.roots.size >= MAX_FOUND && !found.roots.has(root)) throw new Error(TOO_MANY_FOUND)
+          found.roots.add(root)
+        }
+      }
+    }
+    const work = async (signal: AbortSignal): Promise<void> => {
+      const holders = members.list().filter(({ holdsPins }) => holdsPins)
+      await each(holders, CONCURRENT_MEMBERS, async (member) => {
+        await ask(member, signal).catch((error: unknown) => note(member.id, reasonOf(error)))
+        signal.throwIfAborted()
+      })
+      // Another peer may have found a pin that is newer than this server's state.
+      await pins.refresh('default', { signal })
+      const fault = await found.complete({ signal })
+      if (fault !== undefined) note(self, fault)
+    }
+    const report = (): SearchReport => ({
+      found: [],
+      searched: steps.values().reduce((sum, { searched }) => sum + searched, 0),
+      total: steps.values().reduce((sum, { total }) => sum + total, 0),
+      unasked: [...unasked.values()].sort((a, b) => (a.peer < b.peer ? -1 : 1)),
+      done: false
+    })
+    for await (const _step of stepsOf(work, call.signal)) yield report()
+    const last = report()
+    const roots = [...found.roots].sort()
+    for (let at = 0; at < roots.length; at += REPORT_ROOTS) {
+      call.signal?.throwIfAborted()
+      const described = await Promise.all(roots.slice(at, at + REPORT_ROOTS).map((root) => found.describe(root, call)))
+      yield { ...last, found: described.flat(), unasked: [] }
+    }
+    yield { ...last, done: true }
+  }
+
+  #searchAt({ id, status, storing }: Member, cid: CidString, signal: AbortSignal): AsyncIterable<SearchProgress> {
+    // An erasure would remove any pin that it names.
+    if (storing !== undefined) throw new Error('it only stores, and its answer cannot be checked')
+    if (status !== 'alive') throw new Error('it is down')
+    return this.#parts.rpc.stream(id, rpcMethods.search.here, { cid }, { signal, timeoutMs: SILENCE_MS })
+  }
+}
+
+/** An earlier release refuses a method that it does not know. */
+const reasonOf = (error: unknown): string =>
+  errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method'
+    ? 'it is starting, or its release cannot search'
+    : errorMessage(error)

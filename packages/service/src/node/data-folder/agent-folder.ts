@@ -1,0 +1,31 @@
+/**
+ * Prepares the folder of `quorate-service agent`, which does not need `init`. Writes a `service.json` and an `identity.json` if they do not
+ * exist. Called by `agent/run.ts`.
+ */
+
+import { exists } from '@quorate/base/disk'
+import { applyEnvironment, type Environment } from '@quorate/config'
+import { saveConfig } from './config-file.ts'
+import { createIdentity, saveIdentity } from './identity.ts'
+import { newDocument } from './new-document.ts'
+import { folderLayout, makePrivateFolder } from './paths.ts'
+
+/**
+ * Sets no secret unless `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.
+ *
+ * @param name - how the user has named the folder, such as `-data-dir`
+ * @returns whether a configuration was written
+ */
+export async function prepareAgentFolder(folder: string, env: Environment, name = 'the data folder'): Promise<boolean> {
+  const layout = folderLayout(folder)
+  await makePrivateFolder(folder, name)
+  const isNew = !(await exists(layout.config))
+  if (isNew) {
+    const document = await newDocument(folder, env)
+    applyEnvironment(document, env)
+    await saveConfig(folder, document)
+  }
+  if (!(await exists(layout.identity)) && env.CLUSTER_PRIVATEKEY === undefined)
+    await saveIdentity(folder, await createIdentity())
+  return isNew
+}

@@ -1,0 +1,179 @@
+/**
+ * Creates a configuration folder for `quorate-service init`: `service.json`, `peerstore`, and `identity.json` if it does not exist. Called by
+ * the command line, the demo and tests.
+ *
+ * There are two differences from IPFS Cluster. The new configuration is checked as the daemon would check it before anything is written. An
+ * existing peerstore file keeps its lines, whereas `init --force` of IPFS Cluster empties it.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { resolve } from 'node:path'
+import { exists } from '@quorate/base/disk'
+import {
+  applyEnvironment,
+  type Environment,
+  type IpfsChoice,
+  type JsonObject,
+  type JsonValue,
+  objectAt,
+  peerAddressFault,
+  peerIdOf,
+  readDocument,
+  readUsedNode,
+  warningsOf
+} from '@quorate/config'
+import { ConfigError, ConfigFolderError } from '@quorate/config/errors'
+import { saveConfig } from './config-file.ts'
+import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
+import { describeIpfsNode, newDocument } from './new-document.ts'
+import { folderLayout, makePrivateFolder } from './paths.ts'
+import { PeerstoreFile } from './peerstore-file.ts'
+import { closeNewFolder } from './permissions.ts'
+
+export interface InitOptions {
+  /** Created if it does not exist. */
+  readonly folder: string
+  /** The values of the `CLUSTER_*` variables are written into the file. */
+  readonly env: Environment
+  /** The IPFS node. @default the Kubo of `CLUSTER_IPFSHTTP_NODEMULTIADDRESS`, or else the embedded one */
+  readonly ipfs?: IpfsChoice
+  /** Addresses of the other first members, each ending in `/p2p/<peer ID>`. @default none */
+  readonly peers?: readonly string[]
+  /** The secret of the cluster, in hexadecimal. Called only if `CLUSTER_SECRET` is not set. @default a random one */
+  readonly secret?: () => Promise<string>
+  /** Use free ports instead of the default ones. @default false */
+  readonly randomPorts?: boolean
+  /** Write a `service.json` that contains only this URL. The daemon fetches the configuration from it at each start. */
+  readonly source?: string | undefined
+  /** Called before a configuration is overwritten. If it resolves to false, nothing is changed. */
+  readonly confirmOverwrite: (file: string) => Promise<boolean>
+  /** Called with a message after each step. */
+  readonly say: (message: string) => void
+}
+
+/**
+ * @returns false if `confirmOverwrite` declined
+ * @throws {ConfigError} if an option or an environment variable is invalid. Nothing has been written then
+ * @throws {ConfigFolderError} if the folder is in use, or its identity cannot be read
+ */
+export async function initFolder(options: InitOptions): Promise<boolean> {
+  const folder = resolve(options.folder)
+  const layout = folderLayout(folder)
+  const peers = options.peers ?? []
+  checkPeers(peers)
+  await makePrivateFolder(folder)
+  const present = await exists(layout.config)
+  // No other process can use a new folder, so it needs no lock.
+  const isUsed = present || (await exists(layout.identity))
+  const lock = isUsed ? await (await import('./markers.ts')).lockDataFolder(folder) : undefined
+  try {
+    if (present && !(await options.confirmOverwrite(layout.config))) return false
+    const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
+    const usedNode = await readUsedNode(folder, options.env)
+    const config =
+      options.source === undefined
+        ? readDocument(document, folder, options.env, layout.config, { usedNode })
+        : undefined
+    const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
+
+    await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
+    // The configuration comes last, because scripts repeat an interrupted `init` only if it is missing.
+    const isNewIdentity = !(await exists(layout.identity))
+    if (isNewIdentity) await saveIdentity(folder, identity)
+    await saveConfig(folder, document)
+    options.say(`configuration written to ${layout.config}.`)
+    if (isNewIdentity) options.say(`new identity written to ${layout.identity}`)
+    const peerstore = new PeerstoreFile(config?.cluster.peerstoreFile ?? resolve(folder, 'peerstore'))
+    const count = await peerstore.add(peers)
+    options.say(
+      count === 0
+        ? `new empty peerstore written to ${peerstore.path}.`
+        : `peerstore written to ${peerstore.path} with ${count} entries.`
+    )
+    for (const line of config === undefined ? [] : describeIpfsNode(config)) options.say(line)
+    for (const warning of config === undefined ? notWritten(options.env) : warningsOf(config))
+      options.say(`warning: ${warning}`)
+    return true
+  } finally {
+    lock?.release()
+  }
+}
+
+/** For a configuration that only names a source. The identity is written. */
+function notWritten(env: Environment): readonly string[] {
+  const names = Object.keys(env).filter((name) => /^CLUSTER_(?!(?:ID|PRIVATEKEY|CREDENTIALS)$)/.test(name))
+  if (names.length === 0) return []
+  return [`a configuration with a source does not store ${names.sort().join(', ')}. Set them for the daemon`]
+}
+
+function checkPeers(peers: readonly string[]): void {
+  const problems = peers.flatMap((address) => {
+    const reason = peerAddressFault(address) ?? (peerIdOf(address) === undefined ? 'it has no peer ID' : undefined)
+    return reason === undefined ? [] : [{ path: '--peers', value: JSON.stringify(address), reason }]
+  })
+  if (problems.length > 0) throw new ConfigError('the command line', problems)
+}
+
+async function makeDocument(options: InitOptions, peers: readonly string[]): Promise<JsonObject> {
+  const document = await newDocument(resolve(options.folder), options.env, options.ipfs)
+  if (options.randomPorts === true) await replacePorts(document)
+  const cluster = objectAt(document, ['cluster'])!
+  cluster.secret = randomBytes(32).toString('hex')
+  // Set before the environment is applied, so that a variable can override it.
+  const raft = objectAt(document, ['consensus', 'raft'])!
+  const ids = new Set(peers.flatMap((address) => peerIdOf(address) ?? []))
+  if (ids.size > 0) raft.init_peerset = [...ids]
+  applyEnvironment(document, options.env)
+  // The variable comes first, so that scripts that set it are not asked for input.
+  if (options.secret !== undefined && options.env.CLUSTER_SECRET === undefined) {
+    const secret = (await options.secret()).trim()
+    if (!/^[\da-fA-F]{64}$/.test(secret)) {
+      const reason = 'it must be 32 bytes in hexadecimal (64 digits)'
+      throw new ConfigError('the answer', [{ path: 'cluster.secret', value: 'the value (not shown)', reason }])
+    }
+    cluster.secret = secret.toLowerCase()
+  }
+  return document
+}
+
+async function existingIdentity(folder: string, env: Environment) {
+  try {
+    return await loadIdentity(folder, env)
+  } catch (error) {
+    if (error instanceof ConfigFolderError && error.code === 'NO_IDENTITY') return undefined
+    throw error
+  }
+}
+
+/** The addresses whose ports `--randomports` replaces, so that several peers can run on one machine. */
+const listeners: readonly (readonly [path: readonly string[], key: string])[] = [
+  [['cluster'], 'listen_multiaddress'],
+  [['api', 'restapi'], 'http_listen_multiaddress'],
+  [['api', 'ipfsproxy'], 'listen_multiaddress'],
+  [['api', 'pinsvcapi'], 'http_listen_multiaddress'],
+  [['api', 'gateway'], 'http_listen_multiaddress'],
+  [['api', 'consul'], 'http_listen_multiaddress'],
+  [['api', 'dns'], 'listen_multiaddress'],
+  [['ipfs_connector', 'embedded'], 'listen_multiaddress']
+]
+
+async function replacePorts(document: JsonObject): Promise<void> {
+  const ports = await freePorts(listeners.length)
+  for (const [at, [path, key]] of listeners.entries()) {
+    const section = objectAt(document, path)
+    const value: JsonValue = section?.[key] ?? null
+    if (section === undefined || typeof value !== 'string') continue
+    section[key] = value.replace(/\d+$/, String(ports[at]))
+  }
+}
+
+/** Finds different free ports, by listening on all of them at the same time. Another process may take one of them afterwards. */
+async function freePorts(count: number): Promise<readonly number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '0.0.0.0'))
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const ports = servers.map((server) => (server.address() as AddressInfo).port)
+  await Promise.all(servers.map((server) => server[Symbol.asyncDispose]()))
+  return ports
+}

@@ -1,0 +1,76 @@
+/** The `service.json` of a new folder, and what its owner must know about it. Called by `init.ts` and for the folder of an agent. */
+
+import { spaceOf } from '@quorate/base/disk'
+import {
+  defaultDocument,
+  type Environment,
+  type IpfsChoice,
+  type JsonObject,
+  KUBO_VARIABLE,
+  kuboOf,
+  multiaddrFault,
+  objectAt,
+  readUsedNode,
+  type ServiceConfig,
+  sections
+} from '@quorate/config'
+import { ConfigError } from '@quorate/config/errors'
+
+/** The share of the disk for content. The rest is for the pinset, the log, and the other programs of the machine. */
+const CONTENT_SHARE = 0.8
+
+/**
+ * The defaults for this machine. The caller sets the secret and applies the environment.
+ *
+ * @param folder - must exist
+ * @param chosen - the IPFS node that the user has named. Without one, the environment decides
+ * @throws {ConfigError} if the address of Kubo is invalid
+ */
+export async function newDocument(folder: string, env: Environment, chosen?: IpfsChoice): Promise<JsonObject> {
+  const ipfs = chosen ?? (await choiceOfEnvironment(folder, env))
+  const fault = ipfs.kind === 'ipfshttp' ? multiaddrFault(ipfs.nodeMultiaddress) : undefined
+  if (ipfs.kind === 'ipfshttp' && fault !== undefined) {
+    const [where, path, or] =
+      chosen === undefined ? ['the environment', KUBO_VARIABLE, ''] : ['the command line', '--ipfs', 'embedded, or ']
+    const reason = `it must be ${or}the multiaddress of the RPC API of a Kubo daemon, such as /ip4/127.0.0.1/tcp/5001 (${fault})`
+    throw new ConfigError(where, [{ path, value: JSON.stringify(ipfs.nodeMultiaddress), reason }])
+  }
+  const document = defaultDocument(ipfs)
+  const embedded = objectAt(document, sections.embedded.path)
+  const space = spaceOf(folder)
+  if (embedded !== undefined && space !== undefined) embedded.storage_max = sizeText(CONTENT_SHARE * space.totalBytes)
+  if (embedded !== undefined) embedded.listen_ipv6 = true
+  if (embedded !== undefined) embedded.announce = 'entities'
+  return document
+}
+
+async function choiceOfEnvironment(folder: string, env: Environment): Promise<IpfsChoice> {
+  const nodeMultiaddress = kuboOf(env)
+  if (nodeMultiaddress === undefined || (await readUsedNode(folder, env)).hasBlocks) return { kind: 'embedded' }
+  return { kind: 'ipfshttp', nodeMultiaddress }
+}
+
+/** Tells the owner of a new folder where content goes, how much of it, and who can read it. */
+export function describeIpfsNode({ folder, ipfsConnector: node }: ServiceConfig): readonly string[] {
+  if (node.kind === 'ipfshttp') return [`the IPFS node is the Kubo at ${node.nodeMultiaddress}.`]
+  const space = spaceOf(folder)
+  const disk =
+    space === undefined
+      ? 'The file system does not report its size'
+      : `The disk has ${sizeText(space.totalBytes)}, of which ${sizeText(space.freeBytes)} are free`
+  const storage = `storage_max is ${sizeText(node.storageMaxBytes)}: this peer stores at most that much content. ${disk}.`
+  if (node.network === 'private') return [storage]
+  const announces = node.announce === 'none' ? '' : 'announces what it pins to the IPFS network, and '
+  return [
+    storage,
+    `the IPFS node is public: it ${announces}gives content to anyone who knows its CID. To keep content in the cluster, ` +
+      'set "network": "private" in ipfs_connector.embedded, or CLUSTER_EMBEDDED_NETWORK=private, on every peer.'
+  ]
+}
+
+/** A size with three significant digits, as `parseSize` reads it. */
+export function sizeText(bytes: number): string {
+  const rounded = Number(bytes.toPrecision(3))
+  const power = Math.max(0, Math.min(4, Math.floor(Math.log10(rounded) / 3)))
+  return `${Number((rounded / 1000 ** power).toPrecision(3))}${['B', 'KB', 'MB', 'GB', 'TB'][power]}`
+}

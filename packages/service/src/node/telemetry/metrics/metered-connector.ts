@@ -1,0 +1,50 @@
+/** Counts the requests to the IPFS node. Always active, so that the counts are complete when metrics are requested later. */
+
+import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { forwardTo } from '@quorate/ports'
+
+/** Counts since the start of the peer. */
+export interface IpfsCounts {
+  readonly pins: number
+  readonly pinErrors: number
+  readonly puts: number
+  readonly putErrors: number
+  readonly blocks: number
+  readonly blockBytes: number
+  readonly announced: AnnounceStatus | undefined
+}
+
+/** @returns a connector that counts its calls, and a function that returns the counts */
+export function meterConnector(connector: IpfsConnector): { connector: IpfsConnector; counts: () => IpfsCounts } {
+  const counts = { pins: 0, pinErrors: 0, puts: 0, putErrors: 0, blocks: 0, blockBytes: 0 }
+  async function* counted(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
+    for await (const block of blocks) {
+      counts.blocks++
+      counts.blockBytes += block.bytes.length
+      yield block
+    }
+  }
+  return {
+    counts: () => ({ ...counts, announced: connector.embedded?.announceStatus() }),
+    connector: forwardTo(() => connector, {
+      async pin(cid, options) {
+        counts.pins++
+        try {
+          await connector.pin(cid, options)
+        } catch (error) {
+          counts.pinErrors++
+          throw error
+        }
+      },
+      async putBlocks(blocks, options) {
+        counts.puts++
+        try {
+          return await connector.putBlocks(counted(blocks), options)
+        } catch (error) {
+          counts.putErrors++
+          throw error
+        }
+      }
+    })
+  }
+}

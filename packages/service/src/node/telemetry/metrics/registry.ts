@@ -1,0 +1,100 @@
+/**
+ * Provides the metrics of `table.ts` as a registry of prom-client, which formats them for Prometheus and adds metrics of the process. The
+ * values are read at each request. Used by `api/metrics/metrics-server.ts`.
+ */
+
+import type { HistogramSnapshot } from '@quorate/raft'
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
+import { type MetricSpec, metricTable, type Observed } from './table.ts'
+
+/**
+ * @param observe - returns the data for the values; called for each metric
+ * @param hasRaft - false on a client, which has no metrics of consensus
+ */
+export function createRegistry(observe: () => Observed, hasRaft = true): Registry {
+  const registry = new Registry()
+  for (const spec of metricTable) {
+    if (hasRaft || !spec.name.startsWith('quorate_raft_')) register(registry, spec, observe)
+  }
+  return registry
+}
+
+/** Adds metrics of the whole process: memory, CPU time, event loop and garbage collection. */
+export function addProcessMetrics(registry: Registry): void {
+  collectDefaultMetrics({ register: registry })
+}
+
+function register(registry: Registry, spec: MetricSpec, observe: () => Observed): void {
+  const { name, help } = spec
+  const registers = [registry]
+  if (spec.type === 'histogram') {
+    registry.registerMetric(new SnapshotHistogram(name, help, spec.scale, () => spec.snapshot(observe())))
+    return
+  }
+  const labelNames = 'labels' in spec ? spec.labels : []
+  const values = 'labels' in spec ? () => spec.readAll(observe()) : () => single(spec.read(observe()))
+  if (spec.type === 'gauge') {
+    new Gauge({
+      ...{ name, help, registers, labelNames },
+      collect() {
+        this.reset()
+        const known = values()
+        for (const { labels, value } of known) this.set(labels, value)
+        // A reset of a metric without labels sets it to 0, which would be a wrong value.
+        if (known.length === 0) this.remove({})
+      }
+    })
+  } else {
+    new Counter({
+      ...{ name, help, registers, labelNames },
+      collect() {
+        this.reset()
+        for (const { labels, value } of values()) this.inc(labels, value)
+      }
+    })
+  }
+}
+
+const single = (value: number | undefined): { labels: Record<string, string>; value: number }[] =>
+  value === undefined ? [] : [{ labels: {}, value }]
+
+type Values = Awaited<ReturnType<Histogram['get']>>
+
+/** A histogram whose buckets come from a snapshot. */
+class SnapshotHistogram extends Histogram {
+  readonly #described: { readonly name: string; readonly help: string }
+  readonly #scale: number
+  readonly #snapshot: () => HistogramSnapshot
+
+  constructor(name: string, help: string, scale: number, snapshot: () => HistogramSnapshot) {
+    super({ name, help, registers: [] })
+    this.#described = { name, help }
+    this.#scale = scale
+    this.#snapshot = snapshot
+  }
+
+  override async get(): Promise<Values> {
+    const { name } = this.#described
+    const { bounds, counts, sum, count } = this.#snapshot()
+    let below = 0
+    const buckets = bounds.map((bound, at) => {
+      below += counts[at] ?? 0
+      // Rounded to nine digits, to get 0.000064 instead of 0.00006400000000000001.
+      const le = Number((bound * this.#scale).toPrecision(9))
+      return { metricName: `${name}_bucket`, labels: { le }, value: below }
+    })
+    const values = [
+      ...buckets,
+      { metricName: `${name}_bucket`, labels: { le: '+Inf' }, value: count },
+      { metricName: `${name}_sum`, labels: {}, value: sum * this.#scale },
+      { metricName: `${name}_count`, labels: {}, value: count }
+    ]
+    // The values in the form that the registry reads. The declared type also requires an enum value and a callback that is never called.
+    return { ...this.#described, type: 'histogram', aggregator: 'sum', values } as unknown as Values
+  }
+
+  /** The registry calls this to print a histogram. */
+  async getForPromString(): Promise<Values> {
+    return await this.get()
+  }
+}

@@ -1,0 +1,20 @@
+/** Lists the pins that a peer holds, for the worker that measures them in a Kubo daemon. */
+
+import type { PeerIdString } from '@quorate/client/api'
+import type { HeldPins } from '@quorate/ipfs'
+import type { PinRecordReader } from '@quorate/ports'
+import { cidToBytes, decodePin, idOfCid } from '../../state/pin-codec.ts'
+import { concerns } from './decide.ts'
+
+export function heldPins(pinset: Pick<PinRecordReader, 'pages'>, peer: PeerIdString): HeldPins {
+  return async function* (afterCid, signal) {
+    const after = afterCid === undefined ? undefined : idOfCid(cidToBytes(afterCid))
+    for await (const page of pinset.pages({ after, signal })) {
+      // The list of a client always begins with the first pin.
+      yield page
+        .filter(({ id }) => id > (after ?? ''))
+        .map(({ record }) => decodePin(record).pin)
+        .filter((pin) => concerns(pin, peer))
+    }
+  }
+}

@@ -1,0 +1,109 @@
+/** What `copy-checks.ts` does with a copy on this peer: ask for its state, read it, repair it, or take it over from a peer that is drained. */
+
+import { type AbortOptions, Deadline, type Logger } from '@quorate/base'
+import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
+import type { IpfsConnector, PinCheck, PinProgress, PinRoot } from '@quorate/ipfs'
+import type { KeptLookUp, PinsetReader } from '@quorate/ports'
+import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
+import type { TrackerClock } from '../../node/clock.ts'
+import { type CopyChecksComponents, MAX_DETAIL_LENGTH } from './copy-checks.ts'
+import { concerns, covers } from './decide.ts'
+import type { KuboRepair } from './kubo-repair.ts'
+import { queuedOperation } from './operation.ts'
+import { idOf, type OperationStore, type Update } from './operation-store.ts'
+
+/** Removed content comes from a member that answers, so it does not get the time that a pin has to find a provider. */
+const STALL_MS = 30_000
+
+export interface OwnCopiesComponents {
+  readonly peerId: PeerIdString
+  readonly connector: IpfsConnector
+  readonly pinset: Pick<PinsetReader, 'get'>
+  readonly store: OperationStore
+  readonly lookUp: KeptLookUp
+  readonly status: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
+  readonly recover: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
+  /** Writes updates, and starts their operations. Called within `OperationStore.exclusive`. */
+  readonly write: (updates: readonly Update[]) => Promise<void>
+  readonly repairInKubo: KuboRepair
+  readonly clock: TrackerClock
+  readonly logger: Logger
+}
+
+export function ownCopies(parts: OwnCopiesComponents): Pick<CopyChecksComponents, 'unsettled' | 'verify' | 'keep'> {
+  return {
+    unsettled: (root, options) => unsettled(parts, root, options),
+    verify: (root, signal) => verify(parts, root, signal),
+    keep: (root, signal) => keep(parts, root, signal)
+  }
+}
+
+async function unsettled(
+  parts: OwnCopiesComponents,
+  root: PinRoot,
+  options: AbortOptions
+): Promise<CheckAnswer | undefined> {
+  const pin = await parts.pinset.get(root.cid)
+  if (pin === undefined || !concerns(pin, parts.peerId) || !covers(pin.mode, root))
+    return { state: 'failed', detail: 'the pin is not allocated to it' }
+  let info = await parts.status(root.cid, options)
+  if (info.status === 'unexpectedly_unpinned') info = await parts.recover(root.cid, options)
+  const { status, error, attemptCount } = info
+  if (status === 'pinned') return undefined
+  const isFetching = status === 'pinning' || status === 'pin_queued' || (status === 'pin_error' && attemptCount === 0)
+  return { state: isFetching ? 'fetching' : 'failed', detail: (error || status).slice(0, MAX_DETAIL_LENGTH) }
+}
+
+async function read({ connector }: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+  if (connector.verifyPin === undefined) throw new Error('its IPFS node cannot check a pin')
+  return await connector.verifyPin(root, { signal })
+}
+
+async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+  const { peerId, pinset, store, write, clock, logger } = parts
+  const check = await read(parts, root, signal)
+  if (check.isWhole) return check
+  const id = idOf(root.cid)
+  await store.exclusive(async () => {
+    const [[before], pin] = await Promise.all([store.entries([id]), pinset.get(root.cid)])
+    if (before === undefined || pin === undefined || !concerns(pin, peerId)) return
+    logger.warn({ cid: root.cid, reason: check.detail }, 'a copy is damaged and is repaired from the other peers')
+    const operation = { ...queuedOperation('pin', pin, clock.now()), error: check.detail, isRepair: true }
+    await write([{ id, before, after: { operation, held: true } }])
+  })
+  return check
+}
+
+/** The result is what `runner.ts` leaves of a copy whose pin is removed: a pin in the IPFS node, and a note for `kept-copies.ts`. */
+async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+  const { connector, store, lookUp, write, repairInKubo } = parts
+  const { cid } = root
+  const { kept } = await lookUp(cid, { signal })
+  if (kept === undefined || !covers(kept.mode, root)) return { isWhole: false, detail: 'the trash does not keep it' }
+  const { mode } = kept
+  const id = idOf(cid)
+  /** @returns whether each block was fetched or read */
+  const fetch = async (isRepair: boolean): Promise<boolean> => {
+    using deadline = new Deadline(STALL_MS, signal, () => new Error('no peer sends its blocks'))
+    let last: PinProgress | undefined
+    const onProgress = (progress: PinProgress): void => {
+      if (progress.blocks > (last?.blocks ?? 0)) deadline.resume()
+      last = progress
+    }
+    if (isRepair) await repairInKubo({ cid, mode }, deadline.signal, onProgress)
+    if (!covers((await connector.pinLsCid(cid, { signal })) ?? 'absent', kept))
+      await connector.pin(cid, { mode, signal: deadline.signal, onProgress })
+    await store.exclusive(async () => {
+      const [entry] = await store.entries([id])
+      // If it was purged or restored meanwhile, the note is due at once.
+      const now = await lookUp(cid, { signal }).catch(() => ({ kept }))
+      await write([{ id, before: entry!, after: entry!, kept: now.kept ?? { mode, untilMs: 0 } }])
+    })
+    return last?.unreadBlocks === 0
+  }
+  if (await fetch(false)) return { isWhole: true, detail: '' }
+  const check = await read(parts, root, signal)
+  if (check.isWhole) return check
+  await fetch(true)
+  return await read(parts, root, signal)
+}

@@ -1,0 +1,372 @@
+/**
+ * Reports the status of the copies on this peer, with the status names of IPFS Cluster. Each status is computed on request: from the pending
+ * operation if there is one, otherwise from the pinset, otherwise from the IPFS node. Called by `tracker.ts`.
+ *
+ * Differences from IPFS Cluster (`pintracker/stateless`): a direct pin is checked against the node's direct pins, lists always include unpins,
+ * and a filter never changes the status that is shown.
+ */
+
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
+import { type IpfsConnector, IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
+import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, UnsettledCopy } from '@quorate/ports'
+import { awaitsParts } from '../../state/marks.ts'
+import { decodePin, encodePin, readPinHead } from '../../state/pin-codec.ts'
+import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
+import type { AskedPin, IpfsPins, Listings } from './listing.ts'
+import { mergePages } from './merge.ts'
+import { nextOfOperation, nextOfSettled } from './next-step.ts'
+import { hasPriority, type Operation, queuedOperation, type TrackerConfig } from './operation.ts'
+import { type Entry, idOf, type OperationStore } from './operation-store.ts'
+import type { Runner } from './runner.ts'
+
+export interface StatusComponents {
+  readonly peerId: PeerIdString
+  readonly peername: () => string
+  readonly ipfsId: () => IpfsId | undefined
+  readonly pinset: PinRecordReader
+  readonly connector: IpfsConnector
+  readonly listings: Listings
+  readonly store: OperationStore
+  readonly runner: Runner
+  readonly config: TrackerConfig
+  /** Whether the last comparison with the IPFS node succeeded, and no change was lost since. */
+  readonly isCompared: () => boolean
+  readonly now: () => number
+}
+
+/** The part of a `PinInfo` that describes the copy on this peer. */
+interface CopyStatus {
+  readonly timestampMs: number
+  readonly state: Pick<PinInfo, 'status' | 'error' | 'next' | 'attemptCount' | 'priorityPin'>
+}
+
+/** A pin of a list. */
+interface Row extends AskedPin {
+  readonly record: Uint8Array
+  readonly timestampMs: number
+  /** Undefined if the IPFS node must be asked. */
+  readonly copy: CopyStatus | undefined
+}
+
+const MAX_SHARED_COPIES = 1000
+/** A status is for a user who waits, so it says that the IPFS node does not answer, long before the time limit for requests ends. */
+const IPFS_ANSWER_MS = 4000
+/** A node that answers a small request within this time is only slow. Other peers wait five seconds for a status. */
+const IPFS_SIGN_MS = 500
+
+/** Statuses that need a request to the IPFS node. */
+const askedOfIpfs: readonly TrackerStatus[] = ['pinned', 'unexpectedly_unpinned', 'cluster_error']
+/** Statuses of CIDs without a pending operation. */
+const withoutOperation: readonly TrackerStatus[] = [...askedOfIpfs, 'remote', 'sharded', 'unpinned']
+
+export class StatusReader {
+  readonly #components: StatusComponents
+  readonly #peer: Buffer
+
+  constructor(components: StatusComponents) {
+    this.#components = components
+    this.#peer = Buffer.from(components.peerId)
+  }
+
+  /** @param isMade - whether the IPFS node has just reported that the pin is made, so that it need not be asked */
+  async one(cid: CidString, options: AbortOptions, isMade = false): Promise<PinInfo> {
+    const { pinset, store } = this.#components
+    const id = idOf(cid)
+    const pin = await pinset.get(cid)
+    const [entry] = await store.entries([id])
+    const operation = entry?.operation
+    if (operation !== undefined) return this.#info(cid, pin ?? operation.pin, this.#fromOperation(id, operation))
+    const fromPinset = this.#fromPinset(pin)
+    if (pin !== undefined && fromPinset?.state === settledStates.remote)
+      return this.#info(cid, pin, this.#ofMoved(id, entry, () => pin) ?? fromPinset)
+    if (fromPinset !== undefined || pin === undefined) return this.#info(cid, pin, fromPinset ?? this.#unpinned())
+    if (isMade) return this.#info(cid, pin, settled('pinned', pin.timestampMs))
+    const [copy] = await this.#fromIpfs([pin], async () => {
+      using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, options.signal)
+      try {
+        return [(await this.#components.connector.pinLsCid(cid, { signal: deadline.signal })) ?? 'absent']
+      } catch (error) {
+        return await (await this.#withoutList(error, options.signal))([{ id, mode: pin.mode }])
+      }
+    })
+    if (copy!.state === lost) {
+      // An operation may have been queued or completed since the store was read.
+      const begun = await store.get(id)
+      if (begun !== undefined) return this.#info(cid, pin, this.#fromOperation(id, begun))
+    }
+    return this.#info(cid, pin, copy!)
+  }
+
+  async *pages(
+    filter: ReadonlySet<TrackerStatus> | undefined,
+    options: PageOptions
+  ): AsyncGenerator<readonly ListedCopy[]> {
+    const { store, pinset } = this.#components
+    const { signal } = options
+    const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
+    const ipfs = askedOfIpfs.some(isWanted) ? this.#openIpfs(signal) : undefined
+    const label = this.#labelled()
+    const pins = withoutOperation.some(isWanted) ? pinset.pages(options) : noPins()
+    try {
+      for await (const page of mergePages([pins, store.operations(options)])) {
+        const rows = page.map(([stored, pending]) => this.#row(stored, pending?.operation))
+        const asked = ipfs === undefined ? [] : rows.filter(({ copy }) => copy === undefined)
+        const found = (await ipfs?.copiesOf(asked))?.values()
+        const remote = rows.filter(({ copy }) => copy?.state === settledStates.remote)
+        const entries = (await store.entries(remote.map(({ id }) => id))).values()
+        const listed: ListedCopy[] = []
+        for (const { id, record, copy: known } of rows) {
+          const moved =
+            known?.state === settledStates.remote
+              ? this.#ofMoved(id, entries.next().value, () => decodePin(record).pin)
+              : undefined
+          const copy = moved ?? known ?? found?.next().value
+          if (copy !== undefined && isWanted(copy.state.status))
+            listed.push({ id, record, copy: label(copy.state), timestampMs: copy.timestampMs })
+        }
+        yield listed
+      }
+    } finally {
+      ipfs?.close()
+    }
+  }
+
+  /**
+   * The copies whose status does not follow from their pins.
+   *
+   * @param isCompared - every pin that the IPFS node lacks has an operation, so that nothing else needs to be read
+   */
+  async *unsettled(isCompared: boolean, options: PageOptions): AsyncGenerator<readonly UnsettledCopy[]> {
+    if (!isCompared) {
+      const settled: ReadonlySet<TrackerStatus> = new Set(settledStatuses)
+      for await (const page of this.pages(undefined, options)) {
+        const copies: UnsettledCopy[] = page.filter(({ copy }) => !settled.has(copy.status))
+        // The last copy tells the reader how far this list has come. Otherwise it could show no pin until the IPFS node was asked for all.
+        const last = page.at(-1)
+        if (last !== undefined && last !== copies.at(-1))
+          copies.push({ id: last.id, copy: last.copy, timestampMs: last.timestampMs })
+        yield copies
+      }
+      return
+    }
+    const label = this.#labelled()
+    for await (const page of this.#components.store.operations(options))
+      yield page.map(({ id, operation }) => {
+        const { state, timestampMs } = this.#fromOperation(id, operation)
+        const copy = { id, copy: label(state), timestampMs }
+        return operation.kind === 'pin' ? copy : { ...copy, record: encodePin(operation.pin) }
+      })
+  }
+
+  /** Only the beginning of the record is read, because that is enough for most pins of a long list. */
+  #row(stored: PinRecord | undefined, operation: Operation | undefined): Row {
+    if (operation !== undefined) {
+      const { id, record } = stored ?? { id: idOf(operation.pin.cid), record: encodePin(operation.pin) }
+      const { cid, mode } = operation.pin
+      return { id, cid, mode, record, timestampMs: 0, copy: this.#fromOperation(id, operation) }
+    }
+    const { id, record } = stored!
+    const { cid, mode, timestampMs, type, isHeld } = readPinHead(record, this.#peer)
+    const status = type === 'meta-pin' ? 'sharded' : isHeld ? undefined : 'remote'
+    return { id, cid, mode, record, timestampMs, copy: status && settled(status, timestampMs) }
+  }
+
+  /** Prepares to ask the IPFS node for many pins. Kubo takes long to list its pins, so it does that only when it cannot confirm a page. */
+  #openIpfs(signal: AbortSignal | undefined) {
+    const { listings, store, connector } = this.#components
+    let ipfs: IpfsPins | undefined
+    const statesOf = async (rows: readonly Row[]): Promise<readonly IpfsPinState[]> => {
+      if (ipfs !== undefined) return await ipfs.states(rows)
+      try {
+        using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, signal)
+        if (await connector.kubo?.hasAllPins(rows, { signal: deadline.signal })) return rows.map(({ mode }) => mode)
+        ipfs = await listings.open(signal, IPFS_ANSWER_MS)
+      } catch (error) {
+        ipfs = { states: await this.#withoutList(error, signal), close: () => undefined }
+      }
+      return await ipfs.states(rows)
+    }
+    const copiesOf = async (rows: readonly Row[]): Promise<readonly CopyStatus[]> => {
+      if (rows.length === 0) return []
+      const copies = await this.#fromIpfs(rows, () => statesOf(rows))
+      signal?.throwIfAborted()
+      // An operation may have been queued since the list of operations was opened.
+      const doubtful = rows.filter((_row, at) => copies[at]!.state === lost)
+      const entries = new Map(
+        (await store.entries(doubtful.map(({ id }) => id))).map((entry, at) => [doubtful[at]!.id, entry])
+      )
+      return copies.map((copy, at) => {
+        const { id } = rows[at]!
+        const begun = entries.get(id)?.operation
+        return begun === undefined ? copy : this.#fromOperation(id, begun)
+      })
+    }
+    return { copiesOf, close: () => ipfs?.close() }
+  }
+
+  /**
+   * Tells how the IPFS node has pinned CIDs after it did not list its pins in time. A node with many pins or a busy disk may need longer than a user
+   * waits. If it answers another request, the result of the last comparison is used.
+   *
+   * @returns a function that throws `error` if the pins are not known
+   */
+  async #withoutList(
+    error: unknown,
+    signal: AbortSignal | undefined
+  ): Promise<(pins: readonly Pick<AskedPin, 'id' | 'mode'>[]) => Promise<readonly IpfsPinState[]>> {
+    signal?.throwIfAborted()
+    const { store, isCompared } = this.#components
+    const isKnown = error instanceof IpfsTimeoutError && isCompared() && (await this.#ipfsAnswers(signal))
+    return async (pins) => {
+      const entries = isKnown ? await store.entries(pins.map(({ id }) => id)) : []
+      if (!isKnown || entries.some(({ held }) => !held)) throw error
+      return pins.map(({ mode }, at) => (entries[at]!.operation === undefined ? mode : 'absent'))
+    }
+  }
+
+  async #ipfsAnswers(signal: AbortSignal | undefined): Promise<boolean> {
+    using deadline = ipfsDeadline('id', IPFS_SIGN_MS, signal)
+    return await this.#components.connector.id({ signal: deadline.signal }).then(
+      () => true,
+      () => false
+    )
+  }
+
+  #fromOperation(id: string, operation: Operation): CopyStatus {
+    const { runner, store, config, now } = this.#components
+    const attempt = runner.attemptOf(id)
+    const waits = attempt === undefined ? runner.ipfsError : undefined
+    const { kind } = operation
+    const next = nextOfOperation(operation, {
+      attempt,
+      waitingCount: kind === 'pin' ? store.pinCount : store.count - store.pinCount,
+      ipfsUnavailable: waits !== undefined,
+      config,
+      nowMs: now()
+    })
+    return {
+      timestampMs: attempt?.beganAtMs ?? operation.changedAtMs,
+      state: {
+        status: statusOf(operation, attempt !== undefined, now()),
+        error: waits === undefined ? operation.error : `waits for the IPFS node, which cannot be reached: ${waits}`,
+        next,
+        attemptCount: operation.attempts,
+        priorityPin: hasPriority(operation, config, now())
+      }
+    }
+  }
+
+  /**
+   * The status of a copy whose pin has moved to other peers. This peer has the copy until the tracker has removed it. For a moment, the removal is not
+   * queued yet. Undefined if there is no copy.
+   */
+  #ofMoved(id: string, entry: Entry | undefined, pin: () => Pin): CopyStatus | undefined {
+    if (entry?.operation !== undefined) return this.#fromOperation(id, entry.operation)
+    if (entry?.held !== true) return undefined
+    return this.#fromOperation(id, queuedOperation('unpin', pin(), this.#components.now()))
+  }
+
+  #fromPinset(pin: Pin | undefined): CopyStatus | undefined {
+    if (pin === undefined) return this.#unpinned()
+    if (pin.type === 'meta-pin') return settled('sharded', pin.timestampMs)
+    return concerns(pin, this.#components.peerId) ? undefined : settled('remote', pin.timestampMs)
+  }
+
+  /** @param ask - returns how the IPFS node has pinned each of the pins */
+  async #fromIpfs(
+    pins: readonly Pick<Pin, 'mode' | 'timestampMs'>[],
+    ask: () => Promise<readonly IpfsPinState[]>
+  ): Promise<readonly CopyStatus[]> {
+    try {
+      const states = await ask()
+      return pins.map((pin, at) =>
+        covers(states[at] ?? 'absent', pin)
+          ? settled('pinned', pin.timestampMs)
+          : { timestampMs: pin.timestampMs, state: lost }
+      )
+    } catch (error) {
+      const reason = `cannot ask the IPFS node whether it is pinned: ${errorMessage(error)}`
+      const copy = { timestampMs: this.#components.now(), state: stateOf('cluster_error', reason) }
+      return pins.map(() => copy)
+    }
+  }
+
+  /** Adds the names of this peer to the states of a list. Equal states become one object, so that each is encoded once. */
+  #labelled(): (state: CopyStatus['state']) => ListedCopy['copy'] {
+    const label = this.label()
+    const copies = new Map<string, ListedCopy['copy']>()
+    return (state) => {
+      const key = `${state.status} ${state.attemptCount} ${state.priorityPin} ${state.next} ${state.error}`
+      let copy = copies.get(key)
+      if (copy === undefined) {
+        copy = { ...label, ...state }
+        if (copies.size === MAX_SHARED_COPIES) copies.clear()
+        copies.set(key, copy)
+      }
+      return copy
+    }
+  }
+
+  #unpinned(): CopyStatus {
+    return settled('unpinned', this.#components.now())
+  }
+
+  label(): CopyLabel {
+    const { peername, ipfsId } = this.#components
+    const ipfs = ipfsId()
+    return { peername: peername(), ipfsPeerId: ipfs?.id, ipfsPeerAddresses: ipfs?.addresses ?? [] }
+  }
+
+  #info(cid: CidString, pin: Pin | undefined, copy: CopyStatus): PinInfo {
+    const { peerId, now } = this.#components
+    return {
+      cid,
+      name: pin?.name ?? '',
+      peer: peerId,
+      allocations: pin?.allocations ?? [],
+      origins: pin?.origins ?? [],
+      createdMs: pin?.timestampMs ?? now(),
+      metadata: pin?.metadata ?? {},
+      ...this.label(),
+      ...copy.state,
+      timestampMs: copy.timestampMs
+    }
+  }
+}
+
+/** For callers that read few copies. */
+export function pinInfoOf(peer: PeerIdString, { record, copy, timestampMs }: ListedCopy): PinInfo {
+  const { cid, name, allocations, origins, timestampMs: createdMs, metadata } = decodePin(record).pin
+  return { cid, name, peer, allocations, origins, createdMs, metadata, ...copy, timestampMs }
+}
+
+async function* noPins(): AsyncGenerator<readonly PinRecord[]> {}
+
+const stateOf = (status: TrackerStatus, error = ''): CopyStatus['state'] => ({
+  status,
+  error,
+  next: nextOfSettled(status),
+  attemptCount: 0,
+  priorityPin: false
+})
+const settledStates = {
+  pinned: stateOf('pinned'),
+  remote: stateOf('remote'),
+  sharded: stateOf('sharded'),
+  unpinned: stateOf('unpinned')
+}
+const lost = stateOf('unexpectedly_unpinned', 'the IPFS node has lost this pin')
+
+const settled = (status: keyof typeof settledStates, timestampMs: number): CopyStatus => ({
+  timestampMs,
+  state: settledStates[status]
+})
+
+export function statusOf(operation: Operation, running: boolean, nowMs: number): TrackerStatus {
+  if (operation.kind === 'pin') {
+    if (operation.phase === 'error') return running ? 'pinning' : 'pin_error'
+    return running || awaitsParts(operation.pin, nowMs) ? 'pinning' : 'pin_queued'
+  }
+  return running ? 'unpinning' : operation.phase === 'error' ? 'unpin_error' : 'unpin_queued'
+}

@@ -1,0 +1,566 @@
+/**
+ * Makes this peer's IPFS node match the pinset (step 8 of `docs/design/architecture.md`). For each change of the pinset that concerns this peer, the
+ * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
+ *
+ * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,
+ * `runner.ts` runs the operations, `comparisons.ts` finds missed changes, `kept-copies.ts` releases removed content,
+ * `copy-checks.ts` reads copies for other peers, and `status.ts` reports.
+ *
+ * Consensus never waits for the tracker's disk. Changes wait in a queue in memory with a limit. If a crash or the limit loses some of them, the
+ * next comparison with the IPFS node finds them.
+ */
+
+import { type AbortOptions, errorMessage, type Logger, Wakeup } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  type IpfsId,
+  type PeerIdString,
+  type PinInfo,
+  PinNotFoundError,
+  type StalledPin,
+  type StatusCounts,
+  type TrackerStatus
+} from '@quorate/client/api'
+import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import type {
+  CopyLabel,
+  CopyStatus,
+  KeptLookUp,
+  ListedCopy,
+  PageOptions,
+  PinRecordReader,
+  PinsetChange,
+  PinTracker,
+  StatusOptions,
+  UnsettledCopy
+} from '@quorate/ports'
+import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
+import { systemClock, type TrackerClock } from '../../node/clock.ts'
+import { cidFromBytes } from '../../state/pin-codec.ts'
+import { openRenewable } from '../../state/renewable-store.ts'
+import { AvailabilityProbe } from './availability-probe.ts'
+import { AwaitedPins } from './awaited.ts'
+import { Comparisons } from './comparisons.ts'
+import { CopyChecks } from './copy-checks.ts'
+import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
+import { KeptCopies } from './kept-copies.ts'
+import { createKuboRepair } from './kubo-repair.ts'
+import { Listings } from './listing.ts'
+import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
+import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
+import { ownCopies } from './own-copies.ts'
+import type { ReasonToKeep } from './run.ts'
+import { Runner } from './runner.ts'
+import { pinInfoOf, StatusReader, statusOf } from './status.ts'
+
+/** Limit of changes in one batch on disk. */
+const DRAIN_CHANGES = 500
+/**
+ * Pause between batches, unless a caller waits for one. Under load it collects more changes in each batch, because the batch itself costs more than its
+ * changes.
+ */
+const DRAIN_PAUSE_MS = 50
+/** Limit of waiting changes, about 100 MB. Beyond it, all are dropped and a comparison finds them. */
+const MAX_INBOX_CHANGES = 100_000
+/** The statuses before a copy is made, beginning with those of a pin that has just arrived in the pinset, or not yet. */
+const toBeMade: ReadonlySet<TrackerStatus> = new Set(['unpinned', 'unexpectedly_unpinned', 'pin_queued', 'pinning'])
+
+export interface TrackerComponents {
+  readonly peerId: PeerIdString
+  readonly peername: () => string
+  readonly connector: IpfsConnector
+  readonly pinset: PinRecordReader
+  /** The tracker's data folder. It is created if it does not exist. */
+  readonly folder: string
+  readonly logger: Logger
+  /** The ID of the IPFS node, if known. It is part of each status. */
+  readonly ipfsId?: () => IpfsId | undefined
+  /** Called before a copy is removed. Returns why it must stay for now, or for how long. @default it may always be removed */
+  readonly reasonToKeep?: ReasonToKeep
+  /** @default no removed content is kept */
+  readonly lookUp?: KeptLookUp
+  /** Adds a remedy to the message of a failed pin. @default none */
+  readonly advise?: (message: string) => string
+  /** Called when the first pin fails, when the last one is repaired, and after a comparison has queued operations. */
+  readonly onProblemsChanged?: () => void
+  /** @default the system's */
+  readonly clock?: TrackerClock
+  /** In [0, 1). @default Math.random */
+  readonly random?: () => number
+}
+
+/** The status of this peer's copy of a pin has changed. */
+export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
+
+export interface LocalPinTracker extends PinTracker {
+  /** Calls `listener` with each copy that gets another status from now on. It must not throw. @returns stops the calls */
+  follow(listener: (copy: CopyChange) => void): () => void
+  /** Compares the pinset with the IPFS node now. */
+  compare(): void
+  /** The removed pins whose content the IPFS node keeps, and those whose removal is pending, many at a time. */
+  keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]>
+  /** Reads this peer's copy, and repairs it if it is damaged. Answers within a few seconds. @param isStoring - the caller only stores */
+  check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer>
+  /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
+  holds(cid: CidString): Promise<boolean>
+  /** Queues the unpins of removed content whose entries were purged from the trash. */
+  releaseKept(): Promise<void>
+  /** Queues the pins that have failed because of an erased block. Call it when such a block may have been allowed again. */
+  retryErased(signal: AbortSignal): Promise<void>
+  /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
+  queuedPinCount(): number
+  /** The number of pins that failed on this peer and wait for a retry. */
+  failedPinCount(): number
+  /** The running pins that get no blocks. They have not failed yet. */
+  stalledPins(): readonly StalledPin[]
+  /** For tests: resolves when all work is done that needs neither a timer nor an answer of the IPFS node. */
+  settled(): Promise<void>
+}
+
+/** Creates a tracker. `start` opens its files. */
+export function createTracker(components: TrackerComponents, config: TrackerConfig): LocalPinTracker {
+  return new DurableTracker(components, config)
+}
+
+/** The parts that exist between `start` and `stop`. */
+interface Parts {
+  readonly store: OperationStore
+  readonly runner: Runner
+  readonly availability: AvailabilityProbe
+  readonly status: StatusReader
+  readonly kept: KeptCopies
+  readonly checks: CopyChecks
+  readonly comparisons: Comparisons
+}
+
+class DurableTracker implements LocalPinTracker {
+  readonly #components: TrackerComponents
+  readonly #config: TrackerConfig
+  readonly #clock: TrackerClock
+  readonly #listings: Listings
+  readonly #stopping = new AbortController()
+  #parts: Parts | undefined
+  #inbox: PinChange[] = []
+  /** Number of changes received, and number of changes written or dropped. The others are in the inbox or in the current batch. */
+  #received = 0
+  #drained = 0
+  #draining: Promise<void> | undefined
+  /** Between two batches. A real pause, not the tracker's clock, so that tests need not advance it. */
+  readonly #pause = new Wakeup()
+  readonly #followers = new Set<(copy: CopyChange) => void>()
+  readonly #awaited: AwaitedPins
+  /** Whether a caller waits for changes in the inbox. */
+  #isHurried = false
+  /** The number of calls of `retryErased`. */
+  #allowedCount = 0
+
+  constructor(components: TrackerComponents, config: TrackerConfig) {
+    this.#components = components
+    this.#config = config
+    this.#clock = components.clock ?? systemClock
+    this.#listings = new Listings(components.connector)
+    this.#awaited = new AwaitedPins(this.#clock)
+  }
+
+  async start(): Promise<void> {
+    const { connector, logger, folder, peerId, peername, pinset, ipfsId = () => undefined } = this.#components
+    // If its operations are lost, the comparison with the IPFS node finds them again.
+    const store = await openRenewable(folder, logger, () => OperationStore.open(folder, this.#config))
+    store.onFailing = (error) => logWriteState(logger, error)
+    const now = (): number => this.#clock.now()
+    const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
+    const repairInKubo = createKuboRepair(connector)
+    const runner: Runner = new Runner(
+      {
+        store,
+        connector,
+        clock: this.#clock,
+        logger,
+        random: this.#components.random ?? Math.random,
+        onIpfsBack: () => comparisons.compare(),
+        onPinned: (id) => this.#listings.pinned(id),
+        onFetched: (root) => checks.fetched(root),
+        repairInKubo,
+        reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
+        lookUp,
+        advise: this.#components.advise ?? ((message) => message),
+        allowedCount: () => this.#allowedCount
+      },
+      this.#config
+    )
+    const status = new StatusReader({
+      peerId,
+      peername,
+      ipfsId,
+      pinset,
+      connector,
+      listings: this.#listings,
+      store,
+      runner,
+      config: this.#config,
+      isCompared: () => comparisons.isCompared,
+      now
+    })
+    const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
+    const write = async (updates: readonly Update[]): Promise<void> => {
+      await this.#write(store, runner, updates)
+      runner.poke()
+    }
+    const stopping = this.#stopping.signal
+    const shared = { peerId, store, lookUp, write, clock: this.#clock, logger, stopping }
+    const comparisons: Comparisons = new Comparisons(
+      { ...this.#components, ...shared, runner, listings: this.#listings },
+      this.#config.recoverIntervalMs
+    )
+    const kept = new KeptCopies(shared)
+    const checks = new CopyChecks({
+      ...shared,
+      ...ownCopies({
+        ...shared,
+        connector,
+        pinset,
+        repairInKubo,
+        status: (cid, options) => this.status(cid, options),
+        recover: (cid, options) => this.recover(cid, options)
+      }),
+      knowsFetches: connector.embedded !== undefined
+    })
+    let hasFailed = store.failedPinCount > 0
+    store.onWritten = (updates) => {
+      if (hasFailed !== store.failedPinCount > 0) {
+        hasFailed = !hasFailed
+        this.#components.onProblemsChanged?.()
+      }
+      availability.written(updates)
+      kept.written(updates)
+      this.#awaited.written(updates)
+      this.#tellFollowers(updates)
+    }
+    this.#parts = { store, runner, availability, status, kept, checks, comparisons }
+    runner.start()
+    void kept.releaseAll()
+    availability.start()
+    this.#drain()
+    comparisons.compare()
+  }
+
+  async stop(): Promise<void> {
+    const parts = this.#parts
+    if (parts === undefined || this.#stopping.signal.aborted) return
+    // The comparison at the next start finds the changes that are not written yet.
+    this.#stopping.abort()
+    this.#pause.wake()
+    await this.#draining
+    await parts.comparisons.stop()
+    await parts.checks.stop()
+    await parts.kept.stop()
+    await parts.availability.stop()
+    await parts.runner.stop()
+    await parts.store.close()
+  }
+
+  follow(listener: (copy: CopyChange) => void): () => void {
+    this.#followers.add(listener)
+    return () => void this.#followers.delete(listener)
+  }
+
+  #tellFollowers(updates: readonly Update[]): void {
+    if (this.#followers.size === 0) return
+    for (const { before, after } of updates) {
+      const operation = after.operation ?? before.operation
+      if (operation === undefined) continue
+      const { cid, name } = operation.pin
+      const copy: CopyChange =
+        after.operation === undefined
+          ? { cid, name, status: after.held ? 'pinned' : 'unpinned', error: '' }
+          : { cid, name, status: statusOf(after.operation, false, this.#clock.now()), error: after.operation.error }
+      for (const follower of this.#followers) follower(copy)
+    }
+  }
+
+  compare(): void {
+    this.#parts?.comparisons.compare()
+  }
+
+  async *keptPins(signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
+    const { store, comparisons } = this.#started()
+    // A comparison finds the pins that were removed while this peer was down.
+    await comparisons.running
+    await this.#caughtUp()
+    // These come first, because an unpin that ends meanwhile leaves a note.
+    for await (const page of store.operations({ signal }))
+      yield page.flatMap(({ operation: { kind, pin } }) => (kind === 'unpin' ? [{ cid: pin.cid, mode: pin.mode }] : []))
+    for await (const page of store.kept(signal))
+      yield page.map(({ id, mode }) => ({ cid: cidFromBytes(Buffer.from(id, 'hex')), mode }))
+  }
+
+  async check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer> {
+    return await this.#started().checks.check(request, isStoring, options)
+  }
+
+  async holds(cid: CidString): Promise<boolean> {
+    const [entry] = await this.#started().store.entries([idOf(cid)])
+    return entry?.held === true
+  }
+
+  async releaseKept(): Promise<void> {
+    await this.#started().kept.releaseAll()
+  }
+
+  queuedPinCount(): number {
+    return this.#parts?.store.pinCount ?? 0
+  }
+
+  failedPinCount(): number {
+    return this.#parts?.store.failedPinCount ?? 0
+  }
+
+  stalledPins(): readonly StalledPin[] {
+    return this.#parts?.runner.stalled() ?? []
+  }
+
+  async settled(): Promise<void> {
+    const { runner, comparisons, availability } = this.#started()
+    // Several turns of the event loop, because there may be an idle turn between two steps.
+    for (let quietTurns = 0; quietTurns < 3; quietTurns++) {
+      this.#pause.wake()
+      await new Promise((resolve) => setImmediate(resolve))
+      if (this.#draining !== undefined || comparisons.running !== undefined || runner.busy || availability.busy)
+        quietTurns = -1
+    }
+  }
+
+  onChange(change: PinsetChange): void {
+    if (this.#stopping.signal.aborted) return
+    if (change.type === 'restored' || this.#inbox.length >= MAX_INBOX_CHANGES) {
+      // The waiting changes are outdated or too many. The comparison replaces them.
+      this.#giveUpInbox()
+      this.compare()
+      return
+    }
+    this.#inbox.push(change)
+    this.#received++
+    if (change.type === 'pin' && !this.#awaited.isEmpty && this.#awaited.has(idOf(change.pin.cid))) this.#hurry()
+    this.#drain()
+  }
+
+  async status(cid: CidString, options: StatusOptions = {}): Promise<CopyStatus> {
+    await this.#caughtUp()
+    const { status, runner } = this.#started()
+    if (options.isAwaited !== true) return await status.one(cid, options)
+    const id = idOf(cid)
+    runner.prefer(id)
+    const info = await this.#awaited.read(
+      id,
+      (isMade) => status.one(cid, options, isMade),
+      (copy) => toBeMade.has(copy.status),
+      options
+    )
+    return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0 }
+  }
+
+  async *statusAll(
+    filter: ReadonlySet<TrackerStatus> | undefined,
+    options: AbortOptions = {}
+  ): AsyncGenerator<PinInfo> {
+    for await (const page of this.statusPages(filter, options))
+      for (const listed of page) yield pinInfoOf(this.#components.peerId, listed)
+  }
+
+  async *statusPages(
+    filter: ReadonlySet<TrackerStatus> | undefined,
+    options: PageOptions = {}
+  ): AsyncGenerator<readonly ListedCopy[]> {
+    await this.#caughtUp()
+    yield* this.#started().status.pages(filter, options)
+  }
+
+  async *unsettledPages(options: PageOptions = {}): AsyncGenerator<readonly UnsettledCopy[]> {
+    await this.#caughtUp()
+    const { status, comparisons } = this.#started()
+    yield* status.unsettled(comparisons.isRunCompared, options)
+  }
+
+  label(): CopyLabel {
+    return this.#started().status.label()
+  }
+
+  count(): StatusCounts {
+    const { store, runner, comparisons } = this.#started()
+    const running = runner.running()
+    const count = (kind: OperationKind, phase?: Operation['phase']): number =>
+      running.filter((operation) => operation.kind === kind && (phase ?? operation.phase) === operation.phase).length
+    const waiting = (kind: OperationKind, phase: Operation['phase']): number =>
+      Math.max(0, store.operationCount(kind, phase) - count(kind, phase))
+    const isObserved = runner.ipfsError === undefined && comparisons.isRunCounted
+    const settled = store.heldCount - store.count
+    return {
+      ...(isObserved || settled === 0 ? { pinned: settled } : { pinned: 0, cluster_error: settled }),
+      pinning: count('pin'),
+      pin_queued: waiting('pin', 'queued'),
+      pin_error: waiting('pin', 'error'),
+      unpinning: count('unpin'),
+      unpin_queued: waiting('unpin', 'queued'),
+      unpin_error: waiting('unpin', 'error')
+    }
+  }
+
+  async recover(cid: CidString, options: AbortOptions = {}): Promise<PinInfo> {
+    await this.#caughtUp()
+    const { store, runner, status } = this.#started()
+    const { pinset, connector, peerId } = this.#components
+    const id = idOf(cid)
+    const pin = await pinset.get(cid)
+    const wanted = pin !== undefined && concerns(pin, peerId)
+    const missing = wanted && !covers((await connector.pinLsCid(cid, options).catch(() => undefined)) ?? 'absent', pin)
+    await store.exclusive(async () => {
+      const [before] = await store.entries([id])
+      if (before === undefined || (pin === undefined && before.operation === undefined)) throw new PinNotFoundError()
+      const { operation } = before
+      let after: Entry = before
+      if (operation?.phase === 'error') {
+        // Queued as a new operation and not as a retry, because a user asked for it.
+        after = {
+          operation: queuedOperation(operation.kind, operation.pin, this.#clock.now(), operation),
+          held: before.held
+        }
+      } else if (operation === undefined && missing) {
+        after = { operation: queuedOperation('pin', pin, this.#clock.now()), held: true }
+      }
+      if (after !== before) await this.#write(store, runner, [{ id, before, after }])
+    })
+    runner.poke()
+    return await status.one(cid, options)
+  }
+
+  async *recoverAll(options: AbortOptions = {}): AsyncGenerator<PinInfo> {
+    const filter = new Set<TrackerStatus>(['pin_error', 'unpin_error', 'unexpectedly_unpinned'])
+    for await (const { cid } of this.statusAll(filter, options)) {
+      try {
+        yield await this.recover(cid, options)
+      } catch (error) {
+        // It was unpinned meanwhile.
+        if (!(error instanceof PinNotFoundError)) throw error
+      }
+    }
+  }
+
+  async retryErased(signal: AbortSignal): Promise<void> {
+    const { store, runner } = this.#started()
+    this.#allowedCount++
+    // Within `exclusive`, because a failure may be being written.
+    if ((await store.exclusive(async () => store.failedPinCount)) === 0) return
+    for await (const page of store.operations({ signal })) {
+      const ids = page.flatMap(({ id, operation }) => (operation.isErased === true ? id : []))
+      if (ids.length === 0) continue
+      await store.exclusive(async () => {
+        const updates = (await store.entries(ids)).flatMap((before, at): Update[] => {
+          const { operation: failed, held } = before
+          if (failed?.isErased !== true) return []
+          const operation = queuedOperation('pin', failed.pin, this.#clock.now(), failed)
+          return [{ id: ids[at]!, before, after: { operation, held } }]
+        })
+        await this.#write(store, runner, updates)
+      })
+      runner.poke()
+    }
+  }
+
+  #started(): Parts {
+    if (this.#parts === undefined) throw new ApiError('not-ready', 'the pin tracker of this peer has not started yet')
+    return this.#parts
+  }
+
+  async #write(store: OperationStore, runner: Runner, updates: readonly Update[]): Promise<void> {
+    await store.write(updates)
+    for (const update of updates) {
+      runner.changed(update)
+      if (this.#awaited.has(update.id)) runner.prefer(update.id)
+    }
+  }
+
+  // --- changes
+
+  #drain(): void {
+    const parts = this.#parts
+    if (parts === undefined || this.#draining !== undefined || this.#inbox.length === 0) return
+    if (this.#stopping.signal.aborted) return
+    this.#draining = this.#drainBatch(parts)
+      .catch((error: unknown) => {
+        if (!parts.store.isFailing)
+          this.#components.logger.error(
+            { error },
+            'cannot store pending pins and unpins: the next comparison with the IPFS node finds them'
+          )
+        this.#giveUpInbox()
+      })
+      .finally(() => {
+        this.#draining = undefined
+        this.#drain()
+      })
+  }
+
+  async #drainBatch({ store, runner }: Parts): Promise<void> {
+    await store.exclusive(async () => {
+      // One change for each CID is enough, because the earlier ones were never started.
+      const latest = new Map<string, PinChange>()
+      const changes = this.#inbox.splice(0, DRAIN_CHANGES)
+      for (const change of changes) {
+        const id = idOf(change.pin.cid)
+        latest.set(id, mergeChanges(latest.get(id), change))
+      }
+      try {
+        await this.#write(store, runner, await this.#decide(store, latest))
+      } finally {
+        this.#drained += changes.length
+      }
+    })
+    runner.poke()
+    if (this.#isHurried) this.#isHurried = false
+    else if (this.#inbox.length < DRAIN_CHANGES && !this.#stopping.signal.aborted)
+      await this.#pause.wait(DRAIN_PAUSE_MS)
+  }
+
+  /** Ends the current pause, or omits the next one. */
+  #hurry(): void {
+    this.#isHurried = true
+    this.#pause.wake()
+  }
+
+  async #decide(store: OperationStore, changes: ReadonlyMap<string, PinChange>): Promise<Update[]> {
+    const ids = [...changes.keys()]
+    const entries = await store.entries(ids)
+    const updates: Update[] = []
+    for (const [position, id] of ids.entries()) {
+      const [before, change] = [entries[position], changes.get(id)]
+      if (before === undefined || change === undefined) continue
+      const after = decideOnChange(before, change, this.#components.peerId, this.#clock.now())
+      if (after !== before) updates.push({ id, before, after })
+    }
+    return updates
+  }
+
+  /** Resolves when all changes received before the call are written. */
+  async #caughtUp(): Promise<void> {
+    const received = this.#received
+    while (this.#drained < received && this.#draining !== undefined) {
+      this.#hurry()
+      await this.#draining
+    }
+  }
+
+  /** The next comparison finds these changes. */
+  #giveUpInbox(): void {
+    this.#parts?.comparisons.loseChanges()
+    this.#drained += this.#inbox.length
+    this.#inbox = []
+  }
+}
+
+/** @param error - undefined when a write succeeds again */
+function logWriteState(logger: Logger, error: unknown): void {
+  const failure = 'cannot write the database of pending pins: pins and unpins wait until this is possible'
+  if (error === undefined) logger.info('the database of pending pins can be written again')
+  else logger.error({ error: errorMessage(error) }, failure)
+}

@@ -1,0 +1,200 @@
+/** Tests that the IPFS nodes of the members are connected when they become known and when they return. */
+
+import assert from 'node:assert/strict'
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import type { IpfsId } from '@quorate/client/api'
+import type { IpfsConnector, SwarmOptions } from '@quorate/ipfs'
+import type { Members } from '@quorate/ports'
+import { temporaryFolder } from '../../../../ipfs/test/embedded/embedded-node.ts'
+import { noteMembers, noteMetric } from '../../../src/agent/shared/swarm-news.ts'
+import type { FollowedMember } from '../../../src/client-role/client-members.ts'
+import { SwarmKeeper } from '../../../src/cluster/swarm/swarm-keeper.ts'
+import { silent, turn, until } from '../consensus/fakes.ts'
+
+function setUp(context: TestContext, id: () => Promise<IpfsId>) {
+  const connected: (readonly string[])[] = []
+  let failing = false
+  let roles: SwarmOptions['roles']
+  const connector = {
+    id,
+    connectSwarm: async (addresses: readonly string[], options: SwarmOptions) => {
+      roles = options.roles
+      connected.push(addresses)
+      if (failing) throw new Error('not yet')
+    }
+  } as unknown as IpfsConnector
+  const keeper = new SwarmKeeper({ connector, logger: silent }, 0)
+  context.after(() => keeper.stop())
+  return { keeper, connected, roles: () => roles, fail: (how: boolean) => (failing = how) }
+}
+
+const idOf = (id: string | undefined, ...addresses: string[]): IpfsId => ({ id, addresses, error: '' })
+
+describe('the IPFS nodes of the members', () => {
+  it('are connected together if several become known at the same time, and again only after a change', async (context) => {
+    const { keeper, connected } = setUp(context, async () => idOf('x'))
+    await keeper.start(() => undefined)
+    keeper.setPeer('b', ['/b'])
+    keeper.setPeer('c', ['/c1', '/c2'])
+    await until(() => connected.length > 0)
+    keeper.setPeer('b', ['/b'])
+    keeper.setPeer('c', ['/c3'])
+    await until(() => connected.length > 1)
+    assert.deepEqual(connected, [
+      ['/b', '/c1', '/c2'],
+      ['/b', '/c3']
+    ])
+  })
+
+  it('are not trusted if they only store, and such a member cannot claim the node of another', async (context) => {
+    const { keeper, connected, roles } = setUp(context, async () => idOf('x'))
+    await keeper.start(() => undefined)
+    keeper.setPeer('liar', ['/false/p2p/B'], { isStoring: true })
+    keeper.setPeer('s', ['/p2p/S'], { isStoring: true })
+    keeper.setPeer('b', ['/p2p/B'])
+    await until(() => connected.length > 0)
+    assert.deepEqual(connected, [['/p2p/B', '/p2p/S']])
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['S'], ['S']])
+    // Other datacenters let these nodes read.
+    assert.deepEqual(keeper.memberNodes(), ['x', 'B'])
+  })
+
+  it('are retried after a failure, but only once if an address changes in the meantime', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const { keeper, connected, fail } = setUp(context, async () => idOf('x'))
+    const advance = async (durationMs: number): Promise<void> => {
+      context.mock.timers.tick(durationMs)
+      await turn()
+    }
+    await keeper.start(() => undefined)
+    fail(true)
+    keeper.setPeer('b', ['/b'])
+    await advance(100)
+    assert.equal(connected.length, 1)
+    fail(false)
+    await advance(15_000)
+    assert.equal(connected.length, 2)
+    await advance(60_000)
+    assert.equal(connected.length, 2)
+  })
+
+  it('are connected as soon as the own node has started', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    let id: string | undefined
+    const { keeper, connected, fail } = setUp(context, async () => idOf(id))
+    await keeper.start(() => undefined)
+    fail(true)
+    keeper.setPeer('b', ['/b'])
+    context.mock.timers.tick(100)
+    await turn()
+    fail(false)
+    id = 'x'
+    context.mock.timers.tick(200)
+    await turn()
+    context.mock.timers.tick(50)
+    await turn()
+    assert.equal(connected.length, 2)
+  })
+
+  it('are not connected any more after stop', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const { keeper, connected } = setUp(context, async () => idOf('x'))
+    await keeper.start(() => undefined)
+    keeper.setPeer('b', ['/b'])
+    await keeper.stop()
+    keeper.setPeer('c', ['/c'])
+    context.mock.timers.tick(60_000)
+    await turn()
+    assert.deepEqual(connected, [])
+  })
+})
+
+describe('the IPFS nodes that may read', () => {
+  /** Starts peer `a` of a cluster whose servers are `a` and `b`. */
+  async function run(context: TestContext, folder: string, state: { ids: string[]; leader?: string }) {
+    const parts = setUp(context, async () => idOf('A'))
+    const list = () => state.ids.map((id) => ({ id, role: id < 'c' ? 'server' : 'client' }))
+    const members = { ids: () => state.ids, list } as unknown as Members
+    await parts.keeper.follow({ id: 'a', members, leader: () => state.leader, folder })
+    const untilConnected = (addresses: string) => until(() => parts.connected.at(-1)?.join(' ') === addresses)
+    return { ...parts, untilConnected }
+  }
+
+  it('are known after a restart without a leader, and until a leader shows that a member was removed', async (context) => {
+    const folder = await temporaryFolder()
+    context.after(() => rm(folder, { recursive: true, force: true }))
+    const first = await run(context, folder, { ids: ['a', 'b', 'c'], leader: 'a' })
+    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_id":"B","ipfs_addresses":["/b/p2p/B"]}' })
+    noteMetric(first.keeper, 'c', { name: 'ping', value: '{"ipfs_id":"C","ipfs_addresses":[]}' })
+    // The node of this member is starting.
+    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_addresses":[]}' })
+    noteMetric(first.keeper, 'b', { name: 'far_readers', value: '["R"]' })
+    await first.untilConnected('/b/p2p/B /p2p/C')
+    await first.keeper.stop()
+
+    // The client is not among the members, because the log is not applied yet.
+    const state: { ids: string[]; leader?: string } = { ids: ['a', 'b'] }
+    const second = await run(context, folder, state)
+    await second.untilConnected('/b/p2p/B /p2p/C')
+    assert.deepEqual(second.roles(), { relays: ['B'], remotes: [], readers: ['R'], isComplete: false })
+    state.leader = 'b'
+    await second.untilConnected('/b/p2p/B')
+    assert.equal(second.roles()?.isComplete, true)
+    await second.keeper.stop()
+
+    await writeFile(join(folder, 'ipfs-nodes.json'), '{"members"')
+    const third = await run(context, folder, state)
+    await third.untilConnected('')
+    assert.equal(third.roles()?.isComplete, false)
+    await third.keeper.stop()
+  })
+
+  it('include the nodes of other datacenters on a client, until a leader names the permitted ones', async (context) => {
+    const { keeper, roles } = setUp(context, async () => idOf('A'))
+    const server = { id: 'b', ipfsAddresses: ['/p2p/B', '/p2p/F'], farAddresses: ['/p2p/F'] }
+    noteMembers(keeper, [server as unknown as FollowedMember])
+    await keeper.connectNow()
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], ['F']])
+    noteMembers(keeper, [{ ...server, farReaders: [] } as unknown as FollowedMember])
+    await keeper.connectNow()
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], []])
+  })
+})
+
+describe('the own IPFS node', () => {
+  it('is asked until it answers, and changes of its answer are reported', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const answers: (IpfsId | Error)[] = [
+      new Error('starting'),
+      idOf(undefined),
+      idOf('x', '/1'),
+      idOf('x', '/1'),
+      idOf('x', '/2')
+    ]
+    let askedCount = 0
+    const { keeper } = setUp(context, async () => {
+      const answer = answers[askedCount++]
+      if (answer instanceof Error || answer === undefined) throw answer ?? new Error('gone')
+      return answer
+    })
+    let toldCount = 0
+    await keeper.start(() => toldCount++)
+    assert.deepEqual([keeper.id(), keeper.failure()], [undefined, 'starting'])
+    const seen: unknown[] = []
+    for (const waitMs of [200, 200, 15_000, 15_000, 15_000]) {
+      context.mock.timers.tick(waitMs)
+      await turn()
+      seen.push([keeper.id()?.addresses.join(), toldCount, keeper.failure()])
+    }
+    assert.deepEqual(seen, [
+      ['', 1, 'it is starting'],
+      ['/1', 2, undefined],
+      ['/1', 2, undefined],
+      ['/2', 3, undefined],
+      // The last known ID stays valid while the node does not answer.
+      ['/2', 3, 'gone']
+    ])
+  })
+})

@@ -1,0 +1,159 @@
+/** How long `add` waits for copies of the added content. */
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import type { TrackerStatus } from '@quorate/client/api'
+import type { CopyStatus } from '@quorate/ports'
+import { awaitCopies, Copies, type CopiesComponents } from '../../../src/content/upload/copies.ts'
+import { silent } from '../../cluster/consensus/fakes.ts'
+import { testPin } from '../../state/fixtures.ts'
+
+const turns = async (count: number): Promise<void> => {
+  for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve))
+}
+
+/** Waits for two copies on three peers. `pass` advances the time. */
+function start(context: TestContext, statuses: Record<string, TrackerStatus | 'away'>, signal?: AbortSignal) {
+  context.mock.timers.enable({ apis: ['setTimeout'] })
+  let copies: number | undefined
+  const blocks: Record<string, number> = {}
+  const blockers: Record<string, string> = {}
+  const causes: Record<string, string | undefined> = {}
+  const done = awaitCopies({
+    blockerTo: async (peer) => blockers[peer],
+    onStatus: (peer, cause) => {
+      causes[peer] = cause?.()
+    },
+    holders: Object.keys(statuses),
+    count: 2,
+    statusOf: async (peer) => {
+      const status = statuses[peer]!
+      if (status === 'away') throw new Error('it is away')
+      return { status, error: '', next: '', blockCount: blocks[peer] } as CopyStatus
+    },
+    signal: signal ?? new AbortController().signal
+  }).then((count) => {
+    copies = count
+  })
+  const pass = async (ms: number) => {
+    for (let at = 0; at < ms; at += 250) {
+      await turns(5)
+      context.mock.timers.tick(250)
+    }
+    await turns(5)
+  }
+  return { done, pass, blocks, blockers, causes, copies: () => copies }
+}
+
+describe('waiting for copies', () => {
+  it('fails if no peer has one, because the blocks here may be deleted', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const copies = new Copies(
+      {
+        members: { list: () => ['a', 'b'].map((id) => ({ id, holdsPins: true })) },
+        rpc: { call: () => Promise.reject(new Error('it is away')) },
+        logger: silent
+      } as unknown as CopiesComponents,
+      'a'
+    )
+    const pin = testPin(1, { allocations: ['b'], replicationFactorMin: 1, replicationFactorMax: 1 })
+    const waiting = assert.rejects(copies.wait(pin, {}), { code: 'not-enough-allocations' })
+    await turns(5)
+    context.mock.timers.tick(5000)
+    await waiting
+  })
+
+  it('names the minimum only if it is not reached', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const call = (peer: string) =>
+      peer === 'b' ? Promise.resolve({ status: 'pinned', error: '' }) : Promise.reject(new Error('it is away'))
+    const list = () => ['a', 'b', 'c'].map((id) => ({ id, holdsPins: true, status: id === 'c' ? 'failed' : 'alive' }))
+    const copies = new Copies({ members: { list }, rpc: { call }, logger: silent } as unknown as CopiesComponents, 'a')
+    const waiting = [1, 2].map((replicationFactorMin) =>
+      copies.wait(testPin(1, { allocations: ['b', 'c'], replicationFactorMin, replicationFactorMax: 2 }), {})
+    )
+    await turns(5)
+    context.mock.timers.tick(5000)
+    const [enough, tooFew] = await Promise.all(waiting)
+    assert.deepEqual([enough?.copies, enough?.minimum], [1, undefined])
+    assert.deepEqual([tooFew?.copies, tooFew?.minimum], [1, 2])
+  })
+
+  it('ends when enough peers have pinned the content', async (context) => {
+    const { done, copies } = start(context, { a: 'pinned', b: 'pinned', c: 'pinning' })
+    await done
+    assert.equal(copies(), 2)
+  })
+
+  it('continues while a peer of an earlier release is fetching the content, because its progress is unknown', async (context) => {
+    const statuses: Record<string, TrackerStatus | 'away'> = { a: 'pinned', b: 'pinning', c: 'away' }
+    const { done, pass, copies } = start(context, statuses)
+    await pass(120_000)
+    assert.equal(copies(), undefined)
+    statuses.b = 'pinned'
+    await pass(500)
+    await done
+    assert.equal(copies(), 2)
+  })
+
+  it('continues while a slow peer gets blocks, and ends a minute after its last one', async (context) => {
+    const { pass, blocks, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
+    for (blocks.b = 0; blocks.b < 4; blocks.b++) await pass(50_000)
+    assert.equal(copies(), undefined)
+    await pass(70_000)
+    assert.equal(copies(), 1)
+  })
+
+  it('ends if the attempts of the peers only find the same blocks again', async (context) => {
+    const { pass, blocks, copies } = start(context, { a: 'pin_queued', b: 'pinning', c: 'pinning' })
+    for (let attempt = 0; attempt < 8; attempt++) {
+      blocks.b = blocks.c = attempt % 2 === 0 ? 3 : 0
+      await pass(10_000)
+    }
+    assert.equal(copies(), 0)
+  })
+
+  it('ends after five seconds if too few peers are reachable', async (context) => {
+    const { done, pass, copies } = start(context, { a: 'pinned', b: 'pin_error', c: 'away' })
+    await pass(4500)
+    assert.equal(copies(), undefined)
+    await pass(1000)
+    await done
+    assert.equal(copies(), 1)
+  })
+
+  it('does not wait for a peer that never starts to pin', async (context) => {
+    const { done, pass, copies } = start(context, { a: 'pinned', b: 'pin_queued', c: 'away' })
+    await pass(9000)
+    assert.equal(copies(), undefined)
+    await pass(8000)
+    await done
+    assert.equal(copies(), 1)
+  })
+
+  it('ends within ten seconds if a port is blocked, and knows each cause', async (context) => {
+    const { pass, blocks, blockers, causes, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
+    blocks.b = 0
+    blockers.b = 'port 4001 is blocked'
+    await pass(10_000)
+    assert.equal(copies(), 1)
+    assert.deepEqual(causes, { a: undefined, b: 'port 4001 is blocked', c: 'its status is unknown: it is away' })
+  })
+
+  it('continues while blocks arrive, although a port is blocked', async (context) => {
+    const { pass, blocks, blockers, copies } = start(context, { a: 'pinned', b: 'pinning' })
+    blockers.b = 'port 4001 is blocked'
+    for (blocks.b = 0; blocks.b < 8; blocks.b++) await pass(5_000)
+    assert.equal(copies(), undefined)
+    await pass(25_000)
+    assert.equal(copies(), 1)
+  })
+
+  it('ends when the call is aborted', async (context) => {
+    const call = new AbortController()
+    const { done, pass } = start(context, { a: 'pinning', b: 'pinning' }, call.signal)
+    await pass(500)
+    call.abort(new Error('the client has left'))
+    await assert.rejects(done, { message: 'the client has left' })
+  })
+})

@@ -1,0 +1,117 @@
+/** Uploads that are spread over several peers, with an IPFS node in memory. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { defaultAddOptions } from '@quorate/client/api'
+import type { IpfsBlock } from '@quorate/ipfs'
+import { DAG_CBOR, DAG_PB, linksOf, parseCid, RAW } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import { archiveOf } from '../../../../ipfs/src/kubo/car-batch.ts'
+import { node, randomBlock, streamOf } from '../../../../ipfs/test/blocks.ts'
+import { fileOf as file, openServer, type SingleServer } from '../../pins/single-server.ts'
+
+/** The first one of each upload first. */
+const shardsOf = async ({ list }: SingleServer) =>
+  (await list()).filter(({ type }) => type === 'shard-pin').sort((a, b) => a.name.localeCompare(b.name))
+
+describe('a sharded upload', () => {
+  it('has a pin for each shard, which lists its blocks, and a root that references them', async (t) => {
+    const cluster = await openServer(t)
+    const cid = await cluster.addSharded(file(10))
+    const root = (await cluster.state.get(cid))!
+    assert.equal(root.type, 'meta-pin')
+    const shards = await shardsOf(cluster)
+    assert.deepEqual(
+      shards.map(({ name }) => name),
+      ['big-shard-0', 'big-shard-1', 'big-shard-2']
+    )
+    assert.deepEqual(
+      [root.reference, ...shards.map(({ reference }) => reference)],
+      [shards[2]!.cid, undefined, shards[0]!.cid, shards[1]!.cid]
+    )
+    const listed = shards.flatMap((shard) => linksOf(parseCid(shard.cid), cluster.blocks.get(shard.cid)!))
+    const stored = [...cluster.blocks.keys()].map(parseCid).filter(({ code }) => code !== DAG_CBOR)
+    // The links are raw, also those to a block with links: a peer that pins a shard must not fetch the others.
+    assert.ok(stored.some(({ code }) => code === DAG_PB))
+    assert.deepEqual(
+      listed.map(String).sort(),
+      stored.map(({ multihash }) => CID.createV1(RAW, multihash).toString()).sort()
+    )
+    assert.equal(cluster.world.held, 0)
+  })
+
+  it('expires with its root, which has no shards left when it is removed', async (t) => {
+    const cluster = await openServer(t)
+    const cid = await cluster.addSharded(file(10))
+    assert.deepEqual(new Set((await shardsOf(cluster)).map(({ expireAtMs }) => expireAtMs)), new Set([undefined]))
+    await cluster.pins.unpin(cid)
+    assert.equal(cluster.state.count(), 0)
+  })
+
+  it('that fails leaves shards that expire, and continues with them when it is repeated', async (t) => {
+    const cluster = await openServer(t)
+    await assert.rejects(cluster.addSharded(file(9, new Error('connection lost'))), /connection lost/)
+    const kept = (await shardsOf(cluster)).map(({ cid }) => cid)
+    assert.equal(kept.length, 2)
+    assert.ok((await shardsOf(cluster)).every(({ expireAtMs }) => expireAtMs! > Date.now()))
+    assert.equal(cluster.world.held, 0)
+    await cluster.addSharded(file(10))
+    assert.deepEqual((await shardsOf(cluster)).map(({ cid }) => cid).slice(0, 2), kept)
+    assert.equal((await shardsOf(cluster)).length, 3)
+  })
+
+  it('shares no shard with another root, so that each can be removed alone', async (t) => {
+    const cluster = await openServer(t)
+    const [one, other] = [await cluster.addSharded(file(10)), await cluster.addSharded(file(9))]
+    assert.equal((await shardsOf(cluster)).length, 6)
+    await cluster.pins.unpin(one)
+    assert.ok((await shardsOf(cluster)).every(({ metadata }) => metadata['shard-of'] === other))
+    assert.equal((await shardsOf(cluster)).length, 3)
+  })
+
+  it('of the same content again replaces the shards', async (t) => {
+    const cluster = await openServer(t)
+    const cid = await cluster.addSharded(file(8))
+    const old = await shardsOf(cluster)
+    await cluster.addSharded(file(8))
+    for (const shard of old) assert.equal(await cluster.state.get(shard.cid), undefined)
+    assert.deepEqual(
+      (await shardsOf(cluster)).map(({ metadata }) => metadata['shard-of']),
+      old.map(() => cid)
+    )
+  })
+
+  it('of a CAR file has a root only if all blocks below the root are in the file', async (t) => {
+    const [present, missing] = [randomBlock(), randomBlock()]
+    const complete = node([present])
+    const incomplete = node([complete, missing])
+    const cluster = await openServer(t)
+    // The first block is the root.
+    const add = (...blocks: IpfsBlock[]) => cluster.addSharded(streamOf([archiveOf(blocks)]), { format: 'car' })
+    await assert.rejects(add(incomplete, complete, present), {
+      message: `the CAR file is not complete: it lacks block ${missing.cid}`
+    })
+    assert.equal(await cluster.state.get(incomplete.cid), undefined)
+    // Blocks that do not belong to the root may lack others.
+    assert.equal(await add(complete, incomplete, present), complete.cid)
+  })
+
+  it('has a single root, because the shards are removed with it', async (t) => {
+    const cluster = await openServer(t)
+    async function* upload() {
+      for (const path of ['a', 'b']) yield { path, type: 'file' as const, content: file(2) }
+    }
+    const added = async () => {
+      for await (const _output of cluster.uploads.add(upload(), { ...defaultAddOptions, shard: true }, {}));
+    }
+    await assert.rejects(added(), { message: /^shard=true needs a single file or directory/ })
+    assert.equal(cluster.state.count(), 0)
+  })
+
+  it('fails if no peer has a copy of a shard', async (t) => {
+    const cluster = await openServer(t)
+    cluster.world.waitForCopies = () => Promise.reject(new Error('no peer has it'))
+    await assert.rejects(cluster.addSharded(file(5)), { message: 'no peer has it' })
+    assert.equal(cluster.world.held, 0)
+  })
+})

@@ -1,0 +1,206 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Pin, PinOptions } from '@quorate/client/api'
+import fc from 'fast-check'
+import type { MirrorRule } from '../../../../../config/src/sections/mirror-rules.ts'
+import {
+  copyOf,
+  followsSource,
+  joinPins,
+  type MirrorSource,
+  planSteps
+} from '../../../../src/features/datacenters/mirrors/plan.ts'
+import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
+import { compareCids } from '../../../../src/state/cid-order.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/marks.ts'
+import { collect, stream, testCid, testPin } from '../../../state/fixtures.ts'
+
+const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }
+const dc1: MirrorSource = { name: 'dc1', clusterId: 'c1' }
+const nowMs = 1_700_000_000_000
+
+/** A datacenter in memory. It accepts and refuses what `LocalPins` does. */
+class Datacenter {
+  readonly pins = new Map<string, Pin>()
+  /** What was pinned by users, not by mirrors. */
+  readonly own = new Map<string, Pin>()
+
+  userPins(pin: Pin): void {
+    this.pins.set(pin.cid, pin)
+    this.own.set(pin.cid, pin)
+  }
+
+  userUnpins(cid: string): void {
+    this.pins.delete(cid)
+    this.own.delete(cid)
+  }
+
+  /** @param their - the pin in the other datacenter, possibly an old version. @returns the number of changes */
+  mirror(rules: readonly MirrorRule[], cid: string, their: Pin | undefined): number {
+    const source = { name: rules[0]!.from, clusterId: `cluster of ${rules[0]!.from}` }
+    const wanted = their && copyOf(their, source, rules, nowMs)
+    const steps = planSteps(cid, source, wanted, this.pins.get(cid))
+    for (const step of steps) {
+      assert.ok(!this.own.has(step.cid), 'a mirror changes what a user has pinned')
+      if (step.type === 'unpin') assert.ok(this.pins.delete(step.cid), 'a mirror removes what is not there')
+      else this.pins.set(step.cid, this.#pin(step.cid, step.options))
+    }
+    return steps.length
+  }
+
+  #pin(cid: string, options: PinOptions): Pin {
+    const defaults = { replicationFactorMin: 2, replicationFactorMax: 3 }
+    return preparePin(cid, options, this.pins.get(cid), defaults, nowMs)
+  }
+}
+
+describe('a mirror', () => {
+  it('copies the pins whose name and metadata match a rule, with their options', () => {
+    const rules = [{ from: 'dc1', name: 'photos/', metadata: { tier: 'gold' } }]
+    const pin = testPin(1, { name: 'photos/a', metadata: { tier: 'gold', size: 'big' }, mode: 'direct' })
+    assert.deepEqual(copyOf(pin, dc1, rules, nowMs), {
+      replicationFactorMin: 0,
+      replicationFactorMax: 0,
+      name: 'photos/a',
+      mode: 'direct',
+      shardSizeBytes: 0,
+      userAllocations: [],
+      expireAtMs: undefined,
+      metadata: { tier: 'gold', size: 'big', [MIRRORED_FROM]: 'dc1', [MIRRORED_CLUSTER]: 'c1' },
+      pinUpdate: undefined,
+      origins: []
+    })
+    assert.equal(copyOf({ ...pin, name: 'videos/a' }, dc1, rules, nowMs), undefined)
+    assert.equal(copyOf({ ...pin, metadata: { tier: 'silver' } }, dc1, rules, nowMs), undefined)
+  })
+
+  it('copies neither the parts of a sharded DAG, nor the copies of another mirror', () => {
+    assert.equal(copyOf(testPin(1, { type: 'shard-pin' }), dc1, [everything], nowMs), undefined)
+    assert.equal(copyOf(testPin(1, { metadata: { [MIRRORED_FROM]: 'dc3' } }), dc1, [everything], nowMs), undefined)
+    assert.equal(copyOf(testPin(1, { type: 'meta-pin' }), dc1, [everything], nowMs)?.metadata[MIRRORED_FROM], 'dc1')
+  })
+
+  it('gives a copy the expiry of its pin, unless the pin is protected or the expiry has passed', () => {
+    const expiryOfCopy = (more: Partial<Pin>) => copyOf(testPin(1, more), dc1, [everything], nowMs)!.expireAtMs
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs + 1 }), nowMs + 1)
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs + 1, protected: true }), undefined)
+    assert.equal(expiryOfCopy({ expireAtMs: nowMs }), undefined)
+  })
+
+  it('leaves the expiry of a copy to its source, as long as a rule selects the copy', () => {
+    const claim = { holder: 'mirror:dc1', pin: testPin(1, { name: 'photos/a' }) } as const
+    assert.equal(followsSource(claim, [{ ...everything, name: 'photos/' }]), true)
+    assert.equal(followsSource(claim, [{ ...everything, metadata: { 'managed-by-quorate': 'x' } }]), true)
+    assert.equal(followsSource(claim, [{ ...everything, name: 'videos/' }]), false)
+    assert.equal(followsSource(claim, [{ ...everything, from: 'dc3' }]), false)
+    assert.equal(followsSource({ ...claim, holder: 'operators' }, [everything]), false)
+  })
+
+  it('adopts the copies of a datacenter that was set up again, and removes none that are missing there', () => {
+    const recreated: MirrorSource = { name: 'dc1', clusterId: 'c2' }
+    const held = testPin(1, { metadata: { [MIRRORED_FROM]: 'dc1', [MIRRORED_CLUSTER]: 'c1' } })
+    assert.deepEqual(planSteps(held.cid, recreated, undefined, held), [])
+    assert.deepEqual(planSteps(held.cid, dc1, undefined, held), [{ type: 'unpin', cid: held.cid }])
+    const options = copyOf(testPin(1), recreated, [everything], nowMs)
+    assert.deepEqual(planSteps(held.cid, recreated, options, held), [{ type: 'pin', cid: held.cid, options }])
+  })
+
+  it('joins two lists in the order of the CIDs', async () => {
+    const numbers = fc.uniqueArray(fc.nat(30))
+    await fc.assert(
+      fc.asyncProperty(numbers, numbers, async (theirs, ours) => {
+        const pins = (list: number[]) => list.map((number) => testPin(number)).sort((a, b) => compareCids(a.cid, b.cid))
+        const rows = await collect(joinPins(stream(pins(theirs)), stream(pins(ours)), compareCids))
+        assert.deepEqual(
+          new Set(rows.map(({ cid, their, our }) => `${cid} ${their?.cid} ${our?.cid}`)),
+          new Set(
+            [...theirs, ...ours].map((number) => {
+              const cid = testCid(number)
+              return `${cid} ${theirs.includes(number) ? cid : undefined} ${ours.includes(number) ? cid : undefined}`
+            })
+          )
+        )
+        assert.equal(rows.length, new Set([...theirs, ...ours]).size)
+      })
+    )
+  })
+
+  it('makes the datacenters agree whatever the rules and the order of events, and never changes what a user has pinned', () => {
+    const names = ['dc0', 'dc1', 'dc2'] as const
+    const place = fc.nat(names.length - 1)
+    const number = fc.nat(3)
+    const prefix = fc.constantFrom('', 'a', 'ab', 'b')
+    const event = fc.oneof(
+      fc.record({
+        type: fc.constant('pin' as const),
+        at: place,
+        number,
+        name: prefix,
+        mode: fc.constantFrom('recursive' as const, 'direct' as const)
+      }),
+      fc.record({ type: fc.constant('unpin' as const), at: place, number }),
+      /** A mirror hears of the pin as it was some events ago. */
+      fc.record({ type: fc.constant('mirror' as const), from: place, at: place, number, age: fc.nat(5) })
+    )
+    const links = fc.array(fc.record({ from: place, to: place, name: prefix }), { maxLength: 6 })
+    fc.assert(
+      fc.property(links, fc.array(event, { maxLength: 40 }), (links, events) => {
+        const datacenters = names.map(() => new Datacenter())
+        const rulesOf = (from: number, to: number): MirrorRule[] =>
+          links.flatMap((link) =>
+            from !== to && link.from === from && link.to === to
+              ? [{ from: names[from]!, name: link.name, metadata: {} }]
+              : []
+          )
+        const history = names.map(() => [new Map<string, Pin>()])
+        for (const happened of events) {
+          const cid = testCid(happened.number)
+          const at = datacenters[happened.at]!
+          if (happened.type === 'pin') {
+            at.userPins(testPin(happened.number, { name: happened.name, mode: happened.mode }))
+          } else if (happened.type === 'unpin') at.userUnpins(cid)
+          else {
+            const rules = rulesOf(happened.from, happened.at)
+            const seen = history[happened.from]!.at(-1 - happened.age) ?? history[happened.from]![0]!
+            if (rules.length > 0) at.mirror(rules, cid, seen.get(cid))
+          }
+          for (const [position, { pins }] of datacenters.entries()) history[position]!.push(new Map(pins))
+        }
+
+        const compareAll = (): number => {
+          let changes = 0
+          for (const [to, ours] of datacenters.entries())
+            for (const [from, theirs] of datacenters.entries()) {
+              const rules = rulesOf(from, to)
+              for (const cid of new Set([...ours.pins.keys(), ...theirs.pins.keys()]))
+                if (rules.length > 0) changes += ours.mirror(rules, cid, theirs.pins.get(cid))
+            }
+          return changes
+        }
+        // The second time, a mirror copies what another one had held until then.
+        compareAll()
+        compareAll()
+        assert.equal(compareAll(), 0, 'the mirrors do not come to rest')
+
+        for (const [to, { pins, own }] of datacenters.entries()) {
+          for (let number = 0; number <= 3; number++) {
+            const cid = testCid(number)
+            const pin = pins.get(cid)
+            if (own.has(cid)) {
+              assert.deepEqual(pin, own.get(cid))
+              continue
+            }
+            const offers = datacenters.flatMap((theirs, from) => {
+              const offered = theirs.own.get(cid)
+              const matches = rulesOf(from, to).some(({ name }) => offered?.name.startsWith(name))
+              return matches ? [`${names[from]} ${offered!.name} ${offered!.mode}`] : []
+            })
+            if (offers.length === 0) assert.equal(pin, undefined)
+            else assert.ok(pin && offers.includes(`${pin.metadata[MIRRORED_FROM]} ${pin.name} ${pin.mode}`))
+          }
+        }
+      }),
+      { numRuns: 500 }
+    )
+  })
+})

@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict'
+import { it, type TestContext } from 'node:test'
+import { encode } from '@ipld/dag-cbor'
+import { ApiError } from '@quorate/client/api'
+import { type EmbeddedFeatures, IpfsRequestError } from '@quorate/ipfs'
+import type { DeniedBlock } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+import { sha256 } from 'multiformats/hashes/sha2'
+import { Erasing, type ErasingComponents } from '../../../src/features/takedown/erase/erasing.ts'
+import { temporaryFolder, testCid } from '../../state/fixtures.ts'
+
+const blockOf = async (value: unknown) => {
+  const bytes = encode(value)
+  return { cid: CID.createV1(0x71, await sha256.digest(bytes)), bytes }
+}
+const leaf = await blockOf('leaf')
+const inner = await blockOf([leaf.cid])
+const root = await blockOf([inner.cid])
+const [cid, SITE] = [String(root.cid), testCid(1)]
+
+/** A node with some blocks, and a log that lists `inner` below the erased `root`. */
+class Peer {
+  readonly stored = new Map([root, inner, leaf].map((block) => [String(block.cid), block.bytes]))
+  readonly listed: Uint8Array[] = [inner.cid.bytes]
+  readonly pinned = new Set<string>()
+  readonly ended: string[] = []
+  blocks: DeniedBlock[] = [{ cid, erasedIndex: 5 }]
+  refusal: Error | undefined
+  busyCount = 0
+  wipeCount = 0
+
+  readonly wipe: EmbeddedFeatures['wipe'] = async (pages) => {
+    this.wipeCount++
+    const hashes = (await Array.fromAsync(pages)).flat().map((hash) => hash.join())
+    if (this.busyCount-- > 0) return { wiped: 0, pinned: 0, busy: 1, kept: [] }
+    if (this.pinned.size > 0) return { wiped: 0, pinned: 1, busy: 0, kept: [{ cid, via: SITE }] }
+    for (const key of this.stored.keys())
+      if (hashes.includes(CID.parse(key).multihash.bytes.join())) this.stored.delete(key)
+    return { wiped: 1, pinned: 0, busy: 0, kept: [] }
+  }
+
+  start(t: TestContext, folder: string, { isKubo = false, onlyStores = false } = {}): Erasing {
+    const parts: ErasingComponents = {
+      connector: {
+        embedded: isKubo ? undefined : ({ wipe: this.wipe } as EmbeddedFeatures),
+        getBlock: async (key) => this.stored.get(key) ?? Promise.reject(new IpfsRequestError(key, 'not-found')),
+        unpin: async (key) => void this.pinned.delete(key),
+        pinLsCid: async () => undefined
+      },
+      denials: { blocks: () => this.blocks, watch: () => () => undefined },
+      erasures: {
+        begin: () => assert.fail('not used'),
+        addBlocks: async (_cid, blocks) => void this.listed.push(...blocks),
+        end: async (_cid, roots) => {
+          if (this.refusal !== undefined) throw this.refusal
+          this.ended.push(...roots)
+          this.blocks = [{ cid, erasedIndex: this.blocks[0]!.erasedIndex + 1 }]
+          return this.blocks[0]!.erasedIndex
+        },
+        listed: () => ReadableStream.from([{ ...this.blocks[0]!, isComplete: false, blocks: [...this.listed] }])
+      },
+      pins: { allFollowed: async () => undefined },
+      lookUp: async () => ({ pin: undefined, kept: undefined }),
+      tracker: {
+        releaseKept: async () => undefined,
+        keptPins: () => ReadableStream.from([]),
+        compare: () => undefined,
+        retryErased: async () => undefined
+      },
+      // As if a mirror claimed the site again at once.
+      search: () => ReadableStream.from([{ found: [SITE], searched: 1, total: 1 }]),
+      onlyStores: () => onlyStores,
+      logger: { debug() {}, info() {}, warn() {}, error() {} }
+    }
+    const worker = new Erasing(parts, { folder, clusterId: 'cluster' })
+    worker.start()
+    t.after(() => worker.stop())
+    return worker
+  }
+
+  async outcome(worker: Erasing): Promise<string> {
+    for (;;) {
+      const { state, why } = await worker.progress(cid, this.blocks[0]!.erasedIndex, new AbortController().signal)
+      if (state !== 'working') return why || state
+    }
+  }
+}
+
+it('lists the blocks below an inner one whose root is wiped elsewhere, and wipes again while one is busy', async (t) => {
+  const peer = Object.assign(new Peer(), { busyCount: 2 })
+  peer.stored.delete(cid)
+  const folder = await temporaryFolder(t)
+  const worker = peer.start(t, folder)
+  assert.equal(await peer.outcome(worker), 'erased')
+  assert.deepEqual([peer.stored.size, peer.listed.length, peer.ended], [0, 2, []])
+  await worker.stop()
+  const { wipeCount } = peer
+  assert.deepEqual([await peer.outcome(peer.start(t, folder)), peer.wipeCount], ['erased', wipeCount])
+})
+
+it('keeps a protected pin that only this peer has, and ends it once when that is allowed', async (t) => {
+  const peer = Object.assign(new Peer(), {
+    refusal: new ApiError('pin-protected', 'it is protected') as Error | undefined
+  })
+  peer.pinned.add(SITE)
+  const worker = peer.start(t, await temporaryFolder(t))
+  assert.deepEqual([await peer.outcome(worker), worker.status().state], ['it is protected', 'failing'])
+  assert.deepEqual([peer.pinned.size, peer.wipeCount], [1, 0])
+  peer.refusal = undefined
+  peer.blocks = [{ cid, erasedIndex: 9 }]
+  assert.deepEqual([await peer.outcome(worker), worker.status().state], ['erased', 'idle'])
+  assert.deepEqual([peer.stored.size, peer.ended], [0, [SITE]])
+})
+
+it('confirms nothing while a pin needs the block, on a member that only stores', async (t) => {
+  const peer = new Peer()
+  peer.pinned.add(SITE)
+  const worker = peer.start(t, await temporaryFolder(t), { onlyStores: true })
+  assert.deepEqual([await peer.outcome(worker), peer.ended], [`${SITE} still needs it`, []])
+})
+
+it('reports the pins of Kubo once, and stays outstanding', async (t) => {
+  const peer = new Peer()
+  const worker = peer.start(t, await temporaryFolder(t), { isKubo: true })
+  for (let count = 0; count < 3; count++) assert.match(await peer.outcome(worker), /Kubo/)
+  assert.deepEqual(peer.ended, [SITE])
+})
