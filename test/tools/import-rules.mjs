@@ -4,52 +4,37 @@
 const folders = [
   'cli', // the command line of quorate-service
   'agent', // starts, runs and stops a process
-  'move-in', // takes over from IPFS Cluster and other sources of pins
-  'endpoints', // REST API, Pinning Service API, IPFS proxy, gateway, dashboard, metrics
-  'discovery', // the catalog of services, Consul's API, DNS
-  'datacenters', // links to other datacenters, and mirrors
-  'http', // the shared listener: authentication, origins, limits
-  'events', // the stream of events
-  'api', // the operations that the endpoints offer
-  'takedown', // denies, finds and erases content
-  'owners', // the claims of owners on a server, and the measuring of their content
+  'features', // one folder for each feature
+  'api', // the operations that callers reach, the REST API, the Pinning Service API, events, metrics and the web page
   'client-role', // clients, and how servers answer them
-  'bootstrap', // forms, joins and recovers a cluster
-  'backups', // backups on a schedule
-  'pins', // requests, allocation, status, placement, uploads
-  'names', // resolves IPNS names and DNSLink, and has the cluster's own names
-  'monitor', // metrics between peers, alerts, port checks
-  'swarm', // keeps the IPFS nodes of the members connected
-  'tracker', // makes the IPFS node match the pinset
-  'members', // who is in the cluster, and how peers find each other
-  'migrations', // checks and upgrades the stores before they open
-  'consensus', // writes and changes of membership through Raft
-  'network', // the libp2p host of the cluster
-  'access', // tokens and invitations
-  'rpc', // calls between peers, and who may make them
-  'state', // the replicated pinset on disk
-  'telemetry', // the log, and the table of metrics
-  'data-folder', // paths, lock, identity, peerstore, formats
-  'config' // the schema of the configuration, and its reading
+  'content', // uploads, and the reader of blocks
+  'pins', // requests, allocation, status, placement, the tracker and the trash
+  'cluster', // the network between the members, and consensus
+  'state', // the replicated state on disk
+  'node' // the data folder, the log and the table of metrics
 ]
-/** Files beside the folders. The entries may import every folder. The shared files import none, and every folder may import them. */
-const entries = ['bin', 'index', 'deprecated']
-const shared = ['ports', 'ports/[a-z-]+', 'cluster-clock', 'errors', 'peer-names', 'request-memory', 'version']
+/** The same for the folders in `cluster/`. */
+const clusterFolders = ['bootstrap', 'monitor', 'swarm', 'members', 'consensus', 'network', 'access', 'rpc'].map(
+  (name) => `cluster/${name}`
+)
+/** The files beside the folders. They may import every folder. */
+const entries = ['bin', 'index']
 
-const endpoints = ['endpoints', 'discovery/consul', 'discovery/dns']
-/** Further files that endpoints may import: interfaces, types, and helpers that reach the peer only through their arguments. */
-const forEndpoints = [
-  'discovery/catalog/(interfaces|snapshot|built-in|maintenance|revisions)',
-  'datacenters/(http-datacenters|pass-on|mirrors/mirrors-metric)',
-  'api/backup/names',
-  'pins/requests/pin-request',
-  'names/own/(labels|messages)',
-  'state/(ops|recent-list|stored-name)'
-]
+const endpoints = ['api/rest', 'api/pinning-service', 'api/metrics', 'api/dashboard']
+/** The files without state that endpoints may import too. */
+const forEndpoints = ['state/(ops|recent-list)']
+
+const apiPackages = ['http', 'config', 'ports', 'ipfs', 'client', 'wire', 'base']
 
 /** The packages that the sources of each package may import. */
 const packages = {
-  service: ['dashboard', 'backup', 'ipfs', 'raft', 'gossip', 'client', 'wire', 'base'],
+  service: ['kubo-api', 'gateway', 'discovery', 'dashboard', 'backup', 'raft', 'gossip', ...apiPackages],
+  'kubo-api': ['gateway', ...apiPackages],
+  gateway: apiPackages,
+  discovery: ['http', 'config', 'ports', 'client', 'base'],
+  http: ['config', 'ports', 'ipfs', 'client', 'wire', 'base'],
+  config: ['ipfs', 'client', 'base'],
+  ports: ['ipfs', 'client', 'base'],
   ctl: ['backup', 'client', 'wire', 'base'],
   backup: ['ipfs', 'client', 'base'],
   dashboard: ['client', 'base'],
@@ -67,30 +52,37 @@ const inFolders = (names) => `${service}(${names.join('|')})/`
 const inFiles = (names) => `${service}(${names.join('|')})\\.ts$`
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to })
 
-export default {
-  forbidden: [
-    ...folders.map((folder, index) =>
-      rule(
-        'order-of-folders',
-        'A folder imports only from those below it in test/tools/import-rules.mjs. Move the shared part down, or pass it in through ports.ts.',
-        { path: inFolders([folder]) },
-        { path: service, pathNot: [inFolders(folders.slice(index)), inFiles(shared)] }
-      )
-    ),
+/** Each of the folders may import only itself and the later ones, out of all that `scope` matches. */
+const inOrder = (names, scope) =>
+  names.map((folder, index) =>
     rule(
       'order-of-folders',
-      'A file that all folders share imports none of them.',
-      { path: inFiles(shared) },
-      { path: service, pathNot: inFiles(shared) }
+      'A folder imports only from those below it in test/tools/import-rules.mjs. Move the shared part down, or pass it in through an interface.',
+      { path: inFolders([folder]) },
+      { path: scope, pathNot: inFolders(names.slice(index)) }
+    )
+  )
+
+const feature = `${service}features/([^/]+)/`
+const featureEntry = `${service}features/[^/]+/index\\.ts$`
+const onlyEntry = 'Code outside the folder of a feature imports only its index.ts.'
+
+export default {
+  forbidden: [
+    ...inOrder(folders, service),
+    ...inOrder(clusterFolders, inFolders(clusterFolders)),
+    rule('feature-entry', onlyEntry, { pathNot: feature }, { path: feature, pathNot: featureEntry }),
+    rule(
+      'feature-entry',
+      onlyEntry,
+      { path: feature },
+      { path: feature, pathNot: [featureEntry, `${service}features/$1/`] }
     ),
     rule(
       'endpoints-use-interfaces',
-      'An endpoint calls the rest of the peer through an interface, such as those of ports.ts. Only agent/ knows the classes behind them.',
+      'An endpoint calls the rest of the peer through an interface of @quorate/ports. Only agent/ knows the classes behind them.',
       { path: inFolders(endpoints) },
-      {
-        path: service,
-        pathNot: [inFolders([...endpoints, 'http', 'telemetry', 'config']), inFiles([...shared, ...forEndpoints])]
-      }
+      { path: service, pathNot: [inFolders([...endpoints, 'node/telemetry']), inFiles(forEndpoints)] }
     ),
     ...Object.entries(packages).map(([name, below]) =>
       rule(
@@ -108,7 +100,7 @@ export default {
       from: {},
       module: {
         path: [service, `^packages/(?!(${Object.keys(packages).join('|')})/)`],
-        pathNot: [inFolders(folders), inFiles([...entries, ...shared])],
+        pathNot: [inFolders(folders), inFiles(entries)],
         numberOfDependentsLessThan: 100
       }
     },
@@ -120,9 +112,9 @@ export default {
     ),
     rule(
       'cycle',
-      'Files must not load each other in a circle. Only an import of types may close one, within a folder.',
+      'Files must not import each other in a circle, not even for types. Move the shared part into a file of its own.',
       {},
-      { circular: true, viaOnly: { dependencyTypesNot: ['type-only', 'type-import'] } }
+      { circular: true }
     ),
     rule('unresolved', 'The other rules cannot judge this import.', {}, { couldNotResolve: true })
   ],

@@ -10,14 +10,19 @@ const pathOf = (relative: string): string => fileURLToPath(new URL(relative, imp
 
 /** Files below `packages/`, with their text and the rules that they break. */
 const files: Record<string, [text: string, ...rules: string[]]> = {
-  'ports/src/index.ts': ['export type Port = 1'],
-  'service/src/agent/top.ts': ["import '../state/store.ts'; export type Top = 1"],
-  'service/src/state/store.ts': ["import type { Port } from '../ports.ts'; export class Store {}"],
+  'service/src/agent/top.ts': ["import '../state/store.ts'; import '../features/a/index.ts'; export type Top = 1"],
+  'service/src/state/store.ts': ['export class Store {}'],
   'service/src/state/value.ts': ["import '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/type.ts': ["import type { Top } from '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/late.ts': ["await import('../agent/top.ts')", 'order-of-folders'],
-  'service/src/endpoints/route.ts': ["import '../state/store.ts'", 'endpoints-use-interfaces'],
-  'service/src/cluster/identity-in-use.ts': ["import './state/store.ts'", 'order-of-folders'],
+  'service/src/api/rest/route.ts': ["import '../../state/store.ts'", 'endpoints-use-interfaces'],
+  'service/src/cluster/members/list.ts': [''],
+  'service/src/cluster/rpc/call.ts': ["import '../members/list.ts'", 'order-of-folders'],
+  'service/src/features/a/index.ts': ["import './part.ts'"],
+  'service/src/features/a/part.ts': [''],
+  'service/src/features/b/allowed.ts': ["import '../a/index.ts'"],
+  'service/src/features/b/deep.ts': ["import '../a/part.ts'", 'feature-entry'],
+  'service/src/agent/deep.ts': ["import '../features/a/part.ts'", 'feature-entry'],
   'service/src/new-folder/file.ts': ['', 'unlisted'],
   'service/src/new-file.ts': ['', 'unlisted'],
   'new-package/src/index.ts': ['', 'unlisted'],
@@ -26,7 +31,7 @@ const files: Record<string, [text: string, ...rules: string[]]> = {
   'ipfs/src/index.ts': ["import '@quorate/raft'", 'order-of-packages'],
   'raft/src/index.ts': ["import '@quorate/base'"],
   'gossip/src/a.ts': ["import './b.ts'", 'cycle'],
-  'gossip/src/b.ts': ["import './a.ts'"]
+  'gossip/src/b.ts': ["import type { A } from './a.ts'"]
 }
 
 it('refuses each import against the rules, and no other', (t) => {

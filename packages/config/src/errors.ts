@@ -3,6 +3,8 @@
  * `message` and exits with code 1. Retrying does not help.
  */
 
+import { errorMessage } from '@quorate/base'
+
 /** One invalid or missing value in the configuration. */
 export interface ConfigProblem {
   /** The key in the file (`cluster.dial_peer_timeout`), or an environment variable. */
@@ -66,3 +68,20 @@ export class StartError extends Error {
   override readonly name = 'StartError'
   readonly code = 'cannot-start'
 }
+
+const REASONS: Readonly<Record<string, string>> = {
+  ENOENT: 'it does not exist',
+  EEXIST: 'it is a file, not a folder',
+  ENOTDIR: 'a part of this path is a file, not a folder',
+  EISDIR: 'it is a folder, not a file',
+  EACCES: 'this user has no permission for it',
+  EPERM: 'this user has no permission for it',
+  EROFS: 'its file system is read-only',
+  ELOOP: 'its symbolic links form a loop',
+  ENAMETOOLONG: 'its name is too long',
+  ENOSPC: 'the disk is full'
+}
+
+/** Says in plain words why a file or folder cannot be used. The text has no path, because the caller names it. */
+export const fileFault = (error: unknown): string =>
+  REASONS[String((error as NodeJS.ErrnoException | undefined)?.code)] ?? errorMessage(error)

@@ -9,9 +9,8 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Environment, textOf } from './environment.ts'
-import { ConfigFolderError } from './errors.ts'
+import { ConfigFolderError, fileFault } from './errors.ts'
 import { type JsonObject, jsonKey } from './field.ts'
-import { fileFault } from './files/file-fault.ts'
 import { readTextFile } from './files/text-file.ts'
 import { objectAt, sections } from './schema.ts'
 

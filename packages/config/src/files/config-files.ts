@@ -2,9 +2,8 @@
 
 import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { ConfigFolderError } from '../errors.ts'
+import { ConfigFolderError, fileFault } from '../errors.ts'
 import { isObject, type JsonObject } from '../field.ts'
-import { fileFault } from './file-fault.ts'
 import { HclError, parseHcl } from './hcl.ts'
 import { outlineJson, plainJson, readTextFile } from './text-file.ts'
 

@@ -1,8 +1,7 @@
 /** The file of `-pid-file`, which contains the process ID while the node runs. Called by `run.ts`. */
 
 import { readFile, rm, writeFile } from 'node:fs/promises'
-import { fileFault } from '@quorate/config'
-import { StartError } from '@quorate/config/errors'
+import { fileFault, StartError } from '@quorate/config/errors'
 
 /**
  * @param option - as the user typed it

@@ -14,10 +14,11 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { BlockCopies } from '@quorate/ipfs'
-import type { CopyStatus, KeptLookUp, Member, Members, Pins, PinTracker } from '@quorate/ports'
+import type { CopyStatus, KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { holderIds, holdersOf, leastCopies } from '../../pins/holders.ts'
 import type { CopyCalls, Question } from '../../pins/placement/checked-copy.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
@@ -256,23 +257,6 @@ export function copyStatusOf(
 /** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
 export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
   a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
-
-/** The members that hold pins. A client may hold none. */
-export const holdersIn = (members: Members): readonly Member[] => members.list().filter(({ holdsPins }) => holdsPins)
-
-export const holderIds = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
-
-/** The peers that should hold a pin. One without allocations is on every peer, also if it asks for fewer copies: another claim may need them all. */
-export function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
-  const isOnAll = isEverywhere(pin) || (pin.allocations.length === 0 && pin.type !== 'meta-pin')
-  return isOnAll ? members : pin.allocations
-}
-
-/** The minimum number of copies: `replication_factor_min`, or a majority of the members whose copies count if every peer holds the pin. */
-export function leastCopies(pin: Pin, members: Members): number {
-  if (!isEverywhere(pin)) return pin.replicationFactorMin
-  return Math.floor(holdersIn(members).filter(({ storing }) => storing !== 'uncounted').length / 2) + 1
-}
 
 interface AwaitCopiesInit {
   readonly holders: readonly PeerIdString[]

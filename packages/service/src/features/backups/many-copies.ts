@@ -8,7 +8,8 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
-import { awaitCopy, copyStatusOf, holderIds, holdersOf, leastCopies } from '../../content/upload/copies.ts'
+import { awaitCopy, copyStatusOf } from '../../content/upload/copies.ts'
+import { holderIds, holdersOf, leastCopies } from '../../pins/holders.ts'
 
 const FIRST_PAUSE_MS = 10
 const PAUSE_GROWTH = 1.25

@@ -12,14 +12,13 @@ import { errorCode } from '@quorate/base'
 import {
   decodeIdentity,
   type Environment,
-  fileFault,
   type Identity,
   isObject,
   jsonFault,
   plainJson,
   readTextFile
 } from '@quorate/config'
-import { ConfigFolderError } from '@quorate/config/errors'
+import { ConfigFolderError, fileFault } from '@quorate/config/errors'
 import { saveJson } from './config-file.ts'
 import { folderLayout } from './paths.ts'
 

@@ -6,8 +6,8 @@ import { existsSync } from 'node:fs'
 import { access, constants, mkdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { type Environment, fileFault } from '@quorate/config'
-import { ConfigFolderError } from '@quorate/config/errors'
+import type { Environment } from '@quorate/config'
+import { ConfigFolderError, fileFault } from '@quorate/config/errors'
 
 /** The configuration folder, absolute. If the named folder is that of an IPFS Cluster peer that was migrated in place, it is the new folder in it. */
 export function configFolder(option: string | undefined, env: Environment): string {

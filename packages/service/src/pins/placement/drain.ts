@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
-import { holdersIn } from '../../content/upload/copies.ts'
+import { holdersIn } from '../holders.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 
 const INTERVAL_MS = 500

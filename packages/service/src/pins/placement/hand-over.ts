@@ -11,7 +11,7 @@ import { type AbortOptions, each, type Logger } from '@quorate/base'
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
-import { holdersIn } from '../../content/upload/copies.ts'
+import { holdersIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type Unconfirmed } from './checked-copy.ts'
 

@@ -11,7 +11,6 @@ import {
   applyEnvironment,
   type Environment,
   fetchSource,
-  fileFault,
   type Identity,
   type JsonObject,
   objectAt,
@@ -21,6 +20,7 @@ import {
   refuseFetchedLookups,
   type ServiceConfig
 } from '@quorate/config'
+import { fileFault } from '@quorate/config/errors'
 import { loadIdentity } from '../../../node/data-folder/identity.ts'
 import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { PeerstoreFile } from '../../../node/data-folder/peerstore-file.ts'

@@ -23,7 +23,7 @@ import {
   withoutOwner
 } from '@quorate/ports'
 import type { ContentOperations } from '../../../content/operations.ts'
-import { leastCopies } from '../../../content/upload/copies.ts'
+import { leastCopies } from '../../../pins/holders.ts'
 import { type ChainComponents, chainOf } from '../../../pins/status/shard-chain.ts'
 import { refuseDenied } from '../../takedown/deny/refusing-connector.ts'
 import { checkVersionOptions } from './local-versions.ts'

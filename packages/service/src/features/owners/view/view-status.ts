@@ -16,7 +16,7 @@ import {
   type TrackerStatus
 } from '@quorate/client/api'
 import type { Member, Members, OwnedPin } from '@quorate/ports'
-import { holdersIn } from '../../../content/upload/copies.ts'
+import { holdersIn } from '../../../pins/holders.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
 import type { CopyStatuses } from '../../../pins/status/chosen-copies.ts'
 import type { StatusQuery } from '../../../pins/status/cluster-status.ts'
