@@ -6,6 +6,7 @@
 
 import {
   type BodyPart,
+  brokenOff,
   describeCause,
   type Transport,
   TransportError,
@@ -31,13 +32,7 @@ async function* readBody(response: Response, request: TransportRequest): AsyncGe
     }
   } catch (error) {
     request.signal.throwIfAborted()
-    throw new TransportError(
-      'broken-off',
-      `the answer of ${request.endpoint.origin} broke off: ${describeCause(error)}`,
-      {
-        cause: error
-      }
-    )
+    throw brokenOff(request, error)
   } finally {
     // Closes the connection if the reader stopped early. Has no effect otherwise.
     await reader.cancel().catch(() => {})

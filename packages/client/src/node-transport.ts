@@ -9,6 +9,7 @@ import type { RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import {
   type BodyPart,
+  brokenOff,
   describeCause,
   type Transport,
   TransportError,
@@ -106,13 +107,7 @@ async function* readBody(
   } catch (error) {
     request.signal.throwIfAborted()
     if (failure.first !== undefined) throw failure.first
-    throw new TransportError(
-      'broken-off',
-      `the answer of ${request.endpoint.origin} broke off: ${describeCause(error)}`,
-      {
-        cause: error
-      }
-    )
+    throw brokenOff(request, error)
   } finally {
     // Closes the connection if the answer ended before the request was sent, as after a refusal, or was not read completely.
     if (!incoming.complete || !outgoing.writableFinished) outgoing.destroy()

@@ -68,6 +68,10 @@ export class RequestTimeoutError extends TransportError {
   }
 }
 
+/** The error for a response whose body has ended early. */
+export const brokenOff = ({ endpoint }: TransportRequest, cause: unknown): TransportError =>
+  new TransportError('broken-off', `the answer of ${endpoint.origin} broke off: ${describeCause(cause)}`, { cause })
+
 /** The message of the system error that caused a failure. It may be inside an AggregateError of several addresses, or an error of `fetch`. */
 export function describeCause(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) {
