@@ -7,7 +7,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
-import { errorMessage, orUndefined, pause } from '@quorate/base'
+import { orUndefined, pause } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers, TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
@@ -18,6 +18,7 @@ import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { DenyList } from '../deny/deny-list.ts'
 import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { addressInUse } from '../foreign-errors.ts'
 import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from './direct/direct-links.ts'
 import { SharedPort } from './direct/shared-port.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
@@ -293,7 +294,7 @@ export class Network {
     limits.start(libp2p)
     await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
       // The message of libp2p has stack traces, and advice about its own options.
-      const address = /EADDRINUSE: address already in use (\S+)/.exec(errorMessage(cause))?.[1]
+      const address = addressInUse(cause)
       if (address === undefined) throw cause
       const advice = 'If that is Kubo, stop it. Otherwise change listen_multiaddress in ipfs_connector.embedded'
       throw new Error(`another program listens on ${address}. ${advice}`, { cause })

@@ -26,6 +26,7 @@ import { isLeafCodec } from '../dag/links.ts'
 import { Pace } from '../embedded/store/pace.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { parseName } from '../name-key.ts'
+import { isKuboRefusal } from '../foreign-errors.ts'
 import { DagSearch } from '../search/dag-search.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import { authorizationOf } from './auth-secret.ts'
@@ -247,7 +248,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     }
     parseCid(cid)
     await this.#unpin([cid], options?.signal).catch((error: unknown) => {
-      if (!isNotPinned(error)) throw error
+      if (!isKuboRefusal(error, 'not-pinned')) throw error
     })
     await this.sizes.onUnpinned(cid)
   }
@@ -331,7 +332,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       return true
     } catch (error) {
       // An error may concern only one of several CIDs, so it must not fail the callers of the others.
-      if (isNotPinned(error) || (cids.length > 1 && error instanceof IpfsRequestError)) return false
+      if (isKuboRefusal(error, 'not-pinned') || (cids.length > 1 && error instanceof IpfsRequestError)) return false
       throw error
     }
   }
@@ -344,7 +345,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       const { Extra } = await this.#rpc.object('routing/get', { ...this.#limited(options), args })
       return [Buffer.from(String(Extra), 'base64')]
     } catch (error) {
-      if (error instanceof IpfsRequestError && /not found|failed to find any peer/.test(error.message)) return []
+      if (isKuboRefusal(error, 'no-record')) return []
       throw error
     }
   }
@@ -359,7 +360,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       const { Path } = await this.#rpc.object('resolve', { ...this.#limited(options), args: [full] })
       return parseCid(String(Path).split('/')[2] ?? '').toString()
     } catch (error) {
-      if (error instanceof IpfsRequestError && error.message.includes('no link named'))
+      if (isKuboRefusal(error, 'no-link'))
         throw new IpfsRequestError(error.message, 'not-found', { cause: error })
       throw error
     }
@@ -397,7 +398,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     try {
       for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
     } catch (error) {
-      if (error instanceof IpfsRequestError && error.message.includes('not found locally'))
+      if (isKuboRefusal(error, 'not-stored'))
         throw new IpfsRequestError(error.message, 'not-found', { cause: error })
       throw error
     }
@@ -488,11 +489,6 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   #limited(options: AbortOptions | undefined): KuboCall {
     return { signal: options?.signal, timeoutMs: this.#requestTimeoutMs }
   }
-}
-
-/** Kubo has several messages for this. */
-function isNotPinned(error: unknown): boolean {
-  return error instanceof IpfsRequestError && /not pinned/.test(error.message)
 }
 
 async function* verified(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {

@@ -5,6 +5,7 @@
 
 import { CallGroups } from '@quorate/base'
 import { IpfsRequestError } from '../errors.ts'
+import { missingCidIn } from '../foreign-errors.ts'
 import type { CidString } from '../types.ts'
 import { type KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 
@@ -55,7 +56,7 @@ export class SharedPins {
     const params = { offline: 'true', recursive: 'true', 'max-depth': '0' }
     try {
       await this.#rpc.run('refs', { args: cids, params, signal, timeoutMs: this.#timeoutMs }, (line) => {
-        const cid = /could not find (\w+)$/.exec(String((line as { Err?: unknown } | null)?.Err))?.[1]
+        const cid = missingCidIn(line)
         if (cid !== undefined && cids.includes(cid)) missing.add(cid)
       })
     } catch (error) {

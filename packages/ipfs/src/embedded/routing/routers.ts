@@ -35,7 +35,8 @@ const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 /** A router that fails sooner delays nothing, and is still asked. */
 const QUICK_FAILURE_MS = 1000
-const TOO_MANY_REQUESTS = /status 429$/
+
+const isRateLimited = (error: unknown): boolean => error instanceof BadAnswerError && error.status === 429
 
 export class Router {
   /** Without the credentials that the URL may contain. */
@@ -140,7 +141,7 @@ export class Router {
       return response
     } catch (error) {
       usable.throwIfAborted()
-      if (TOO_MANY_REQUESTS.test(reasonOf(error))) this.#fail(error, true)
+      if (isRateLimited(error)) this.#fail(error, true)
       // The cause may be this one request, so the probe decides.
       else if (this.#problem === undefined && (!signal.aborted || performance.now() - startMs > QUICK_FAILURE_MS))
         this.#probeIn(FIRST_PAUSE_MS)
@@ -158,7 +159,7 @@ export class Router {
     this.#probeAtMs = Number.POSITIVE_INFINITY
     if (result.status === 'rejected') {
       const isSlow = timeout.aborted || performance.now() - startMs > QUICK_FAILURE_MS
-      this.#fail(result.reason, isSlow || TOO_MANY_REQUESTS.test(reasonOf(result.reason)))
+      this.#fail(result.reason, isSlow || isRateLimited(result.reason))
       return
     }
     result.value?.destroy()

@@ -12,11 +12,41 @@ import { withRoom } from '@quorate/base/disk'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import { despiteBusyDisks } from './disk-io.ts'
-import type { Turn } from './pace.ts'
-import { HEADER_BYTES, isSamePlace } from './pack-format.ts'
+import type { Pace, Turn } from './pace.ts'
+import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
-import { type PackEntry, PackList } from './pack-tables.ts'
-import type { SweptStore } from './sweep.ts'
+import { type PackEntry, PackList, type PackTables } from './pack-tables.ts'
+import type { BlockIndex } from './block-index.ts'
+import type { DeletionPermit } from './deletion-permit.ts'
+import type { PackFiles } from './pack-files.ts'
+
+/** What a sweep, a compaction and a wipe need from the block store. Keys are those of `blockKey`. */
+export interface SweptStore {
+  readonly permit: DeletionPermit
+  readonly index: BlockIndex
+  readonly packs: PackFiles
+  readonly tables: PackTables
+  readonly pace: Pace
+  mark(): number
+  /** Resolves when all changes so far are durable. @throws if a write has failed since this `mark` */
+  commit(since?: number): Promise<void>
+  room(): Promise<void>
+  /** Undefined if the block is missing, or if it is being written again. */
+  placeOnDisk(key: string): Place | undefined
+  /** Writes another copy of a block to the newest pack. It does not keep `bytes`. */
+  rewrite(key: string, bytes: Uint8Array): void
+  /** Reports that the bytes of a block are not at its location. */
+  forget(key: string, place: Place): void
+  /** Returns false if the block has no `placeOnDisk`. */
+  delete(key: string): boolean
+  /** Makes the next write go to a new pack. */
+  beginPack(): void
+  /** True for a pack that must not be compacted. */
+  isKept(pack: number): boolean
+  removePack(pack: number): void
+  /** Returns true if a pack that gets no more blocks is longer than is known. The store is checked again then. */
+  adoptGrowth(pack: number): boolean
+}
 
 /** A pack is compacted when at least this share of it is garbage. */
 const GARBAGE_SHARE = 0.2

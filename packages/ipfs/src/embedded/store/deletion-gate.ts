@@ -32,6 +32,7 @@ import { inlineBytes, parseCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
+import type { DeletionPermit } from './deletion-permit.ts'
 import { clustersFileIn, lostPinsNoteIn, readClusters } from './folder-notes.ts'
 import type { PinStage } from './marker.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
@@ -39,17 +40,6 @@ import type { Upkeep } from './upkeep.ts'
 
 /** How long a collection waits for the check of the store, before it says why it cannot run. */
 const CHECK_MS = 60_000
-
-declare const isFromGate: unique symbol
-
-/** Only this file can make one. It is valid for one pass. */
-export interface DeletionPermit {
-  readonly [isFromGate]: true
-  /** The caller must delete the block in the same synchronous step. */
-  allows(multihash: Uint8Array): boolean
-  /** Call it in the same synchronous step as each deletion. @throws {IpfsRequestError} if the permit has ended */
-  assertValid(): void
-}
 
 /** What a pass of `garbage.ts` knows about the blocks. */
 export interface Survey {

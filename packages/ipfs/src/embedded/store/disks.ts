@@ -17,8 +17,8 @@ import type { BlockStore } from './block-store.ts'
 import { Disk, MARKER, SILENT } from './disk.ts'
 import { despiteBusyDisks } from './disk-io.ts'
 import { readNote } from './folder-notes.ts'
-import { packNumber } from './pack-files.ts'
-import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
+import { packNumber, UNFINISHED_COPY } from './pack-files.ts'
+import { movePack, settleDuplicate } from './pack-moves.ts'
 
 /** `pack-catalog.ts` has one byte for the disk of a pack. */
 const MAX_DISKS = 200

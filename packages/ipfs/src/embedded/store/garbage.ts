@@ -20,7 +20,8 @@ import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
-import type { DeletionGate, DeletionPermit, Survey } from './deletion-gate.ts'
+import type { DeletionGate, Survey } from './deletion-gate.ts'
+import type { DeletionPermit } from './deletion-permit.ts'
 import { Marker, type MarkerComponents, type PinStage } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
@@ -235,7 +236,7 @@ export class Garbage {
         collectsUnknown: false,
         delete: (permit) => blocks.sweep(permit, signal, list),
         // A running pin may fail, and nothing would need its blocks then.
-        onMarked: (key, pin, stage) => stage !== 'running' && list.notePinned(key, pin)
+        onMarked: (key, pin, stage) => stage !== 'running' && list.notePinned(key, pin.cid)
       }
       let wiped = 0
       for await (const _multihash of this.#passes(deletion, signal)) wiped++

@@ -10,7 +10,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { errorCode, Lock } from '@quorate/base'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
-import type { DeletionPermit } from './deletion-gate.ts'
+import type { DeletionPermit } from './deletion-permit.ts'
 import { Disk } from './disk.ts'
 import { isReadFailure } from './disk-faults.ts'
 import { DiskBusyError, type DiskFile, type DiskIo, despiteBusyDisks, directIo } from './disk-io.ts'
@@ -24,6 +24,9 @@ const MEASURED_AT_ONCE = 256
 const TURN_MS = 2
 /** On a small listed disk a pack is at most this share of it, so that the disks fill evenly. */
 const PACK_SHARE = 0.05
+
+/** The file name of a pack while it is copied to another disk. Packs move one at a time, so a crash leaves at most one. */
+export const UNFINISHED_COPY = 'copy.tmp'
 
 export const packPath = (folder: string, pack: number): string => join(folder, `${String(pack).padStart(8, '0')}.pack`)
 

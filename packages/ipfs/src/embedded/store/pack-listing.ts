@@ -1,16 +1,17 @@
 /** Lists and reads the blocks of one pack, in the order of their bytes. Used by `compaction.ts`, `scrubber.ts` and `pack-sealer.ts`. */
 
-import type { BlockStore } from './block-store.ts'
+import type { BlockIndex } from './block-index.ts'
+import type { PackFiles } from './pack-files.ts'
 import { checksumOf } from './checksum.ts'
 import { isReadFailure } from './disk-faults.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
 import { searchPack } from './pack-search.ts'
-import { isMissing, type PackEntry, PackList } from './pack-tables.ts'
+import { isMissing, type PackEntry, PackList, type PackTables } from './pack-tables.ts'
 
 const READ_BYTES = 1024 * 1024
 
-type ListedStore = Pick<BlockStore, 'index' | 'packs' | 'tables'>
+type ListedStore = { readonly index: BlockIndex; readonly packs: PackFiles; readonly tables: PackTables }
 
 /** Reads the table of the pack, or else searches the pack. */
 export async function listPack(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {

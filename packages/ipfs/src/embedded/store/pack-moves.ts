@@ -8,11 +8,9 @@ import type { BlockStore } from './block-store.ts'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import { despiteBusyDisks } from './disk-io.ts'
-import { type PackFiles, packPath } from './pack-files.ts'
+import { type PackFiles, packPath, UNFINISHED_COPY } from './pack-files.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-/** One pack moves at a time, so a crash leaves at most one such file on a disk. */
-export const UNFINISHED_COPY = 'copy.tmp'
 
 interface FileOnDisk {
   readonly disk: Disk

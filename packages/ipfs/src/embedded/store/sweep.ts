@@ -2,13 +2,8 @@
  * Deletes the blocks that are not needed, and frees their space. Called by `block-store.ts`.
  */
 
-import type { BlockIndex } from './block-index.ts'
-import { compactPacks } from './compaction.ts'
-import type { DeletionPermit } from './deletion-gate.ts'
-import type { Pace } from './pace.ts'
-import type { PackFiles } from './pack-files.ts'
-import { HEADER_BYTES, type Place } from './pack-format.ts'
-import type { PackTables } from './pack-tables.ts'
+import { compactPacks, type SweptStore } from './compaction.ts'
+import { HEADER_BYTES } from './pack-format.ts'
 import { WipeList } from './wipe-list.ts'
 import { wipePacks } from './wipe-packs.ts'
 
@@ -31,34 +26,6 @@ class PackSums {
     this.#pages.set(number, page)
     page[pack % PAGE_PACKS]! += more
   }
-}
-
-/** What a sweep needs from the block store. Keys are those of `blockKey`. */
-export interface SweptStore {
-  readonly permit: DeletionPermit
-  readonly index: BlockIndex
-  readonly packs: PackFiles
-  readonly tables: PackTables
-  readonly pace: Pace
-  mark(): number
-  /** Resolves when all changes so far are durable. @throws if a write has failed since this `mark` */
-  commit(since?: number): Promise<void>
-  room(): Promise<void>
-  /** Undefined if the block is missing, or if it is being written again. */
-  placeOnDisk(key: string): Place | undefined
-  /** Writes another copy of a block to the newest pack. It does not keep `bytes`. */
-  rewrite(key: string, bytes: Uint8Array): void
-  /** Reports that the bytes of a block are not at its location. */
-  forget(key: string, place: Place): void
-  /** Returns false if the block has no `placeOnDisk`. */
-  delete(key: string): boolean
-  /** Makes the next write go to a new pack. */
-  beginPack(): void
-  /** True for a pack that must not be compacted. */
-  isKept(pack: number): boolean
-  removePack(pack: number): void
-  /** Returns true if a pack that gets no more blocks is longer than is known. The store is checked again then. */
-  adoptGrowth(pack: number): boolean
 }
 
 export type SweptBlocks = Pick<WipeList, 'has'>

@@ -1,12 +1,11 @@
 /** The blocks that one wipe is to delete, and what has become of them. They may be millions, so they go to temporary files. Created by `garbage.ts`. */
 
 import { randomBytes } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
 import type { WipeResult } from '../../connector.ts'
 import { IpfsRequestError } from '../../errors.ts'
-import type { BlockStore } from './block-store.ts'
 import type { Turn } from './pace.ts'
 import { cidOfKey } from './pack-search.ts'
-import type { StoredPin } from './pin-store.ts'
 import type { Scratch } from './scratch.ts'
 import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
@@ -22,10 +21,10 @@ export class WipeList {
   readonly #listed: SpillingSet
   readonly #pinned: SpillingSet
   readonly #keys: SpillingStack
-  readonly #vias = new Map<string, StoredPin>()
-  readonly #blocks: BlockStore
+  readonly #vias = new Map<string, CID>()
+  readonly #blocks: { has(cid: CID): boolean }
 
-  constructor(blocks: BlockStore, scratch: Scratch, memoryBytes: number, isComplete: boolean) {
+  constructor(blocks: { has(cid: CID): boolean }, scratch: Scratch, memoryBytes: number, isComplete: boolean) {
     this.#blocks = blocks
     this.isComplete = isComplete
     this.#listed = new SpillingSet(scratch, memoryBytes)
@@ -46,10 +45,10 @@ export class WipeList {
     return this.#listed.has(fingerprintOf(this.#salt, key))
   }
 
-  /** A pin needs this block, which need not be listed. */
-  notePinned(key: string, pin: StoredPin): void {
+  /** The pin with this root needs the block, which need not be listed. */
+  notePinned(key: string, root: CID): void {
     if (!this.has(key) || !this.#addTo(this.#pinned, key)) return
-    if (this.#vias.size < NAMED_BLOCKS && this.#blocks.has(cidOfKey(key)!)) this.#vias.set(key, pin)
+    if (this.#vias.size < NAMED_BLOCKS && this.#blocks.has(cidOfKey(key)!)) this.#vias.set(key, root)
   }
 
   /** Looks which blocks the store still has. Call it once. */
@@ -63,7 +62,7 @@ export class WipeList {
       if (this.#pinned.has(fingerprintOf(this.#salt, key))) pinned++
       else if (++busy <= NAMED_BLOCKS) kept.push({ cid: cid.toString() })
       const via = this.#vias.get(key)
-      if (via !== undefined) kept.push({ cid: cid.toString(), via: via.cid.toString() })
+      if (via !== undefined) kept.push({ cid: cid.toString(), via: via.toString() })
     }
     return { pinned, busy, kept }
   }

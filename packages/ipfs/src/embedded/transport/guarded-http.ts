@@ -15,6 +15,8 @@ export class BadAnswerError extends Error {
   static override readonly name = 'BadAnswerError'
   override readonly name = 'BadAnswerError'
   readonly code = 'bad-answer'
+  /** The HTTP status, if that is what was wrong with the answer. */
+  status: number | undefined
 }
 
 export interface HttpRequest extends WebAddress {
@@ -54,7 +56,7 @@ export class GuardedHttp {
       if (statusCode === 404) return undefined
       const url = REDIRECTS.includes(statusCode) && headers.location ? URL.parse(headers.location, next.url.href) : null
       if (url === null || !/^https?:$/.test(url.protocol))
-        throw new BadAnswerError(`answered with status ${statusCode}`)
+        throw Object.assign(new BadAnswerError(`answered with status ${statusCode}`), { status: statusCode })
       next =
         url.origin === next.url.origin ? { ...next, url } : { ...next, url, trust: 'stranger', servername: undefined }
     }
