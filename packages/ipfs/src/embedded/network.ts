@@ -22,17 +22,16 @@ import { addressInUse } from '../foreign-errors.ts'
 import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from './direct/direct-links.ts'
 import { SharedPort } from './direct/shared-port.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
+import { BitswapServer, type LocalBlocks } from './exchange/bitswap-server.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
 import { type AnswerGet, serveBlocks } from './exchange/block-server.ts'
-import { type AskStrangers, Exchange, type LocalBlocks } from './exchange/exchange.ts'
-import { PrivateHost } from './exchange/private-host.ts'
-import { publicHost } from './exchange/public-host.ts'
+import { type AskStrangers, Exchange } from './exchange/exchange.ts'
+import { sourceAudience, strangerAudience } from './exchange/private-audiences.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
-import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { type HostInit, hostOptions, strangerOptions } from './network-config.ts'
@@ -117,13 +116,11 @@ export class Network {
   readonly #connected: () => ReadonlySet<string>
   readonly #swarm: Swarm
   readonly #public: PublicParts | undefined
-  readonly #suppliers: Suppliers
-  readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
   readonly #direct: DirectLinks
   readonly #client: BlockClient
-  /** Undefined on a private node. */
-  readonly #bitswap: BitswapClient | undefined
+  readonly #bitswap: BitswapClient
+  readonly #bitswapServer: BitswapServer
   readonly #pushed: PushedBlocks
   readonly #reader: RemoteReader
   readonly #heldForPeers = { bytes: 0 }
@@ -174,36 +171,26 @@ export class Network {
       room: () => blocks.room(),
       logger
     })
-    const suppliers = new Suppliers({
-      strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isSource(remotePeer.toString())),
+    const bitswap = new BitswapClient({
+      libp2p,
       isSource,
-      isNowhere: (cid) => this.#isNowhere(cid),
+      isAskedOtherwise: (peer) => this.#client.answers(peer),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
-    this.#suppliers = suppliers
-    this.#privateHost = isPublic
-      ? undefined
-      : new PrivateHost({
-          libp2p,
-          mayRead,
-          isSource,
-          onRefused: (stream, peer) => suppliers.accept(stream, peer)
-        })
-    this.#bitswap = isPublic
-      ? new BitswapClient({
-          libp2p,
-          isSource,
-          isAskedOtherwise: (peer) => this.#client.answers(peer),
-          onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
-        })
-      : undefined
-    this.exchange = new Exchange({
-      libp2p: this.#privateHost?.libp2p ?? publicHost(libp2p, this.#bitswap!),
+    this.#bitswap = bitswap
+    this.#bitswapServer = new BitswapServer({
+      libp2p,
       blocks,
-      deniedTo,
+      client: bitswap,
+      mayRead: (peer) => isPublic || mayRead(peer),
+      deniedTo
+    })
+    const needsBitswap = (peer: string): boolean => isSource(peer) && !this.#client.hasAnswered(peer)
+    this.exchange = new Exchange({
       askSources: (cid, signal) => this.#client.ask(cid, signal),
-      answersDirectly: (peer) => this.#client.answers(peer.toString()),
-      hasOtherPeers: isPublic ? undefined : () => this.#client.hasOthers()
+      // A public node asks these sources together with the strangers.
+      onMissed: (cid, signal) => isPublic || bitswap.wantFrom(sourceAudience(needsBitswap), cid, signal),
+      onStored: (cid) => this.#bitswapServer.onStored(cid)
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
       if (!isSource(detail.toString())) return
@@ -301,7 +288,7 @@ export class Network {
     })
     network.traffic.start()
     await network.#rpc.start()
-    await network.exchange.start()
+    await network.#bitswapServer.start()
     if (isPublic) void network.connectSwarm([], new AbortController().signal)
     await routing?.start()
     await network.#own?.start()
@@ -321,7 +308,8 @@ export class Network {
     this.#client.stop()
     this.#pushed.stop()
     await this.#rpc.stop()
-    await this.exchange.stop()
+    this.exchange.stop()
+    await this.#bitswapServer.stop()
     await this.#libp2p.stop()
   }
 
@@ -347,7 +335,7 @@ export class Network {
     const bootstrap = this.#public?.routing.bootstrapMultiaddrs ?? []
     this.#public?.dials.trust(parseAll([...addresses, ...bootstrap]))
     const connecting = this.#swarm.set(addresses, bootstrap, signal, roles)
-    this.#privateHost?.update()
+    this.#bitswapServer.closeOutdated()
     this.exchange.askSourcesNow()
     await connecting
   }
@@ -391,7 +379,7 @@ export class Network {
 
   /** See `BlockClient.usefulWants`. */
   get usefulWants(): number {
-    return Math.max(this.#client.usefulWants, this.#bitswap?.usefulWants ?? 0)
+    return Math.max(this.#client.usefulWants, this.#public === undefined ? 0 : this.#bitswap.usefulWants)
   }
 
   /** Whether a source says that it has the block. */
@@ -453,12 +441,18 @@ export class Network {
         this.#libp2p
           .dial(origin, { signal: AbortSignal.any([signal, AbortSignal.timeout(ORIGIN_TIMEOUT_MS)]) })
           .catch(() => undefined)
-      const supply = { origins: new Set(all.flatMap(idOf)), maySearch: !isStoredBefore }
-      return { ask: (cid, asking) => this.#suppliers.ask(cid, supply, asking), [Symbol.dispose]: () => undefined }
+      const pin = {
+        origins: new Set(all.flatMap(idOf)),
+        mayAskAll: !isStoredBefore,
+        isSource: this.isSource.bind(this)
+      }
+      const ask: AskStrangers = (cid, asking) =>
+        this.#bitswap.wantFrom(strangerAudience({ ...pin, isNowhere: () => this.#isNowhere(cid) }), cid, asking)
+      return { ask, [Symbol.dispose]: () => undefined }
     }
     const trusted = this.#public.dials.trustOrigins(originTrust === 'origin' ? origins : [])
     const search = this.#public.routing.search({
-      bitswap: this.#bitswap!,
+      bitswap: this.#bitswap,
       root,
       origins,
       originTrust,
@@ -474,7 +468,7 @@ export class Network {
     const routing = this.#public?.routing
     const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
     return (
-      routing && ((cid, signal) => routing.search({ bitswap: this.#bitswap!, origins: [], onBlock }).ask(cid, signal))
+      routing && ((cid, signal) => routing.search({ bitswap: this.#bitswap, origins: [], onBlock }).ask(cid, signal))
     )
   }
 }

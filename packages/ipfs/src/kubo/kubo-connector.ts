@@ -25,8 +25,8 @@ import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
 import { Pace } from '../embedded/store/pace.ts'
 import { IpfsRequestError } from '../errors.ts'
-import { parseName } from '../name-key.ts'
 import { isKuboRefusal } from '../foreign-errors.ts'
+import { parseName } from '../name-key.ts'
 import { DagSearch } from '../search/dag-search.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import { authorizationOf } from './auth-secret.ts'
@@ -360,8 +360,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       const { Path } = await this.#rpc.object('resolve', { ...this.#limited(options), args: [full] })
       return parseCid(String(Path).split('/')[2] ?? '').toString()
     } catch (error) {
-      if (isKuboRefusal(error, 'no-link'))
-        throw new IpfsRequestError(error.message, 'not-found', { cause: error })
+      if (isKuboRefusal(error, 'no-link')) throw new IpfsRequestError(error.message, 'not-found', { cause: error })
       throw error
     }
   }
@@ -398,8 +397,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     try {
       for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
     } catch (error) {
-      if (isKuboRefusal(error, 'not-stored'))
-        throw new IpfsRequestError(error.message, 'not-found', { cause: error })
+      if (isKuboRefusal(error, 'not-stored')) throw new IpfsRequestError(error.message, 'not-found', { cause: error })
       throw error
     }
     return Buffer.concat(parts)

@@ -1,9 +1,14 @@
 /**
- * Requests blocks by bitswap on a public node. `@helia/bitswap` cannot do this well, because it requests each block from every connected node, on a new stream.
- * Called by `routing/search.ts`, which finds the providers. `public-host.ts` passes the answers in.
+ * The bitswap client: the only code that requests blocks from other nodes by bitswap. `@helia/bitswap` is not used for
+ * that, because it sends each request to every connected node, on a new stream. `bitswap-server.ts` reads the incoming
+ * streams and passes the answers in. There are two ways to request a block:
  *
- * A block is requested from one supplier of its session: the one that owes the fewest. If all lack it, the providers of the session and a few likely nodes are asked
- * whether they have it, and a node that says so becomes a supplier. An overdue block is also requested from a supplier that is not behind.
+ * - `want` is for a public node, where `routing/provider-fetch.ts` finds the providers. The block is requested from the
+ *   supplier of its session that has the fewest pending requests. If all suppliers lack it, the providers of the session
+ *   and a few likely nodes are asked whether they have it, and a node that says so becomes a supplier. An overdue block is
+ *   also requested from a supplier that is not behind.
+ * - `wantFrom` is for a private node, which must control who learns a CID. The block is requested from all nodes that an
+ *   audience (`private-audiences.ts`) selects, and from no other node.
  *
  * @see docs/decisions/0066-fetch-from-suppliers.md
  */
@@ -11,7 +16,8 @@
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import type { CID } from 'multiformats/cid'
 import { blockKey } from '../../dag/cids.ts'
-import { BITSWAP_PROTOCOL, decodeBlocks, decodePresences } from './bitswap-frames.ts'
+import { BITSWAP_PROTOCOL, decodeBlocks, decodePresences, type Request } from './bitswap-frames.ts'
+import type { Interest } from './bitswap-reader.ts'
 import { WantSender } from './want-sender.ts'
 
 const TICK_MS = 250
@@ -59,7 +65,23 @@ interface Wanted {
   readonly key: string
   /** One entry for each running `want`. */
   readonly sessions: Session[]
+  /** One entry for each running `wantFrom`. */
+  readonly audiences: Set<Audience>
   readonly questions: Map<Node, Question>
+}
+
+/** Decides which nodes `wantFrom` asks for one block. */
+export interface Audience {
+  /**
+   * Returns the nodes to ask now. It is called four times a second, also while an earlier call is pending, and must not reject.
+   *
+   * @param due - the IDs of the connected nodes that were not asked yet, or whose request is due to be repeated
+   */
+  select(due: readonly string[]): readonly string[] | Promise<readonly string[]>
+  /** Whether the block is expected from this node. Its messages may then use the memory that is reserved for such nodes. */
+  reliesOn(peer: string): boolean
+  /** Called when a node that was asked has sent the block. */
+  onBlock?(peer: string): void
 }
 
 /** The nodes of one DAG. Only `BitswapClient` reads and changes it. */
@@ -117,21 +139,41 @@ export class BitswapClient {
       : 0
   }
 
-  /** Requests a block until the signal aborts. */
+  /** Requests a block from the nodes that are most likely to send it, until the signal aborts. */
   want(session: Session, cid: CID, signal: AbortSignal): void {
     if (signal.aborted) return
-    const key = blockKey(cid)
-    const wanted: Wanted = this.#wants.get(key) ?? { cid, key, sessions: [], questions: new Map() }
-    this.#wants.set(key, wanted)
+    const wanted = this.#track(cid, signal, () => wanted.sessions.splice(wanted.sessions.indexOf(session), 1))
     wanted.sessions.push(session)
+    this.#plan(wanted)
+  }
+
+  /** Requests a block from the nodes that the audience selects, until the signal aborts. Each call needs its own audience. */
+  wantFrom(audience: Audience, cid: CID, signal: AbortSignal): void {
+    if (signal.aborted) return
+    const wanted = this.#track(cid, signal, () => wanted.audiences.delete(audience))
+    wanted.audiences.add(audience)
+    void this.#askAudience(audience, wanted)
+  }
+
+  /** Returns the entry of a block. When the signal aborts, `leave` is called, and the last caller to leave cancels the requests. */
+  #track(cid: CID, signal: AbortSignal, leave: () => void): Wanted {
+    const key = blockKey(cid)
+    const wanted: Wanted = this.#wants.get(key) ?? {
+      cid,
+      key,
+      sessions: [],
+      audiences: new Set(),
+      questions: new Map()
+    }
+    this.#wants.set(key, wanted)
     signal.addEventListener('abort', () => {
-      wanted.sessions.splice(wanted.sessions.indexOf(session), 1)
-      if (wanted.sessions.length > 0) return
+      leave()
+      if (wanted.sessions.length + wanted.audiences.size > 0) return
       this.#wants.delete(key)
       for (const node of wanted.questions.keys()) this.#cancel(node, wanted)
     })
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref()
-    this.#plan(wanted)
+    return wanted
   }
 
   /** Asks a provider or an origin for the blocks that no supplier has, and whether it has the newest one. */
@@ -157,8 +199,13 @@ export class BitswapClient {
     return wanted === undefined ? 'missing' : outlookOf(wanted)
   }
 
-  isOwedBy(peer: string): boolean {
-    return (this.#nodes.get(peer)?.owed.size ?? 0) > 0
+  /** How much the messages of a node matter, given the blocks that it was asked to send. */
+  interestIn(peer: string): Interest {
+    const owed = this.#nodes.get(peer)?.owed
+    if (owed === undefined || owed.size === 0) return 'none'
+    const isNeeded = ({ sessions, audiences }: Wanted): boolean =>
+      sessions.length > 0 || audiences.values().some((audience) => audience.reliesOn(peer))
+    return owed.keys().some(isNeeded) ? 'needed' : 'asked'
   }
 
   /** Must be called when a part of a large message has arrived. */
@@ -190,6 +237,7 @@ export class BitswapClient {
       if (other !== node && isOverdue(other.owed.get(wanted))) avoid(other, wanted)
     for (const session of wanted.sessions) session.bytes += bytes.length
     addSupplier(node, wanted)
+    if (wanted.questions.has(node)) for (const audience of wanted.audiences) audience.onBlock?.(node.id)
     this.#components.onBlock(wanted.cid, bytes)
   }
 
@@ -204,8 +252,26 @@ export class BitswapClient {
     if (has || wasOwed) this.#plan(wanted)
   }
 
-  /** Sends the requests that a block needs now. */
+  /** Asks for the block itself, without an answer if it is missing. The node then sends the block whenever it gets it. */
+  async #askAudience(audience: Audience, wanted: Wanted): Promise<void> {
+    const { libp2p, isSource } = this.#components
+    // A stranger is asked even if it has not identified itself.
+    for (const each of libp2p.getConnections()) if (!isSource(each.remotePeer.toString())) this.#nodeOf(each)
+    const isDue = (node: Node): boolean => {
+      const question = wanted.questions.get(node)
+      return question === undefined || performance.now() - question.sinceMs >= question.repeatMs
+    }
+    const due = [...this.#nodes.values()].filter(isDue).map(({ id }) => id)
+    for (const id of await audience.select(due)) {
+      const node = this.#nodes.get(id)
+      if (node === undefined || !isDue(node) || !wanted.audiences.has(audience)) continue
+      this.#ask(node, wanted, 'silent', wanted.questions.has(node))
+    }
+  }
+
+  /** Sends the requests that the sessions of a block need now. */
   #plan(wanted: Wanted): void {
+    if (wanted.sessions.length === 0) return
     const outlook = outlookOf(wanted)
     if (outlook === 'coming') return
     const supplier = bestSupplier(wanted, outlook === 'slow')
@@ -223,10 +289,12 @@ export class BitswapClient {
     }
   }
 
-  #ask(node: Node, wanted: Wanted, request: 'have' | 'block', repeatMs = FIRST_REPEAT_MS): void {
+  #ask(node: Node, wanted: Wanted, request: Exclude<Request, 'cancel'>, isRepeat = false): void {
     const sinceMs = performance.now()
+    const repeatMs = isRepeat ? Math.min(2 * wanted.questions.get(node)!.repeatMs, LONGEST_REPEAT_MS) : FIRST_REPEAT_MS
     wanted.questions.set(node, { state: request === 'have' ? 'asked' : 'owes', sinceMs, repeatMs })
-    if (request === 'block' && !node.owed.has(wanted)) node.owed.set(wanted, sinceMs)
+    if (request !== 'have' && !node.owed.has(wanted)) node.owed.set(wanted, sinceMs)
+    if (isRepeat) node.sender.send(wanted.key, wanted.cid, 'cancel')
     node.sender.send(wanted.key, wanted.cid, request)
   }
 
@@ -244,12 +312,13 @@ export class BitswapClient {
     this.#likely = undefined
     const nowMs = performance.now()
     for (const wanted of this.#wants.values()) {
+      for (const audience of wanted.audiences) void this.#askAudience(audience, wanted)
+      if (wanted.sessions.length === 0) continue
       // A node drops requests if its list is full, and an answer is lost if its stream fails.
       for (const [node, { state, sinceMs, repeatMs }] of wanted.questions) {
         const waitMs = state === 'owes' && isSending(node) ? LONGEST_REPEAT_MS : repeatMs
         if (nowMs - sinceMs < waitMs || !this.#isCandidate(node, wanted)) continue
-        node.sender.send(wanted.key, wanted.cid, 'cancel')
-        this.#ask(node, wanted, state === 'owes' ? 'block' : 'have', Math.min(2 * repeatMs, LONGEST_REPEAT_MS))
+        this.#ask(node, wanted, state === 'owes' ? 'block' : 'have', true)
       }
       this.#plan(wanted)
     }
@@ -280,7 +349,8 @@ export class BitswapClient {
     if (known !== undefined || status !== 'open') return known
     const sender = new WantSender({
       connection: () => this.#components.libp2p.getConnections(remotePeer).find((each) => each.status === 'open'),
-      owesBlocks: () => node.owed.size > 0,
+      // An audience may be all strangers, and open streams would keep their connections from being closed as idle.
+      owesBlocks: () => node.owed.keys().some(({ sessions }) => sessions.length > 0),
       onFailed: () => {
         for (const wanted of [...node.owed.keys()]) this.#onPresence(node, wanted, false)
       }

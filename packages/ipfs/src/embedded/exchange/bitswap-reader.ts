@@ -1,6 +1,6 @@
 /**
- * Reads the bitswap messages of strangers within limits of memory, for `suppliers.ts` and `public-host.ts`. A message that this node has no use for is skipped
- * without being kept.
+ * Splits incoming bitswap streams into messages for `bitswap-server.ts`, and limits the memory that incomplete messages
+ * take. A message that this node has no use for is skipped without being kept.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -17,7 +17,10 @@ const ALL_BYTES = 64 * 1024 * 1024
 const REQUEST_BYTES = 64 * 1024
 const MESSAGE_TIMEOUT_MS = 120_000
 
-/** `needed`: a pin relies on this node. `asked`: it was asked like every other one. */
+/**
+ * How much the messages of a node matter. `needed`: a pin relies on the node. `asked`: the node was asked along with many
+ * others, or may send requests. `none`: its messages are skipped.
+ */
 export type Interest = 'needed' | 'asked' | 'none'
 
 export interface BitswapReaderComponents {

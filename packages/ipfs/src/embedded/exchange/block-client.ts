@@ -197,7 +197,12 @@ export class BlockClient {
    * Whether nodes are connected that have never answered a request. A source may also be Kubo, which does not know the protocol.
    */
   hasOthers(): boolean {
-    return this.#components.peers().some((node) => (this.#sources.get(node)?.heardAtMs ?? 0) === 0)
+    return this.#components.peers().some((node) => !this.hasAnswered(node))
+  }
+
+  /** Whether a node has ever answered a request for a block. */
+  hasAnswered(node: string): boolean {
+    return (this.#sources.get(node)?.heardAtMs ?? 0) > 0
   }
 
   #usable(): Source[] {

@@ -12,8 +12,8 @@ import { freeBytes, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import type { DirectLinks } from '../direct/direct-links.ts'
+import type { LocalBlocks } from './bitswap-server.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
-import type { LocalBlocks } from './exchange.ts'
 
 /** Blocks of this size in total fill a message: four of the usual size. */
 const FULL_BYTES = 1024 * 1024

@@ -25,7 +25,12 @@ export interface WantSenderComponents {
 export class WantSender {
   readonly #components: WantSenderComponents
   /** By block key. Cancellations are sent first, because a node ignores a request that it still knows. */
-  readonly #unsent = { cancel: new Map<string, CID>(), have: new Map<string, CID>(), block: new Map<string, CID>() }
+  readonly #unsent: Record<Request, Map<string, CID>> = {
+    cancel: new Map(),
+    have: new Map(),
+    block: new Map(),
+    silent: new Map()
+  }
   #stream: Stream | undefined
   #isSending = false
   #cancelling: NodeJS.Timeout | undefined
@@ -35,9 +40,8 @@ export class WantSender {
     this.#components = components
   }
 
-  send(key: string, cid: CID, request: Exclude<Request, 'silent'>): void {
-    this.#unsent.have.delete(key)
-    this.#unsent.block.delete(key)
+  send(key: string, cid: CID, request: Request): void {
+    for (const kind of ['have', 'block', 'silent'] as const) this.#unsent[kind].delete(key)
     this.#unsent[request].set(key, cid)
     if (request !== 'cancel') void this.#sendAll()
     else

@@ -9,16 +9,16 @@
 import { dirname } from 'node:path'
 import { freeBytes } from '@quorate/base'
 import { withRoom } from '@quorate/base/disk'
+import type { BlockIndex } from './block-index.ts'
+import type { DeletionPermit } from './deletion-permit.ts'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import { despiteBusyDisks } from './disk-io.ts'
 import type { Pace, Turn } from './pace.ts'
+import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
 import { type PackEntry, PackList, type PackTables } from './pack-tables.ts'
-import type { BlockIndex } from './block-index.ts'
-import type { DeletionPermit } from './deletion-permit.ts'
-import type { PackFiles } from './pack-files.ts'
 
 /** What a sweep, a compaction and a wipe need from the block store. Keys are those of `blockKey`. */
 export interface SweptStore {

@@ -1,10 +1,10 @@
 /** Lists and reads the blocks of one pack, in the order of their bytes. Used by `compaction.ts`, `scrubber.ts` and `pack-sealer.ts`. */
 
 import type { BlockIndex } from './block-index.ts'
-import type { PackFiles } from './pack-files.ts'
 import { checksumOf } from './checksum.ts'
 import { isReadFailure } from './disk-faults.ts'
 import type { Turn } from './pace.ts'
+import type { PackFiles } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
 import { searchPack } from './pack-search.ts'
 import { isMissing, type PackEntry, PackList, type PackTables } from './pack-tables.ts'

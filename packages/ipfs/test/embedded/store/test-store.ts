@@ -7,7 +7,7 @@ import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../../../src/connector.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
-import type { DeletionPermit } from '../../../src/embedded/store/deletion-gate.ts'
+import type { DeletionPermit } from '../../../src/embedded/store/deletion-permit.ts'
 import { PackSealer } from '../../../src/embedded/store/pack-sealer.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 
