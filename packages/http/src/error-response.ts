@@ -3,7 +3,14 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import { ApiError, type ErrorCode, errorCodeHeader, errorCodes, hideTokenSecrets } from '@quorate/client/api'
+import {
+  ApiError,
+  type ErrorCode,
+  errorCodeHeader,
+  errorCodes,
+  errorReasonHeader,
+  hideTokenSecrets
+} from '@quorate/client/api'
 
 export interface ErrorResponse {
   readonly status: number
@@ -47,6 +54,12 @@ export function codeOf(error: unknown): ErrorCode {
   return codeByName[typeof remoteName === 'string' ? remoteName : error.name] ?? 'internal'
 }
 
+/** The headers, or the trailers after a stream, from which a program learns what kind of error it is. */
+export const errorFields = (error: unknown): Record<string, string> => ({
+  [errorCodeHeader]: codeOf(error),
+  ...(error instanceof ApiError && error.reason !== undefined && { [errorReasonHeader]: error.reason })
+})
+
 /** @param error - any error that a route has thrown */
 export function errorResponse(error: unknown): ErrorResponse {
   const code = codeOf(error)
@@ -57,7 +70,7 @@ export function errorResponse(error: unknown): ErrorResponse {
     code,
     headers: {
       'Content-Type': 'application/json',
-      [errorCodeHeader]: code,
+      ...errorFields(error),
       ...retryAfter(error, status),
       // Caches keep this status by default, but a denial can be removed.
       ...(status === 410 && { 'Cache-Control': 'no-store' })

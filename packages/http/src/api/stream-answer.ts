@@ -6,10 +6,10 @@
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { threadTurns } from '@quorate/base'
-import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer } from '@quorate/client/api'
+import { ApiError, type Codec, encodeLine, streamErrorTrailer } from '@quorate/client/api'
 import { holdMemory } from '@quorate/ports'
 import { refusalOr } from '../authenticate.ts'
-import { codeOf, failureTrailer } from '../error-response.ts'
+import { errorFields, failureTrailer } from '../error-response.ts'
 import { mayBeForwarded } from '../forwarded.ts'
 
 const CHUNK_BYTES = 32 * 1024
@@ -75,7 +75,7 @@ export class LineWriter {
     if (takesTrailers(this.#response)) {
       this.#response.addTrailers({
         [streamErrorTrailer]: failed === undefined ? '' : failureTrailer(failed.error),
-        ...(failed && { [errorCodeHeader]: codeOf(failed.error) })
+        ...(failed && errorFields(failed.error))
       })
       this.#response.end()
     } else if (failed === undefined) this.#response.end()

@@ -1,8 +1,7 @@
 /** Ends a role: when the node is told to stop or to leave, when the role asks for it, or when another process has the same identity. */
 
 import { once } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../cluster/identity-in-use.ts'
 import { watchForDuplicateIdentities } from '../cluster/members/duplicate-identities.ts'
@@ -57,7 +56,7 @@ export class RoleSupervisor implements RoleControl {
       leave: async (call) => {
         const { leaveDrainTimeMs } = config.cluster
         using _leaving = leaveDrainTimeMs > 0 ? endpoints.reportLeaving() : undefined
-        await delay(leaveDrainTimeMs, undefined, call)
+        await pauseOrThrow(leaveDrainTimeMs, call.signal)
         // The node may learn of its removal before the leader answers. It then stops, which aborts this call.
         await peers.remove(network.id, call).catch((error: unknown) => {
           if (this.#end?.type !== 'removed') throw error

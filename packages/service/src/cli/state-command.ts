@@ -5,7 +5,7 @@
 
 import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { folderLayout } from '../node/data-folder/paths.ts'
@@ -264,7 +264,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
       nextSecondMs - 1
     )
     const seconds = (performance.now() - startMs) / 1000
-    await delay(Math.max(0, nextSecondMs - Date.now()))
+    await pause(Math.max(0, nextSecondMs - Date.now()))
     io.err(
       `${count} pins read in ${seconds.toFixed(1)} s. Start the peer to bring them into the cluster; its members stay as they are.\n`
     )

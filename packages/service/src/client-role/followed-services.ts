@@ -3,8 +3,7 @@
  * up services at this client.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage, type Logger, type Startable, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, pause, type Startable, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { ClusterHealth } from '@quorate/ports'
 import { SERVICES_METRIC } from '../cluster/monitor/informers/services.ts'
@@ -48,7 +47,7 @@ export class FollowedServices implements Startable {
   readonly refresh = (): Promise<void> | undefined => {
     if (performance.now() - this.#askedMs <= OLD_MS || this.#tasks.signal.aborted) return undefined
     this.#ask()
-    this.#refreshing ??= Promise.race([this.#asking, delay(PATIENCE_MS, undefined, { ref: false })]).then(() => {
+    this.#refreshing ??= Promise.race([this.#asking, pause(PATIENCE_MS, undefined, { ref: false })]).then(() => {
       this.#refreshing = undefined
       this.#askedMs = performance.now()
     })

@@ -4,8 +4,7 @@
  * stays the same (`SessionTable` of `@quorate/raft`).
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, pauseOrThrow } from '@quorate/base'
 import {
   type CidString,
   ConsensusUnavailableError,
@@ -258,7 +257,7 @@ export class RemotePins implements Pins {
     await this.refresh('linearizable', call)
     const { seen } = this.#parts
     const { index } = seen
-    while (seen.followedIndex < index) await delay(FOLLOWED_INTERVAL_MS, undefined, call)
+    while (seen.followedIndex < index) await pauseOrThrow(FOLLOWED_INTERVAL_MS, call.signal)
   }
 
   /** Only changes of pins that this client holds, or held before. */

@@ -10,8 +10,10 @@ import {
   createApiError,
   type ErrorCode,
   errorCodes,
+  olderPeers,
   type PeerIdString
 } from '@quorate/client/api'
+import { FeatureOffError } from '../cluster/consensus/feature-levels.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
@@ -40,7 +42,7 @@ export interface Terms {
   /** The message of the `not-ready` error if a server does not know the method. @default the next server is asked */
   readonly ifUnknown?: string
   /**
-   * For a feature that is off while a server runs an older release. The call fails with this message, as `not-ready`, when a server says the same, or
+   * For a feature that is off while a server runs an older release. The call fails with this message, as `not-ready`, when a server says that the feature is off, or
    * when all servers keep refusing it. A server of an older release refuses a method that it does not know.
    */
   readonly ifOff?: string
@@ -84,6 +86,11 @@ export function isOfServer(error: unknown): boolean {
       return false
   }
 }
+
+/** Whether a server has answered that the feature is off. */
+const saysFeatureIsOff = (error: unknown): boolean =>
+  (error as { remoteName?: unknown }).remoteName === FeatureOffError.name ||
+  olderPeers.reasonOf(errorCode(error), errorMessage(error)) === 'feature-off'
 
 /** The error of the API that a server has sent. */
 export const asApiError = (code: string, message: string, cause?: unknown): Error =>
@@ -210,7 +217,7 @@ export class ServerLink {
       } catch (error) {
         signal?.throwIfAborted()
         throwIfFinal(error, ifUnknown)
-        if (isOff(server!, error)) throw new ApiError('not-ready', ifOff!, { cause: error })
+        if (isOff(server!, error)) throw new FeatureOffError(ifOff!, { cause: error })
         failure = moreTelling(failure, error)
         const { name } = error as Error
         if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
@@ -226,7 +233,7 @@ export class ServerLink {
     const refusing = new Set<PeerIdString>()
     return (server, error) => {
       if (ifOff === undefined) return false
-      if (errorCode(error) !== 'forbidden') return errorMessage(error).includes(ifOff)
+      if (errorCode(error) !== 'forbidden') return saysFeatureIsOff(error)
       refusing.add(server)
       return performance.now() - startMs >= REFUSED_MS && this.#order.every((known) => refusing.has(known))
     }

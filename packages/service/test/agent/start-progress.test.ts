@@ -52,7 +52,11 @@ describe('a request during the start', () => {
     const waiting = progress.admit('role', request)!
     const laterMs = performance.now() + 5_000
     context.mock.method(performance, 'now', () => laterMs)
-    await assert.rejects(waiting, { code: 'not-ready', message: 'this peer is not ready yet: it is joining a cluster' })
+    await assert.rejects(waiting, {
+      code: 'not-ready',
+      reason: 'starting',
+      message: 'this peer is not ready yet: it is joining a cluster'
+    })
   })
 
   it('is refused with what the node waits for, unless it is about the node', async () => {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Logger } from '@quorate/base'
+import { errorResponse } from '@quorate/http'
+import { RpcRemoteError } from '@quorate/wire'
 import { ServerLink } from '../../src/client-role/server-link.ts'
 import { FakeRpc, silent } from '../cluster/consensus/fakes.ts'
 
@@ -14,4 +16,19 @@ it('the log names a server that does not answer once, and again when it fails af
   const answering = await link.ask('ask', {}, async (server) => server)
   fail()
   assert.deepEqual(logged, ['a', 'b', answering])
+})
+
+it('knows that a feature is off by the name of the error, or by the words of an older server', async () => {
+  const link = new ServerLink({ rpc: new FakeRpc().asPeerRpc, servers: () => ['a'], logger: silent, random: () => 0 })
+  const headersFor = (name: string, message: string) =>
+    link
+      .ask('ask', { ifOff: 'it is off', findMs: 0 }, () =>
+        Promise.reject(new RpcRemoteError('a', name, 'not-ready', message))
+      )
+      .catch((error: unknown) => errorResponse(error).headers)
+      .then((headers) => [headers['X-Quorate-Error'], headers['X-Quorate-Reason']])
+  const older = 'there are no owners yet: upgrade all servers, and start those that are down'
+  assert.deepEqual(await headersFor('FeatureOffError', 'other words'), ['not-ready', 'feature-off'])
+  assert.deepEqual(await headersFor('ApiError', older), ['not-ready', 'feature-off'])
+  assert.deepEqual(await headersFor('ApiError', 'there is no leader'), ['consensus-unavailable', undefined])
 })

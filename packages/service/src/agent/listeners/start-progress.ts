@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
 import type { Need, StartGate } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -152,7 +152,7 @@ export class StartProgress implements StartGate {
   async #hold(awaited: Need, need: Need, { socket }: IncomingMessage): Promise<void> {
     const endMs = performance.now() + HOLD_MS
     while (this.reason(awaited) !== undefined && this.#mayEndSoon() && performance.now() < endMs) {
-      await delay(LOOK_INTERVAL_MS)
+      await pause(LOOK_INTERVAL_MS)
       this.#closing.throwIfAborted()
       // A handler that begins after the caller has gone would never learn of it.
       if (socket.destroyed) throw new ApiError('not-ready', 'the client went away')
@@ -161,8 +161,11 @@ export class StartProgress implements StartGate {
     if (reason !== undefined) throw this.#refusal(reason)
   }
 
-  #refusal(reason: string): ApiError {
-    return new ApiError('not-ready', reason, this.#mayEndSoon() ? {} : { retryAfterMs: SLOW_RETRY_MS })
+  #refusal(message: string): ApiError {
+    return new ApiError('not-ready', message, {
+      reason: 'starting',
+      ...(!this.#mayEndSoon() && { retryAfterMs: SLOW_RETRY_MS })
+    })
   }
 
   #mayEndSoon(): boolean {

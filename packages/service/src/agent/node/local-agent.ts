@@ -22,6 +22,9 @@ import type { Pool } from '../../cluster/members/pool.ts'
 import { withStoringMembers } from '../../cluster/members/storing-members.ts'
 import type { LogFollowers } from '../../node/telemetry/log-followers.ts'
 
+const stillStarting = () =>
+  new ApiError('not-ready', 'this peer is not ready yet: it is starting', { reason: 'starting' })
+
 export interface LocalAgentComponents {
   readonly pool: Pool
   readonly datacenters: HttpDatacenters
@@ -124,7 +127,7 @@ export class LocalAgent implements HttpAgent {
   }
 
   async admit(request: AdmissionRequest, call: AbortOptions = {}): Promise<void> {
-    if (this.#member === undefined) throw new ApiError('not-ready', 'this peer is not ready yet: it is starting')
+    if (this.#member === undefined) throw stillStarting()
     await this.#member.admit(request, call)
   }
 
@@ -158,7 +161,6 @@ export class LocalAgent implements HttpAgent {
 
   /** A member that starts cannot change the voters yet. Only a node that waits for a cluster acts by gossip alone. */
   #refuseWhileStarting(): void {
-    if (this.#member === undefined && this.#parts.pool.waitingFor() === '')
-      throw new ApiError('not-ready', 'this peer is not ready yet: it is starting')
+    if (this.#member === undefined && this.#parts.pool.waitingFor() === '') throw stillStarting()
   }
 }

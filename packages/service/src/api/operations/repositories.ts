@@ -1,7 +1,6 @@
 /** The operations of the API that measure and collect the repositories of all peers. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, Deadline, errorMessage } from '@quorate/base'
+import { type AbortOptions, Deadline, errorMessage, pauseOrThrow } from '@quorate/base'
 import { BadRequestError, type CidString, type PeerIdString } from '@quorate/client/api'
 import type { RepoGcOptions, RepoStat } from '@quorate/ipfs'
 import type { ContentApi, RepoGcResult } from '@quorate/ports'
@@ -77,7 +76,7 @@ export class Repositories implements Pick<ContentApi, 'repoGc' | 'repoStat'> {
   /** A collection may send nothing for hours, so this asks the peer another question meanwhile. An error is an answer too. */
   async #untilSilent(peer: PeerIdString, signal: AbortSignal): Promise<void> {
     for (;;) {
-      await delay(PROBE_INTERVAL_MS, undefined, { signal })
+      await pauseOrThrow(PROBE_INTERVAL_MS, signal)
       using deadline = new Deadline(SILENCE_MS, signal, () => new Error('no answer'))
       await this.#parts.holders
         .repoStat(peer, { signal: deadline.signal, timeoutMs: 2 * SILENCE_MS })

@@ -144,7 +144,7 @@ function register(
       stopping.throwIfAborted()
       if (needOf(path) !== 'pinset') return undefined
       const reason = parts.notReady()
-      if (reason !== undefined) throw new ApiError('not-ready', reason)
+      if (reason !== undefined) throw new ApiError('not-ready', reason, { reason: 'starting' })
       // Content is never stale. The route for one pin of the pinset asks a majority, and sets the header itself.
       if (request.method === 'GET' && !path.startsWith('/ipfs/') && !path.startsWith('/allocations/'))
         markIfStale(reply, parts)

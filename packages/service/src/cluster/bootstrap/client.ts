@@ -1,7 +1,6 @@
 /** Finds the cluster of a client, and decides whether the client has to join it. The join itself is its first call to a server. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, pauseOrThrow } from '@quorate/base'
 import { isLookup, peerIdOf, resolveJoinAddress } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { readClientFile } from '../../node/data-folder/client-file.ts'
@@ -92,7 +91,7 @@ async function askForServers(context: BootstrapContext): Promise<ClientBootstrap
       'cluster.role is "storing", and this peer has no address of a peer in cluster.trusted_peers. Start it with --bootstrap <address of a member>'
     )
   }
-  for (let reason = ''; ; await delay(ASK_INTERVAL_MS, undefined, { signal })) {
+  for (let reason = ''; ; await pauseOrThrow(ASK_INTERVAL_MS, signal)) {
     try {
       const resolved = await Promise.all(
         named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => []))

@@ -8,8 +8,7 @@
  *   A peer without `init_peerset` does not start a cluster alone while it knows of other peers: it waits for an answer.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorCode, type Logger, retry } from '@quorate/base'
+import { errorCode, type Logger, pauseOrThrow, retry } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
 import { describeQuorum } from '../consensus/quorum-report.ts'
 import type { Network } from '../network/network.ts'
@@ -111,7 +110,7 @@ async function awaitVerdicts(
   const isAlone = voters.length === 1
   const timeoutMs = isAlone || isMigrated ? Number.POSITIVE_INFINITY : init.timeoutMs
   const startedMs = performance.now()
-  for (let reportAtMs = GRACE_MS; ; await delay(LOOK_INTERVAL_MS, undefined, { signal })) {
+  for (let reportAtMs = GRACE_MS; ; await pauseOrThrow(LOOK_INTERVAL_MS, signal)) {
     const waitedMs = performance.now() - startedMs
     const agreeing = new Set([self, ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')])
     const quorum = (): string => describeQuorum(configOf(voters), agreeing)

@@ -5,8 +5,7 @@
  * `cluster/consensus/membership.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { Backoff, type Logger } from '@quorate/base'
+import { Backoff, type Logger, pauseOrThrow } from '@quorate/base'
 import type { ServiceConfig } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { readClientFile } from '../../node/data-folder/client-file.ts'
@@ -65,7 +64,7 @@ export async function rejoin(network: Network, init: RejoinInit): Promise<Rejoin
       reportedMs = now
       logger.warn({ clusterId: init.clusterId, reasons }, 'cannot rejoin the cluster yet, will keep trying')
     }
-    await delay(backoff.next(), undefined, { signal })
+    await pauseOrThrow(backoff.next(), signal)
   }
 }
 

@@ -3,8 +3,7 @@
  * servers (`--bootstrap-expect`). Nothing on this server changes while it waits, except for a promise on disk.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
+import { type Logger, pauseOrThrow } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
 import { bootstrapGroup, type Proposal, writeGroup } from '../../node/data-folder/group-file.ts'
 import { moveStrayData } from './back-up-data.ts'
@@ -52,7 +51,7 @@ export async function formOrJoin(
       if (stop.aborted || !(error instanceof StartError)) throw error
       pool.setWaitingFor(error.message)
       log.warn(`${error.message}. Trying again in ${JOIN_PAUSE_MS / 1_000} s`)
-      await delay(JOIN_PAUSE_MS, undefined, { signal: stop })
+      await pauseOrThrow(JOIN_PAUSE_MS, stop)
     }
   }
 }
@@ -79,7 +78,7 @@ async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Prom
         pool.setWaitingFor(reason)
         report({ reason, isBlocked: false })
       }
-      await delay(ASK_INTERVAL_MS, undefined, { signal })
+      await pauseOrThrow(ASK_INTERVAL_MS, signal)
       continue
     }
     const next = look()

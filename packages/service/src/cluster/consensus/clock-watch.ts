@@ -4,10 +4,8 @@
  */
 
 import { type AbortOptions, errorCode, Tasks, Wakeup } from '@quorate/base'
-import type { PeerIdString, RaftPeer } from '@quorate/client/api'
+import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
 import { type ClusterClock, jumpSince, type Reading } from '@quorate/ports'
-
-export const CLOCK_NOTE = 'clock: '
 
 /** A later answer is dropped, because it says too little about the time. */
 const ANSWER_MS = 5_000
@@ -18,7 +16,7 @@ const CLIENT_INTERVAL_MS = 5 * 60_000
 const CHECK_MS = 2_000
 const CHECK_WHILE_MISSING_MS = 250
 
-type Status = Pick<RaftPeer, 'id' | 'error' | 'notes'>
+type Status = Pick<RaftPeer, 'id' | 'error' | 'clockMs' | 'notes'>
 
 export interface ClockWatchComponents {
   readonly clock: ClusterClock
@@ -97,14 +95,14 @@ export class ClockWatch implements AsyncDisposable {
     this.#publish(true)
   }
 
-  #note({ id, error, notes }: Status, askedMs: number): void {
-    if (error !== '') return
+  #note(status: Status, askedMs: number): void {
+    if (status.error !== '') return
     const [systemMs, elapsedMs] = [Date.now(), performance.now()]
     const errorMs = (elapsedMs - askedMs) / 2
-    const shownMs = Date.parse(notes.find((note) => note.startsWith(CLOCK_NOTE))?.slice(CLOCK_NOTE.length) ?? '')
+    const shownMs = olderPeers.clockOf(status)
     // A server that does not report its clock gives no reason to doubt the system clock.
-    this.#readings.set(id, {
-      timeMs: Number.isNaN(shownMs) ? systemMs : shownMs + errorMs,
+    this.#readings.set(status.id, {
+      timeMs: shownMs === undefined ? systemMs : shownMs + errorMs,
       systemMs,
       elapsedMs,
       errorMs

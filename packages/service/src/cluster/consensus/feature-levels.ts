@@ -3,6 +3,8 @@
  * only once every member knows it. Used by `raft-consensus.ts`, and by all that opens a log.
  */
 
+import { ApiError } from '@quorate/client/api'
+
 export const FEATURE_LEVELS = {
   protectedPins: 2,
   conditionalUnpins: 3,
@@ -17,6 +19,17 @@ export const FEATURE_LEVELS = {
   supersededClaims: 10,
   foundingId: 10
 } as const
+
+/**
+ * The request needs a feature that stays off until every server knows it. The name of the class travels with the error
+ * of a call between peers, and the `reason` with an HTTP answer.
+ */
+export class FeatureOffError extends ApiError {
+  static override readonly name = 'FeatureOffError'
+  constructor(message: string, options?: ErrorOptions) {
+    super('not-ready', message, { ...options, reason: 'feature-off' })
+  }
+}
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
 export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'

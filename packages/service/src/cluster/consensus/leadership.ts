@@ -20,7 +20,6 @@ import type { OpResult } from '../../state/ops.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import { CLOCK_NOTE } from './clock-watch.ts'
 import { peersOf } from './member-names.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
@@ -259,7 +258,8 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
         lastContactMs: Number.isFinite(peer.lastContactAgoMs) ? Math.round(peer.lastContactAgoMs) : undefined
       })
     ),
-    notes: notesOf(status)
+    notes: notesOf(status),
+    clockMs: Date.now()
   }
 }
 
@@ -268,7 +268,7 @@ function notesOf({ level, supportedLevel, health, priority }: CoreStatus): strin
   const notes = [`feature level: ${level}${supportedLevel === level ? '' : `; its version knows ${supportedLevel}`}`]
   if (health !== 'good') notes.push(`health: ${health}`)
   if (priority !== 0) notes.push(`priority: ${priority}`)
-  // `clock-watch.ts` and `quorate-ctl doctor` compare the clocks.
-  notes.push(`${CLOCK_NOTE}${new Date().toISOString()}`)
+  // Releases up to 0.13.0 read the clock from this note, so its wording must stay.
+  notes.push(`clock: ${new Date().toISOString()}`)
   return notes
 }

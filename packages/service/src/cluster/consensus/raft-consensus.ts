@@ -46,7 +46,7 @@ import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
 import { classifyFailure, LeaderReplacedError, SessionEndedError } from './failures.ts'
-import { FEATURE_LEVELS, OWNERS_ARE_OFF, TRASH_IS_OFF } from './feature-levels.ts'
+import { FEATURE_LEVELS, FeatureOffError, OWNERS_ARE_OFF, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
@@ -250,7 +250,7 @@ export class RaftConsensus {
 
   /** @throws {ApiError} `not-ready` while a member does not know owners, because it would apply the log differently */
   requireOwners(): void {
-    if (!this.#knows('owners')) throw new ApiError('not-ready', OWNERS_ARE_OFF)
+    if (!this.#knows('owners')) throw new FeatureOffError(OWNERS_ARE_OFF)
   }
 
   #scope({ holder = OPERATORS, replaces, reference, bytes, sharedBytes }: Partial<ClaimScope>): ClaimScope | undefined {
@@ -336,7 +336,7 @@ export class RaftConsensus {
   #checkLevelFor(record: StoredToken): void {
     if (!isLimited(record) || this.#knows('owners')) return
     const what = record.upload === undefined ? 'tokens for an owner or for some names' : 'upload URLs'
-    throw new ApiError('not-ready', `there are no ${what} yet: upgrade all servers, and start those that are down`)
+    throw new FeatureOffError(`there are no ${what} yet: upgrade all servers, and start those that are down`)
   }
 
   /** @returns whether this call has used up the upload URL */
@@ -355,10 +355,7 @@ export class RaftConsensus {
   ): Promise<'restored' | 'present' | 'revoked' | 'no-owner'> {
     this.#checkLevelFor(record)
     if (!this.#knows('revokedTokens'))
-      throw new ApiError(
-        'not-ready',
-        'tokens cannot be restored yet: upgrade all servers, and start those that are down'
-      )
+      throw new FeatureOffError('tokens cannot be restored yet: upgrade all servers, and start those that are down')
     const { result } = await this.commit({ kind: 'token-restore', record }, options)
     if (result.ok) return 'restored'
     if (result.code === 'TOKEN_PRESENT') return 'present'

@@ -3,9 +3,8 @@
  * themselves in the DHT of the IPFS network (`rendezvous.ts`). Called by `agent/open-node.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
-import { errorMessage, type Logger, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, pauseOrThrow, Tasks } from '@quorate/base'
 import type { ServiceConfig } from '@quorate/config'
 import { BOOTSTRAP_MULTIADDRS } from '@quorate/ipfs'
 import { withPeerId } from '../network/address-book.ts'
@@ -82,7 +81,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
             .finally(() => joining.delete(peer))
         )
       }
-      await delay(FOUND_INTERVAL_MS, undefined, { signal })
+      await pauseOrThrow(FOUND_INTERVAL_MS, signal)
     }
   }
 
@@ -100,7 +99,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
         signal.throwIfAborted()
         logger.warn(`cannot search for other nodes in the DHT: ${errorMessage(error)}`)
       }
-      await delay(isSearching() ? SEARCH_INTERVAL_MS : ANNOUNCE_INTERVAL_MS, undefined, { signal })
+      await pauseOrThrow(isSearching() ? SEARCH_INTERVAL_MS : ANNOUNCE_INTERVAL_MS, signal)
     }
   }
   for (const run of [joinFound, search]) tasks.run(() => run().catch(() => undefined))

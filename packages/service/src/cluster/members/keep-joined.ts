@@ -3,8 +3,7 @@
  * `agent/open-node.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, pause, pauseOrThrow, Tasks } from '@quorate/base'
 import type { JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type ClusterSection, isLookup, lookupLabel } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
@@ -89,7 +88,7 @@ export function keepJoined(
       )
   }
   const joinAgain = async (): Promise<void> => {
-    for (let attempts = 0; ; await delay(retryIntervalMs, undefined, { signal })) {
+    for (let attempts = 0; ; await pauseOrThrow(retryIntervalMs, signal)) {
       // Without a cluster, the group of this node may be one part of several that have not met yet.
       if (addresses.length === 0 || (attempts === 0 && !pool.isAlone() && pool.clusterId() !== undefined)) continue
       const outcome = await joinEntries(pool, addresses, signal)

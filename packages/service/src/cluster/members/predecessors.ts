@@ -7,7 +7,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer, Member, Members } from '@quorate/ports'
 import * as z from 'zod'
@@ -48,7 +48,7 @@ export function createPredecessorsInformer(components: PredecessorsComponents, t
   let isReported = false
 
   async function namesakes(signal: AbortSignal | undefined): Promise<readonly Member[]> {
-    for (; ; await delay(JOIN_INTERVAL_MS, undefined, { signal, ref: false })) {
+    for (; ; await pauseOrThrow(JOIN_INTERVAL_MS, signal, { ref: false })) {
       const all = members.list()
       const self = all.find((member) => member.id === id)
       // A peer that has its own record also has the records of all who joined before it.

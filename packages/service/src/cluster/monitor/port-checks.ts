@@ -3,7 +3,7 @@
  * and the servers of the wide-area pool have announced, so no caller can make this node dial anything else. Used by `checks.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import type { GroupMember, MultiaddrString, PeerIdString, PortCheck } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Member, Members } from '@quorate/ports'
@@ -137,7 +137,7 @@ export class PortChecks {
       if (missing.length === 0 || waitedMs >= CONNECT_MS) break
       // The node may be in a long pause between two attempts.
       if (waitedMs === 0) void swarm.connectNow()
-      await delay(CONNECT_POLL_MS, undefined, { signal })
+      await pauseOrThrow(CONNECT_POLL_MS, signal)
     }
     return checks.map((check) => (missing.includes(check) ? { ...check, state: 'unconnected' } : check))
   }

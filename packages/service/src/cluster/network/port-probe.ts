@@ -5,8 +5,7 @@
 
 import { connect, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { setTimeout as delay } from 'node:timers/promises'
-import { isLinkLocalIp, isLoopbackIp } from '@quorate/base'
+import { isLinkLocalIp, isLoopbackIp, pause } from '@quorate/base'
 import type { MultiaddrString } from '@quorate/client/api'
 
 /** TCP repeats a lost request after one second and after three. */
@@ -87,7 +86,7 @@ export class PortProbe {
     let attempt = this.#attempts.get(key)
     if (attempt === undefined) {
       attempt = dial(endpoint)
-      void Promise.all([attempt, delay(REUSE_MS, undefined, { ref: false })]).then(() => this.#attempts.delete(key))
+      void Promise.all([attempt, pause(REUSE_MS, undefined, { ref: false })]).then(() => this.#attempts.delete(key))
       this.#attempts.set(key, attempt)
     }
     return attempt

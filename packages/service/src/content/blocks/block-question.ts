@@ -1,6 +1,6 @@
 /** A request for blocks to one member, which can be awaited together with those to others. Used by `cluster-blocks.ts`. */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import type { Member } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
@@ -55,7 +55,7 @@ export class Question {
 
   async #next(waitMs: number): Promise<Step> {
     try {
-      if (waitMs > 0) await delay(waitMs, undefined, { signal: this.#controller.signal })
+      if (waitMs > 0) await pauseOrThrow(waitMs, this.#controller.signal)
       const beganMs = performance.now()
       const { done, value } = await this.#answers.next()
       if (done) return { question: this, kind: 'end' }

@@ -8,6 +8,7 @@ import {
   type AddOptions,
   type CidString,
   NotEnoughAllocationsError,
+  olderPeers,
   type PeerIdString,
   type Pin,
   type PinOptions,
@@ -279,12 +280,8 @@ const unreachable = (error: unknown): Answer => ({
   blockCount: 0
 })
 
-/** Earlier releases tell their progress only in words (`pins/tracker/next-step.ts`). Undefined if it is unknown. */
-function blocksOf({ blockCount, next }: Answer): number | undefined {
-  if (blockCount !== undefined) return blockCount
-  const words = /^(?:looks for a peer|fetches the content: (\d+) blocks)/.exec(next)
-  return words === null ? undefined : Number(words[1] ?? 0)
-}
+/** How many blocks the peer has fetched. Undefined if that is unknown. */
+const blocksOf = ({ blockCount, next }: Answer): number | undefined => blockCount ?? olderPeers.fetchedBlocksOf(next)
 
 function causeOf({ status, error }: Answer, idleMs: number): string {
   if (status === 'cluster_error') return `its status is unknown: ${error}`

@@ -1,6 +1,6 @@
 /** Finds out which peers have copies of many pins, and waits for these copies. One call asks a peer about a thousand pins. */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Members, PinTracker } from '@quorate/ports'
@@ -115,7 +115,7 @@ export class ManyCopies {
       if (confirmed === left.length) return
       if (confirmed !== undefined && confirmed > 0) [progressAtMs, failures] = [performance.now(), 0]
       if (confirmed !== undefined && performance.now() - progressAtMs < IDLE_MS) {
-        await delay(pauseMs, undefined, { signal })
+        await pauseOrThrow(pauseMs, signal)
         pauseMs = Math.min(PAUSE_GROWTH * pauseMs, LONGEST_PAUSE_MS)
         continue
       }

@@ -7,8 +7,7 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
-import { Backoff, errorMessage } from '@quorate/base'
+import { Backoff, errorMessage, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { PinSource, SourcePin } from './pin-source.ts'
 import { Spool } from './spool.ts'
@@ -180,7 +179,7 @@ class CopyRun implements Disposable {
         })
         this.#progress = () => `waiting for the content of ${rest.length} pins`
         if (rest.length > 0)
-          await delay(Math.max(0, Math.min(backoff.next(), progressAtMs + this.#init.waitMs - performance.now())))
+          await pause(Math.max(0, Math.min(backoff.next(), progressAtMs + this.#init.waitMs - performance.now())))
       }
     } finally {
       this.#progress = undefined

@@ -1,7 +1,6 @@
 /** The requests to a pinning service and to a gateway. They wait and try again while the other side is busy, and keep the token at its host. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, backoffMs, errorMessage, readUpTo } from '@quorate/base'
+import { type AbortOptions, backoffMs, errorMessage, pauseOrThrow, readUpTo } from '@quorate/base'
 import { SourceError } from './pin-source.ts'
 
 const MAX_REDIRECTS = 5
@@ -45,7 +44,7 @@ export async function get(url: URL, init: GetInit): Promise<Response> {
     const seconds = Math.ceil(pauseMs / 1000)
     if (pauseMs > LONGEST_RETRY_AFTER_MS) throw new SourceError(`${failure.message}. It asks to wait for ${seconds} s`)
     say(`${failure.message}. Trying again in ${seconds} s`)
-    await delay(pauseMs, undefined, signal && { signal })
+    await pauseOrThrow(pauseMs, signal)
   }
 }
 

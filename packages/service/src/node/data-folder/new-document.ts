@@ -1,6 +1,7 @@
 /** The `service.json` of a new folder, and what its owner must know about it. Called by `init.ts` and for the folder of an agent. */
 
 import { spaceOf } from '@quorate/base/disk'
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   defaultDocument,
   type Environment,
@@ -38,7 +39,8 @@ export async function newDocument(folder: string, env: Environment, chosen?: Ipf
   const document = defaultDocument(ipfs)
   const embedded = objectAt(document, sections.embedded.path)
   const space = spaceOf(folder)
-  if (embedded !== undefined && space !== undefined) embedded.storage_max = sizeText(CONTENT_SHARE * space.totalBytes)
+  if (embedded !== undefined && space !== undefined)
+    embedded.storage_max = formatBytes(CONTENT_SHARE * space.totalBytes, 'config')
   if (embedded !== undefined) embedded.listen_ipv6 = true
   if (embedded !== undefined) embedded.announce = 'entities'
   return document
@@ -57,8 +59,8 @@ export function describeIpfsNode({ folder, ipfsConnector: node }: ServiceConfig)
   const disk =
     space === undefined
       ? 'The file system does not report its size'
-      : `The disk has ${sizeText(space.totalBytes)}, of which ${sizeText(space.freeBytes)} are free`
-  const storage = `storage_max is ${sizeText(node.storageMaxBytes)}: this peer stores at most that much content. ${disk}.`
+      : `The disk has ${formatBytes(space.totalBytes, 'config')}, of which ${formatBytes(space.freeBytes, 'config')} are free`
+  const storage = `storage_max is ${formatBytes(node.storageMaxBytes, 'config')}: this peer stores at most that much content. ${disk}.`
   if (node.network === 'private') return [storage]
   const announces = node.announce === 'none' ? '' : 'announces what it pins to the IPFS network, and '
   return [
@@ -66,11 +68,4 @@ export function describeIpfsNode({ folder, ipfsConnector: node }: ServiceConfig)
     `the IPFS node is public: it ${announces}gives content to anyone who knows its CID. To keep content in the cluster, ` +
       'set "network": "private" in ipfs_connector.embedded, or CLUSTER_EMBEDDED_NETWORK=private, on every peer.'
   ]
-}
-
-/** A size with three significant digits, as `parseSize` reads it. */
-export function sizeText(bytes: number): string {
-  const rounded = Number(bytes.toPrecision(3))
-  const power = Math.max(0, Math.min(4, Math.floor(Math.log10(rounded) / 3)))
-  return `${Number((rounded / 1000 ** power).toPrecision(3))}${['B', 'KB', 'MB', 'GB', 'TB'][power]}`
 }

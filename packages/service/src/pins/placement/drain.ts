@@ -4,8 +4,7 @@
  * Called by `api/operations/peers.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, Wakeup } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
 import { holdersIn } from '../holders.ts'
@@ -66,7 +65,7 @@ export async function* watchDrain(
       )
     yield withRemoved(last, removed)
     if (ended) return
-    await delay(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), undefined, options)
+    await pauseOrThrow(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), options.signal)
   }
 }
 
@@ -122,7 +121,7 @@ async function* finish(
     if (moved.size === 0 || stuckPins > 0) return
     // The peer removes the copies that have waited for a check at its next attempt.
     for (let untilMs = performance.now() + STUCK_AFTER_MS; leftCopies > 0 && performance.now() < untilMs; ) {
-      await delay(INTERVAL_MS, undefined, call)
+      await pauseOrThrow(INTERVAL_MS, call.signal)
       const count = await keptCopies(call)
       if (count < leftCopies) untilMs = performance.now() + STUCK_AFTER_MS
       leftCopies = count

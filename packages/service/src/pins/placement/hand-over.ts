@@ -6,8 +6,7 @@
  * - Removed pins whose content is kept: a peer that stays takes the content over, and keeps it until the same time.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, each, type Logger } from '@quorate/base'
+import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/base'
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
@@ -125,7 +124,7 @@ export class HandOver {
     const { members, logger } = this.#parts
     const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
     const isStoring = members.list().some(({ id, storing }) => id === this.#peer && storing !== undefined)
-    for (let failures = 0; ; await delay(PAUSE_MS, undefined, options)) {
+    for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const holders = this.#staying().filter((id) => concerns(pin, id))
       // The word of one storing member replaces that of another.
       if (isStoring && holders.length === 0) return true

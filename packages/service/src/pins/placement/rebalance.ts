@@ -8,8 +8,7 @@
  * storage is measured, and again after their copies are gone.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '@quorate/ports'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
@@ -115,7 +114,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
         fewestAtMs = performance.now()
         yield progress('confirming', kept)
       } else if (performance.now() - fewestAtMs >= STUCK_AFTER_MS) return
-      await delay(INTERVAL_MS, undefined, options)
+      await pauseOrThrow(INTERVAL_MS, options.signal)
     }
   }
   async function* withoutGarbage(peers: readonly PeerIdString[]): AsyncGenerator<RebalanceProgress> {

@@ -8,8 +8,7 @@
  * The previous peer keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
 import { isEverywhere } from '../requests/pin-request.ts'
@@ -232,7 +231,7 @@ export class Repair extends LoopWorker {
       group.push(reallocate(pin.cid, pin.allocations, to, { signal }))
       if (group.length < GROUP_PINS) continue
       await finishGroup()
-      await delay(GROUP_PAUSE_MS, undefined, { signal, ref: false })
+      await pauseOrThrow(GROUP_PAUSE_MS, signal, { ref: false })
       if (!isLeader()) return { moved, incomplete }
     }
     await finishGroup()

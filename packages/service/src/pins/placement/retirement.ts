@@ -6,8 +6,7 @@
  * - All content has a checked copy on the members that stay (`all-copies.ts`).
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
 import { namesakesOf } from '../../cluster/members/predecessors.ts'
@@ -167,7 +166,7 @@ export class Retirement extends LoopWorker {
           isLogged ||= !open.isPending
         }
         const longestMs = open.isPending ? PENDING_PAUSE_MS : LONGEST_PAUSE_MS
-        await delay(Math.min(FIRST_PAUSE_MS * 2 ** attempt, longestMs), undefined, { signal, ref: false })
+        await pauseOrThrow(Math.min(FIRST_PAUSE_MS * 2 ** attempt, longestMs), signal, { ref: false })
       }
     }
     this.activity.begin('pins checked')

@@ -3,8 +3,7 @@
  * asks a silent peer only once. Created by `cluster-status.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
@@ -58,7 +57,7 @@ export class CopySurvey {
     const { allocations, cid, timestampMs } = pin
     const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))
     const see = `"status ${cid}" shows its copies`
-    for (; ; await delay(PAUSE_MS, undefined, { signal: this.#call.signal })) {
+    for (; ; await pauseOrThrow(PAUSE_MS, this.#call.signal)) {
       let [unknown, failure, isPending] = ['', '', false]
       for (const peer of holders) {
         const { status, error } = await this.#copyAt(peer, cid)

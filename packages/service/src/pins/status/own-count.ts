@@ -1,7 +1,6 @@
 /** The number of copies on this peer in each state. A copy counts as `pinned` only while the IPFS node answers. Used by `cluster-status.ts`. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { StatusCounts } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
@@ -34,7 +33,7 @@ export async function ownCount(
     () => false
   )
   while (answers && tracker.count().cluster_error !== undefined && !settling.aborted)
-    await delay(PAUSE_MS, undefined, { signal: call.signal })
+    await pauseOrThrow(PAUSE_MS, call.signal)
   const brokenCount = (await broken) ?? 0
   const counts = tracker.count()
   const { pinned = 0 } = counts

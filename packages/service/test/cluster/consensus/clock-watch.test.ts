@@ -77,6 +77,14 @@ describe('the watch of the clocks', () => {
     assert.deepEqual(timesOf(clock), [0, 0, 3])
   })
 
+  it('reads the clock of a current server from its field', async () => {
+    const clock = new ClusterClock()
+    const one = async (id: string) => ({ id, error: '', notes: [], clockMs: Date.now() + 3 * HOUR_MS })
+    await using _watch = new ClockWatch({ ...parts, servers: () => ['a', 'b'], clock, id: 'a', ask: { one } })
+    await clock.whenKnown(undefined)
+    assert.equal(timesOf(clock).at(-1), 3)
+  })
+
   it('uses the own clock of the only voter, if no other server answers', { timeout: 5_000 }, async () => {
     const clock = new ClusterClock()
     const one = async (id: string) => status(id, undefined)

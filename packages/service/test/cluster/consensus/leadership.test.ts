@@ -187,8 +187,15 @@ describe('the consensus status', () => {
       return { ...((await other.rpc.receive('a', method, null)) as object), id: 'somebody', role: 'follower' }
     }
     const [a, ...rest] = await collect(leadership.status())
+    assert.ok(Math.abs(a!.clockMs! - Date.now()) < 60_000)
     assert.deepEqual(
-      { ...a, voters: 0, baseIndex: 0, notes: a?.notes.map((note) => note.replace(/^clock: 20.*Z$/, 'clock')) },
+      {
+        ...a,
+        voters: 0,
+        baseIndex: 0,
+        clockMs: 0,
+        notes: a?.notes.map((note) => note.replace(/^clock: 20.*Z$/, 'clock'))
+      },
       {
         id: 'a',
         peername: 'a-name',
@@ -210,6 +217,7 @@ describe('the consensus status', () => {
           { id: 'd', state: 'replicate', matchIndex: 7, nextIndex: 10, inflightMessages: 1, lastContactMs: undefined }
         ],
         notes: ['feature level: 1; its version knows 2', 'clock'],
+        clockMs: 0,
         commits: { count: 3, totalMs: 12 }
       }
     )

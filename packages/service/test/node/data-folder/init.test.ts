@@ -3,13 +3,13 @@ import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { spaceOf } from '@quorate/base/disk'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { ConfigError } from '../../../../config/src/errors.ts'
 import { loadConfig } from '../../../../config/src/load.ts'
 import { temporaryFolder } from '../../../../config/test/temporary-folder.ts'
 import { lockFolder } from '../../../src/node/data-folder/folder-lock.ts'
 import { loadIdentity } from '../../../src/node/data-folder/identity.ts'
 import { type InitOptions, initFolder } from '../../../src/node/data-folder/init.ts'
-import { sizeText } from '../../../src/node/data-folder/new-document.ts'
 
 const ids = ['12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust', 'QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC']
 const peers = ids.map((id) => `/dns4/peer.example.org/tcp/9096/p2p/${id}`)
@@ -84,9 +84,8 @@ describe('init', () => {
     assert.ok(ipfsConnector.kind === 'embedded')
     assert.ok(Math.abs(ipfsConnector.storageMaxBytes / spaceOf(folder)!.totalBytes - 0.8) < 0.005)
     assert.equal(ipfsConnector.announce, 'entities')
-    assert.ok(said[3]?.startsWith(`storage_max is ${sizeText(ipfsConnector.storageMaxBytes)}: `))
+    assert.ok(said[3]?.startsWith(`storage_max is ${formatBytes(ipfsConnector.storageMaxBytes, 'config')}: `))
     assert.match(said[4] ?? '', /is public: it announces what it pins.*CLUSTER_EMBEDDED_NETWORK=private/)
-    assert.deepEqual([0, 999, 999_999, 1_234e6, 8e15].map(sizeText), ['0B', '999B', '1MB', '1.23GB', '8000TB'])
 
     const other = await newRun(context)
     await other.init({ env: { CLUSTER_EMBEDDED_STORAGEMAX: '3GB', CLUSTER_EMBEDDED_NETWORK: 'private' } })

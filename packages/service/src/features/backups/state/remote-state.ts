@@ -1,10 +1,10 @@
 /** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
 
-import { errorCode, errorMessage } from '@quorate/base'
+import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
 import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
-import { OWNERS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
+import { FeatureOffError, OWNERS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
 import {
   type RpcRequest,
   type RpcResponse,
@@ -69,7 +69,7 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
     async *owners(signal) {
       // Servers that do not know the call have no owners, and `pinset` fails if they refuse this client.
       const rows = link.collect('read the owners', backup.owners, null, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF })
-      yield* await rows.catch((error: unknown) => (errorMessage(error) === OWNERS_ARE_OFF ? [] : Promise.reject(error)))
+      yield* await rows.catch((error: unknown) => (error instanceof FeatureOffError ? [] : Promise.reject(error)))
     },
     restoreOwners: (json, signal) =>
       link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF }),

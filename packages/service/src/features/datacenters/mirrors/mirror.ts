@@ -4,8 +4,16 @@
  * datacenter (`mirrors.ts`).
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry, Wakeup } from '@quorate/base'
+import {
+  type AbortOptions,
+  errorCode,
+  errorMessage,
+  type Logger,
+  pause,
+  pauseOrThrow,
+  retry,
+  Wakeup
+} from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorDecision, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
@@ -275,7 +283,7 @@ export class Mirror {
         else this.#successors.noteRemoved(cid, event.successor)
         this.#put(cid, event.type === 'pin' ? event.pin : undefined)
         this.#waitingIndex = index ?? this.#waitingIndex
-        while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await delay(10, undefined, { signal })
+        while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await pauseOrThrow(10, signal)
       }
     } catch (error) {
       if (!signal.aborted) throw error

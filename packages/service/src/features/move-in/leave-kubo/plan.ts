@@ -4,6 +4,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { exists, spaceOf } from '@quorate/base/disk'
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type EmbeddedSection,
   type Environment,
@@ -25,7 +26,7 @@ import { openStoredPinset } from '../../../cluster/bootstrap/recover.ts'
 import { loadIdentity } from '../../../node/data-folder/identity.ts'
 import { roleIn } from '../../../node/data-folder/last-start.ts'
 import { readMigration } from '../../../node/data-folder/migration-file.ts'
-import { newDocument, sizeText } from '../../../node/data-folder/new-document.ts'
+import { newDocument } from '../../../node/data-folder/new-document.ts'
 import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
 import { type HeldContent, readHeldContent } from './held-content.ts'
@@ -190,7 +191,7 @@ export function describePlan({ held, own, node, denylists, next, section, roomBy
   return [
     `Peer ${init.config.cluster.peername} replaces the Kubo at ${init.address} by the embedded IPFS node.`,
     `  Pins:    ${held.size} are copied and verified (${direct} direct, ${inTrash} in the trash)`,
-    `  Space:   at most ${sizeText(node.repoBytes)}, the size of Kubo's repository. There is room for ${sizeText(roomBytes)}`,
+    `  Space:   at most ${formatBytes(node.repoBytes, 'config')}, the size of Kubo's repository. There is room for ${formatBytes(roomBytes, 'config')}`,
     `  Network: ${network}`,
     `  Listens: ${section.listenMultiaddress.join(', ')}`,
     `  Gateway: ${next.api.gateway?.httpListenMultiaddress.join(', ') || 'none'}`,

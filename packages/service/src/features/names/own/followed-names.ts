@@ -1,6 +1,6 @@
 /** Brings the signed records of the cluster's names to a client, in the stream of `follow-stream.ts`. The keys and labels stay on the server. */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { StoredName, StoredNames, StoredPublication } from '../../../state/stored-name.ts'
 import type { FollowedNames } from '../calls.ts'
@@ -57,6 +57,6 @@ export class NameReceiver {
     const isHere = (): boolean =>
       revision === undefined ? !this.#names.has(id) : (this.#names.get(id)?.revision ?? -1) >= revision
     for (const endMs = performance.now() + ARRIVAL_MS; !isHere() && performance.now() < endMs; )
-      await delay(ARRIVAL_PAUSE_MS)
+      await pause(ARRIVAL_PAUSE_MS)
   }
 }

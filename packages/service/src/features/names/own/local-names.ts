@@ -3,9 +3,8 @@
  * as it was read. A record that loses is dropped, so no two values with one sequence number get out. `republisher.ts` announces what is committed.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import { ApiError, type ErrorCode, type PeerIdString } from '@quorate/client/api'
 import {
   type Announcement,
@@ -21,6 +20,7 @@ import {
   type SavedName,
   signMessage
 } from '@quorate/ports'
+import { FeatureOffError } from '../../../cluster/consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import type { OpErrorCode } from '../../../state/ops.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
@@ -212,8 +212,8 @@ export class LocalNames implements OwnNames {
     await this.#parts.catchUp({ ...(signal && { signal }) })
     for (let waitedMs = 0; !this.#parts.isSupported(); waitedMs += LEVEL_PAUSE_MS) {
       if (waitedMs >= LEVEL_WAIT_MS)
-        throw new ApiError('not-ready', 'names cannot be used yet: upgrade all servers, and start those that are down')
-      await delay(LEVEL_PAUSE_MS, undefined, { signal })
+        throw new FeatureOffError('names cannot be used yet: upgrade all servers, and start those that are down')
+      await pauseOrThrow(LEVEL_PAUSE_MS, signal)
     }
   }
 

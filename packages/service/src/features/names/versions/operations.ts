@@ -1,7 +1,6 @@
 /** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, Backoff } from '@quorate/base'
+import { type AbortOptions, Backoff, pauseOrThrow } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import {
   ApiError,
@@ -159,6 +158,6 @@ async function awaitCopies(counters: CopyCounters, name: string, cid: CidString,
     if (verdict.type === 'waiting') hopefulAtMs = performance.now()
     else if (performance.now() > hopefulAtMs + FAILURE_MS)
       throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
-    await delay(backoff.next(), undefined, { signal: call.signal })
+    await pauseOrThrow(backoff.next(), call.signal)
   }
 }

@@ -1,7 +1,6 @@
 /** Changes a series by compare-and-set, on a server. Used by `local-versions.ts` and `names/follow/`. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -110,7 +109,7 @@ export class SeriesWriter {
       if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
         throw new Error(`cannot change ${write.series.id}: ${result.message}`)
       if (attempt === MAX_ATTEMPTS) throw new ApiError('name-changed', `${result.message}. Try again`)
-      await delay(Math.random() * LONGEST_PAUSE_MS, undefined, { signal: call.signal })
+      await pauseOrThrow(Math.random() * LONGEST_PAUSE_MS, call.signal)
     }
   }
 

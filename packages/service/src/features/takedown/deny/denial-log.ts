@@ -2,7 +2,7 @@
 
 import { ApiError } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { DENIALS_ARE_OFF, FEATURE_LEVELS } from '../../../cluster/consensus/feature-levels.ts'
+import { DENIALS_ARE_OFF, FEATURE_LEVELS, FeatureOffError } from '../../../cluster/consensus/feature-levels.ts'
 import type { RaftConsensus, WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
 import type { EraseOperation } from '../../../state/erase-ops.ts'
 import type { OpResult } from '../../../state/ops.ts'
@@ -15,7 +15,7 @@ export interface DenialLog {
 
 /** @throws {ApiError} `not-ready` while a member does not know denials, because it would apply the log differently */
 export function requireDenials(raft: DenialLog['raft']): void {
-  if (raft.status().level < FEATURE_LEVELS.denials) throw new ApiError('not-ready', DENIALS_ARE_OFF)
+  if (raft.status().level < FEATURE_LEVELS.denials) throw new FeatureOffError(DENIALS_ARE_OFF)
 }
 
 /** Resolves once this peer has applied the command. @throws {ApiError} */

@@ -49,6 +49,9 @@ const MAX_REFUSALS = 64
 const ALLOWED = 'it was allowed again meanwhile'
 const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc", and may leave traces of them'
 
+/** The IPFS node has no way to wipe blocks, so another attempt would not help. */
+class CannotWipeError extends Error {}
+
 export type Progress = RpcResponse<typeof rpcMethods.erasures.progress>
 
 export interface ErasingComponents {
@@ -231,9 +234,11 @@ export class Erasing extends LoopWorker {
     const why = errorMessage(error).slice(0, MAX_WHY_LENGTH)
     const before = this.#failures.get(hash)
     const count = before?.count ?? 0
-    const retryAtMs = performance.now() + (why === KUBO ? Infinity : backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, count))
+    const retryAtMs =
+      performance.now() +
+      (error instanceof CannotWipeError ? Infinity : backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, count))
     this.#failures.set(hash, { index: erasedIndex, why, count: count + 1, retryAtMs })
-    if (why === KUBO) return
+    if (error instanceof CannotWipeError) return
     this.activity.noteError(`cannot erase ${cid}: ${why}`)
     if (before?.why !== why) this.#parts.logger.warn({ cid, reason: why }, 'cannot erase content, will try again')
   }
@@ -281,7 +286,7 @@ export class Erasing extends LoopWorker {
   /** @returns a pin that needs each of some kept blocks, by `hashOfCid` */
   async #wipe(lists: readonly BlockList[], signal: AbortSignal): Promise<ReadonlyMap<string, CidString | undefined>> {
     const { embedded } = this.#parts.connector
-    if (embedded?.wipe === undefined) throw new Error(KUBO)
+    if (embedded?.wipe === undefined) throw new CannotWipeError(KUBO)
     async function* blocks(): AsyncGenerator<readonly Uint8Array[]> {
       for (const list of lists) yield* list.multihashes()
     }
