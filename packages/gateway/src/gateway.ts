@@ -17,7 +17,7 @@ import {
   refuseName
 } from '@quorate/http'
 import { ByteCache, blockKey, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
-import type { AccessTokens, BackupApi, Names } from '@quorate/ports'
+import type { AccessTokens, ClusterPeer, Names } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { answerSignal } from './answer-signal.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
@@ -39,7 +39,7 @@ const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
 
 export interface GatewayComponents extends RoutingComponents {
-  readonly peer: { readonly backup: Pick<BackupApi, 'blocks'> }
+  readonly peer: Pick<ClusterPeer, 'blocks'>
   readonly names: Names
   readonly tokens?: AccessTokens
   readonly logger: Logger
@@ -98,7 +98,7 @@ function register(
   let waitingCount = 0
   const hosts = new Hosts(section)
   const locator = new Locator(parts.names, stopping, parts.denyList)
-  const near = new NearBlocks((cids, signal) => parts.peer.backup.blocks(cids, signal), stopping)
+  const near = new NearBlocks(parts.peer.blocks, stopping)
   const cors = publicHeaders(section)
   registerRouting(app, context, parts, near, section)
 

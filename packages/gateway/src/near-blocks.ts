@@ -7,10 +7,10 @@ import { pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { markShared, matchesCid } from '@quorate/ipfs/dag'
-import type { BackupApi } from '@quorate/ports'
+import type { BlockReader } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
-/** A backup shares the 16 reads that a peer allows at a time. */
+/** The three listeners that serve content share the 12 reads that a peer allows for downloads. */
 const MAX_ROUNDS = 4
 const CIDS_PER_ROUND = 32
 const MAX_WAITING = 1024
@@ -32,14 +32,14 @@ const timedOut = (cid: CID): ApiError =>
   )
 
 export class NearBlocks {
-  readonly #read: BackupApi['blocks']
+  readonly #blocks: BlockReader
   readonly #stopping: AbortSignal
   /** By CID, the oldest first. */
   readonly #waiting = new Map<string, Wish>()
   #roundCount = 0
 
-  constructor(read: BackupApi['blocks'], stopping: AbortSignal) {
-    this.#read = read
+  constructor(blocks: BlockReader, stopping: AbortSignal) {
+    this.#blocks = blocks
     this.#stopping = stopping
   }
 
@@ -81,7 +81,7 @@ export class NearBlocks {
     try {
       this.#stopping.throwIfAborted()
       const cids = [...wishes.values()].map(({ cid }) => cid)
-      for await (const { cid, bytes } of this.#read(cids, timeout.signal)) {
+      for await (const { cid, bytes } of this.#blocks.read('download', cids, timeout.signal)) {
         if (bytes === undefined || !matchesCid(cid, bytes)) continue
         const key = cid.toString()
         const wish = wishes.get(key)

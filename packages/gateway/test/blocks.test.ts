@@ -5,6 +5,7 @@ import { after, describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { encode } from '@ipld/dag-cbor'
 import { blockKey, DAG_CBOR, DAG_JSON, RAW } from '@quorate/ipfs/dag'
+import type { BlockReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { NearBlocks } from '../src/near-blocks.ts'
@@ -102,10 +103,11 @@ describe('blocks in the gateway', () => {
   it('asks the members in few rounds for a flood of unknown CIDs, and refuses the rest', async () => {
     let rounds = 0
     const { signal } = new AbortController()
-    const near = new NearBlocks(async function* (asked) {
+    const read: BlockReader['read'] = async function* (_purpose, asked) {
       rounds++
       for (const cid of asked) yield { cid, bytes: undefined }
-    }, signal)
+    }
+    const near = new NearBlocks({ read }, signal)
     const unknown = await Promise.all(Array.from({ length: 1100 }, (_, at) => cidOf(RAW, Buffer.from(String(at)))))
     const results = await Promise.allSettled(unknown.map((cid) => near.get(cid, signal)))
     assert.equal(rounds, 4 + 1024 / 32)

@@ -24,7 +24,7 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
   })
   const pins = { get: async () => undefined, refresh: async () => false }
   const gateway = createGateway(
-    { pins, connector, peer: { backup: { async *blocks() {} } }, names: {} as never, logger: silent },
+    { pins, connector, peer: { blocks: { async *read() {} } }, names: {} as never, logger: silent },
     { ...section, subdomainHosts: [] }
   )
   t.after(async () => {

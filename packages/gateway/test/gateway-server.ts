@@ -65,8 +65,8 @@ export async function serveFiles(
         }
       },
       peer: {
-        backup: {
-          async *blocks(asked, signal) {
+        blocks: {
+          async *read(_purpose, asked, signal) {
             rounds.push(asked.length)
             if (asked.some((cid) => unanswered.has(blockKey(cid)))) await once(signal, 'abort')
             signal.throwIfAborted()

@@ -74,7 +74,7 @@ export async function* walkHeld(
       }
       let work = 64 * BLOCKS_AT_ONCE
       // Nothing is yielded in this loop, because a peer serves only a few such requests at a time.
-      for await (const { cid, bytes } of asked.size === 0 ? [] : peer.backup.blocks([...asked.keys()], signal)) {
+      for await (const { cid, bytes } of asked.size === 0 ? [] : peer.blocks.read('walk', [...asked.keys()], signal)) {
         const root = asked.get(cid)
         found.push({ cid, root, size: bytes?.length })
         const links = bytes === undefined || guard?.denies(cid) ? [] : packedLinksOf(cid, bytes)

@@ -6,15 +6,7 @@ import { NearBlocks } from '@quorate/gateway'
 import { peerFor, type Sender } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid, resolvePath } from '@quorate/ipfs/dag'
-import {
-  type BackupApi,
-  type ClusterPeer,
-  forwardTo,
-  type Names,
-  type OwnerClaims,
-  type OwnNames,
-  type PinsApi
-} from '@quorate/ports'
+import { type ClusterPeer, forwardTo, type Names, type OwnerClaims, type OwnNames, type PinsApi } from '@quorate/ports'
 import type { CommandParts } from './commands.ts'
 import { absentBlock } from './reading.ts'
 
@@ -32,9 +24,7 @@ export const isLimited = (sender: Sender | undefined): sender is Sender =>
 
 export function limitedParts<All extends Parts>(parts: All, stopping: AbortSignal): (sender: Sender) => All {
   const { peer } = parts
-  // Whoever knows a CID can read it.
-  const blocks: BackupApi['blocks'] = (cids, signal) => peer.backup.blocks(cids, signal)
-  const connector = fromMembers(parts, new NearBlocks(blocks, stopping), stopping)
+  const connector = fromMembers(parts, new NearBlocks(peer.blocks, stopping), stopping)
   return (sender) => {
     const { owner } = sender
     if (owner === undefined) return parts.hasKubo ? { ...parts, connector, hasKubo: false } : parts
@@ -46,7 +36,8 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
       ownNames: parts.ownNames && view.names,
       peer: forwardTo<ClusterPeer>(() => view, {
         pins: asInKubo(view.pins, peer.ownerClaims, owner),
-        backup: forwardTo<BackupApi>(() => view.backup, { blocks })
+        // Whoever knows a CID can read it.
+        blocks: peer.blocks
       }),
       owned: (cid: CidString, signal: AbortSignal) => peer.ownerClaims.get(owner, cid, { signal })
     }

@@ -191,7 +191,7 @@ async function* rootsAbove(
   const keyOf = (cid: CID): string => cid.toV1().toString()
   const open = Map.groupBy(cids, (cid) => keyOf(parseCid(cid)))
   // Most programs ask this of new content. If no member has the block, the pins need not be searched.
-  for await (const { cid, bytes } of peer.backup.blocks(cids.map(parseCid), search.signal))
+  for await (const { cid, bytes } of peer.blocks.read('walk', cids.map(parseCid), search.signal))
     if (bytes === undefined) open.delete(keyOf(cid))
   if (open.size === 0) return
   for await (const { cid, root } of walkHeld(peer, recursiveRoots(peer, search), search)) {

@@ -7,7 +7,6 @@ import { encode, type PBLink } from '@ipld/dag-pb'
 import { type Pin, PinNotFoundError } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { DAG_PB, RAW, statOf } from '@quorate/ipfs/dag'
-import type { ClusterPeer } from '@quorate/ports'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -61,11 +60,11 @@ const peer = fakePeer({
   async *allocations() {
     yield* pins.values()
   },
-  backup: {
-    async *blocks(cids) {
+  blocks: {
+    async *read(_purpose, cids) {
       for (const cid of cids) yield { cid, bytes: blocks.get(String(cid)) }
     }
-  } as Pick<ClusterPeer['backup'], 'blocks'> as ClusterPeer['backup']
+  }
 })
 const connector = {
   resolve: async () => String(root),

@@ -51,21 +51,10 @@ export interface SavedServices {
   restore(saved: ReturnType<SavedServices['save']>): Promise<readonly string[]>
 }
 
-/** Reads and restores the whole cluster (`api/backup/`). The first three methods are those of `BackupSource` in `@quorate/backup`. */
+/** Reads and restores the whole cluster (`features/backups/operations.ts`). A backup reads the blocks through `BlockReader`. */
 export interface BackupApi extends Pick<BackupState, 'series' | 'restoreSeries' | 'owners' | 'restoreOwners'> {
   /** `lines` are those of `state export`, without line feeds. */
   pinset(signal: AbortSignal): Promise<PinsetHead & AsyncDisposable & { lines(): AsyncIterable<readonly string[]> }>
-  /**
-   * Answers each CID once, in any order. Asks only members, and stores nothing.
-   *
-   * @param isPatient - whether it waits for members that are down. @default true
-   * @throws {ApiError} `too-many-streams`
-   */
-  blocks(
-    cids: readonly CID[],
-    signal: AbortSignal,
-    isPatient?: boolean
-  ): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: BackupExtra, signal: AbortSignal): Promise<unknown>
   /** For each CID, whether it is pinned and a peer has all of its content. @param owners - who must have pinned each, in place of the operators */
   stored(

@@ -3,6 +3,7 @@
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
 import type { ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
 import type { BackupApi } from './backups.ts'
+import type { BlockReader } from './block-reader.ts'
 import type { ContentApi } from './content.ts'
 import type { PeersApi } from './members.ts'
 import type { ClusterHealth } from './monitor.ts'
@@ -32,6 +33,7 @@ export interface ClusterPeer {
   readonly follows: Follows
   readonly peers: PeersApi
   readonly content: ContentApi
+  readonly blocks: BlockReader
   readonly backup: BackupApi
   readonly health: ClusterHealth
   readonly owners: OwnersApi

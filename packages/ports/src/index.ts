@@ -14,6 +14,7 @@
 export type * from './access.ts'
 export type * from './agent.ts'
 export type * from './backups.ts'
+export type * from './block-reader.ts'
 export * from './cluster-clock.ts'
 export type * from './cluster-peer.ts'
 export type * from './content.ts'

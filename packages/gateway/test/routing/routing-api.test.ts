@@ -28,7 +28,7 @@ async function serve(settings: Partial<HttpApiSection> = {}) {
         refresh: async () => false
       },
       connector: { getBlock: () => Promise.reject(new Error('not here')) },
-      peer: { backup: { async *blocks() {} } },
+      peer: { blocks: { async *read() {} } },
       names: new NameResolver({ routing: undefined, dnsServers: ['127.0.0.1:1'] }),
       publicNodes: () => [
         { member: 'a', isOwn: false, id: holder, addresses: addresses.map((one) => `${one}/p2p/${holder}`) },

@@ -35,6 +35,7 @@ export function currentParts(
       owners: forwardTo(() => role().peer.owners),
       ownerClaims: forwardTo(() => role().peer.ownerClaims),
       denials: forwardTo(() => role().peer.denials),
+      blocks: forwardTo(() => role().peer.blocks),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {
         info,

@@ -7,7 +7,8 @@ import { Semaphore } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { ClusterPeer, Denials, ErasureLog, Refusal, SeriesParts, TrashApi } from '@quorate/ports'
+import type { ClusterPeer, Denials, ErasureLog, ReadBlocks, Refusal, SeriesParts, TrashApi } from '@quorate/ports'
+import { ClusterBlocks, type ClusterBlocksComponents } from '../../content/blocks/cluster-blocks.ts'
 import { ContentOperations, type ContentOperationsInit } from '../../content/operations.ts'
 import type { Copies } from '../../content/upload/copies.ts'
 import { ShardedUploads } from '../../content/upload/sharded-uploads.ts'
@@ -19,7 +20,6 @@ import { guardOwners } from '../../features/owners/guard.ts'
 import { Rooms } from '../../features/owners/room.ts'
 import { ownerView } from '../../features/owners/view/owner-view.ts'
 import { denialOperations } from '../../features/takedown/deny/operations.ts'
-import type { ReadBlocks } from '../../features/takedown/erase/block-list.ts'
 import { erase } from '../../features/takedown/erase/erase.ts'
 import type { Erasing } from '../../features/takedown/erase/erasing.ts'
 import { MAX_BATCHES } from '../../pins/requests/pin-lines.ts'
@@ -39,7 +39,8 @@ import type { Workers } from './workers.ts'
 
 export interface ClusterPeerComponents
   extends ClusterStatusComponents,
-    Pick<BackupOperationsComponents, 'backupState' | 'services' | 'ipfsNodeOf' | 'logger'>,
+    Pick<BackupOperationsComponents, 'backupState' | 'services'>,
+    Pick<ClusterBlocksComponents, 'ipfsNodeOf' | 'logger'>,
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector
   /** The same node without the denied blocks. @default `connector` */
@@ -93,13 +94,14 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     init
   )
   const repositories = new Repositories({ status, holders })
-  const backup = backupOperations({ ...components, refuseFollower, onRefused }, init.id)
-  const readBlocks: ReadBlocks = (cids, signal) => backup.blocks(cids, signal, false)
+  const blocks = new ClusterBlocks(components, init.id)
+  const backup = backupOperations({ ...components, blocks, refuseFollower, onRefused }, init.id)
+  const readBlocks: ReadBlocks = (cids, signal) => blocks.read('takedown', cids, signal)
   const nameContents = new NameContents({
     ...components,
     pins: listedPins(pins),
     versions: components.series.versions,
-    blocks: (cids, signal) => backup.blocks(cids, signal),
+    blocks: (cids, signal) => blocks.read('names', cids, signal),
     survey: (call) => status.survey(call)
   })
   const forOwners = {
@@ -165,6 +167,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       ofOwner: (owner) => peer.ofOwner(owner).versions,
       refuseFollower
     }),
+    blocks,
     backup,
     ...guardOwners(components, refuseFollower),
     denials: denialOperations({ denials: components.denials, connector, readBlocks, refuseFollower }),

@@ -7,13 +7,14 @@ import { errorMessage, type Logger, threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
-import type { Member, Members } from '@quorate/ports'
+import type { BlockReader, Member, Members, ReadBlock, ReadPurpose } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
 import { type Found, firstStep, Question, type Wanted } from './block-question.ts'
+import { type ReadPolicy, readPolicies } from './read-policies.ts'
 
 /** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 30_000
@@ -36,9 +37,6 @@ export interface ClusterBlocksComponents {
   readonly logger: Logger
 }
 
-/** `bytes` is undefined if no member has the block. */
-type Read = { cid: CID; bytes: Uint8Array | undefined }
-
 /** The failures of a member since its last answer, by `performance.now()`. */
 interface Absence {
   readonly sinceMs: number
@@ -47,10 +45,11 @@ interface Absence {
   isGivenUp: boolean
 }
 
-export class ClusterBlocks {
+export class ClusterBlocks implements BlockReader {
   readonly #parts: ClusterBlocksComponents
   readonly #self: PeerIdString
   readonly #absenceMs: number
+  readonly #readCounts = new Map<ReadPurpose, number>()
   /** Shared by all requests, so that a backup waits only once for each member. */
   readonly #absences = new Map<PeerIdString, Absence>()
   /** Until then, a member is asked through the cluster network, because its IPFS node has not answered. */
@@ -73,8 +72,23 @@ export class ClusterBlocks {
     )
   }
 
-  /** @param isPatient - false: a member that is down or fails is not awaited */
-  async *read(cids: readonly CID[], signal: AbortSignal, isPatient = true): AsyncGenerator<Read> {
+  async *read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<ReadBlock> {
+    // Such a member may not ask the others, so it would report their blocks as missing.
+    if (this.#parts.members.list().some(({ id, storing }) => id === this.#self && storing !== undefined))
+      throw new ApiError('forbidden', 'this member only stores, and cannot read the whole cluster. Ask another member')
+    const policy = readPolicies[purpose]
+    const count = this.#readCounts.get(purpose) ?? 0
+    if (count >= policy.maxReads)
+      throw new ApiError('too-many-streams', `this peer is busy with ${count} requests for blocks. Try again later`)
+    this.#readCounts.set(purpose, count + 1)
+    try {
+      yield* this.#read(cids, policy, signal)
+    } finally {
+      this.#readCounts.set(purpose, this.#readCounts.get(purpose)! - 1)
+    }
+  }
+
+  async *#read(cids: readonly CID[], policy: ReadPolicy, signal: AbortSignal): AsyncGenerator<ReadBlock> {
     for (let from = 0; from < cids.length; from += MAX_CIDS) {
       const wanted = new Set<Wanted>()
       for (const cid of cids.slice(from, from + MAX_CIDS)) {
@@ -88,7 +102,7 @@ export class ClusterBlocks {
         // This peer is asked again below, and awaited like any other.
         signal.throwIfAborted()
       }
-      yield* this.#takeFromMembers(wanted, isPatient, signal)
+      yield* this.#takeFromMembers(wanted, policy, signal)
       for (const { cid } of wanted) yield { cid, bytes: undefined }
     }
   }
@@ -97,9 +111,9 @@ export class ClusterBlocks {
    * Asks one member after the other, and then again those that have failed and are awaited. While no block arrives, more and more members are asked at
    * the same time, so those that hang cannot hide the others. The first one that sends a block continues alone.
    */
-  async *#takeFromMembers(wanted: Set<Wanted>, isPatient: boolean, signal: AbortSignal): AsyncGenerator<Read> {
+  async *#takeFromMembers(wanted: Set<Wanted>, policy: ReadPolicy, signal: AbortSignal): AsyncGenerator<ReadBlock> {
     const queue = this.#order()
-      .filter(({ id, status }) => isPatient || id === this.#self || status === 'alive')
+      .filter(({ id, status }) => policy.waitsForDownMembers || id === this.#self || status === 'alive')
       .map(({ id }) => ({ id, notBeforeMs: 0 }))
     const running = new Set<Question>()
     let width = 1
@@ -128,7 +142,7 @@ export class ClusterBlocks {
           running.delete(question)
           this.#slow.delete(member.id)
           if (step.kind === 'end') this.#absences.delete(member.id)
-          else if (this.#isAwaited(member, step.error) && isPatient)
+          else if (this.#isAwaited(member, step.error, policy) && policy.waitsForDownMembers)
             queue.push({ id: member.id, notBeforeMs: performance.now() + RETRY_MS })
           continue
         }
@@ -155,7 +169,7 @@ export class ClusterBlocks {
         question.cancel()
         // A call to a member that is down may outlast every request. Its absence would then never be noted.
         if (signal.aborted && question.member.status !== 'alive')
-          this.#isAwaited(question.member, new Error(`it has ${question.member.status}`))
+          this.#isAwaited(question.member, new Error(`it has ${question.member.status}`), policy)
       }
     }
   }
@@ -177,7 +191,7 @@ export class ClusterBlocks {
   }
 
   /** Notes a failure. @throws {ApiError} if a member keeps refusing the call, because it may have the blocks */
-  #isAwaited({ id, storing, holdsPins }: Member, error: unknown): boolean {
+  #isAwaited({ id, storing, holdsPins }: Member, error: unknown, { caller }: ReadPolicy): boolean {
     const nowMs = performance.now()
     const known = this.#absences.get(id)
     // The member may have been back since an earlier backup.
@@ -194,7 +208,7 @@ export class ClusterBlocks {
     }
     if (!absence.isGivenUp) {
       const fields = { peer: id, error: errorMessage(error) }
-      this.#parts.logger.warn(fields, 'a backup continues without the blocks of a peer that does not send them')
+      this.#parts.logger.warn(fields, `${caller} continues without the blocks of a peer that does not send them`)
     }
     absence.isGivenUp = true
     return false
@@ -273,7 +287,10 @@ export class ClusterBlocks {
 }
 
 /** Asks for all wanted blocks. Yields each that is found once, and removes it from `wanted`. */
-async function* take(wanted: Set<Wanted>, ask: (cids: readonly CID[]) => AsyncIterable<Found>): AsyncGenerator<Read> {
+async function* take(
+  wanted: Set<Wanted>,
+  ask: (cids: readonly CID[]) => AsyncIterable<Found>
+): AsyncGenerator<ReadBlock> {
   const asked = [...wanted]
   for await (const [at, bytes] of ask(asked.map(({ cid }) => cid)))
     if (wanted.delete(asked[at]!)) yield { cid: asked[at]!.cid, bytes }

@@ -3,12 +3,12 @@
 import { orUndefined } from '@quorate/base'
 import { isDenialsLine, linesOfDenials } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { BackupApi, BackupState } from '@quorate/ports'
+import type { BackupState, BlockReader } from '@quorate/ports'
 import { readSavedDenials } from './state/saved-denials.ts'
 
 /** Restores a line of `/backup/series`, which may have denials. */
 export async function restoreLine(
-  { backupState, blocks }: { readonly backupState: BackupState; readonly blocks: BackupApi['blocks'] },
+  { backupState, blocks }: { readonly backupState: BackupState; readonly blocks: BlockReader },
   ...[json, isPartial, signal]: Parameters<BackupState['restoreSeries']>
 ): Promise<readonly string[]> {
   const line: unknown = orUndefined(() => JSON.parse(json))
@@ -16,7 +16,8 @@ export async function restoreLine(
   const denials = readSavedDenials(line)
   const erased = denials.flatMap(({ cid, erased }) => (erased ? parseCid(cid) : []))
   const absent = new Set<string>()
-  for await (const { cid, bytes } of blocks(erased, signal)) if (bytes === undefined) absent.add(cid.toString())
+  for await (const { cid, bytes } of blocks.read('restore', erased, signal))
+    if (bytes === undefined) absent.add(cid.toString())
   const notes: string[] = []
   for (const part of linesOfDenials(denials)) {
     const cids = readSavedDenials(part).flatMap(({ cid }) => (absent.has(cid) ? cid : []))

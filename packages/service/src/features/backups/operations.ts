@@ -3,8 +3,7 @@
 import { threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { BackupApi } from '@quorate/ports'
-import { ClusterBlocks, type ClusterBlocksComponents } from '../../content/blocks/cluster-blocks.ts'
+import type { BackupApi, BlockReader } from '@quorate/ports'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import { restoreLine } from './absent-blocks.ts'
@@ -13,32 +12,25 @@ import { ManyCopies, type ManyCopiesComponents } from './many-copies.ts'
 import { type RestorePinsComponents, restorePins } from './restore-pins.ts'
 import { findSaved, lineOf } from './saved-pins.ts'
 
-/** The requests that may run at a time, because each holds megabytes. Documented in `docs/reference/http-api.md`. */
-const LIMITS = { 'requests for blocks': 16, restores: 8 } as const
+/** The restores that may run at a time, because each holds megabytes. Documented in `docs/reference/http-api.md`. */
+const MAX_RESTORES = 8
 
-export type BackupOperationsComponents = ClusterBlocksComponents &
-  ChainComponents &
+export type BackupOperationsComponents = ChainComponents &
   ExtrasComponents &
   ManyCopiesComponents &
   Omit<RestorePinsComponents, 'manyCopies' | 'self'> & {
     readonly connector: IpfsConnector
+    readonly blocks: BlockReader
     /** @throws {ApiError} `read-only` if this peer must not change the cluster */
     readonly refuseFollower: () => void
   }
 
 export function backupOperations(components: BackupOperationsComponents, self: PeerIdString): BackupApi {
-  const { backupState, members, refuseFollower } = components
+  const { backupState, refuseFollower } = components
   const manyCopies = new ManyCopies(components, self)
   const parts = { ...components, self, manyCopies }
-  const blocks = new ClusterBlocks(components, self)
   const extras = new Extras(components, self)
-  const running = { 'requests for blocks': 0, restores: 0 }
-  const begin = (kind: keyof typeof LIMITS): Disposable => {
-    if (running[kind] >= LIMITS[kind])
-      throw new ApiError('too-many-streams', `this peer is busy with ${LIMITS[kind]} ${kind}. Try again later`)
-    running[kind]++
-    return { [Symbol.dispose]: () => void running[kind]-- }
-  }
+  let restoreCount = 0
   return {
     async pinset(signal) {
       const { records, ...rest } = await backupState.pinset(signal)
@@ -46,16 +38,6 @@ export function backupOperations(components: BackupOperationsComponents, self: P
         for await (const page of threadTurns.pace(records())) yield page.map(lineOf)
       }
       return { ...rest, lines }
-    },
-    async *blocks(cids, signal, isPatient) {
-      // It may not ask the others, so it would report their blocks as missing.
-      if (members.list().some(({ id, storing }) => id === self && storing !== undefined))
-        throw new ApiError(
-          'forbidden',
-          'this member only stores, and cannot read the whole cluster. Ask another member'
-        )
-      using _slot = begin('requests for blocks')
-      yield* blocks.read(cids, signal, isPatient)
     },
     extra: (kind, signal) => extras[kind](signal),
     async stored(cids, signal, owners = []) {
@@ -75,8 +57,14 @@ export function backupOperations(components: BackupOperationsComponents, self: P
     },
     async restore(read, query, signal) {
       refuseFollower()
-      using _slot = begin('restores')
-      return await restorePins(parts, await read(), query, signal)
+      if (restoreCount >= MAX_RESTORES)
+        throw new ApiError('too-many-streams', `this peer is busy with ${MAX_RESTORES} restores. Try again later`)
+      restoreCount++
+      try {
+        return await restorePins(parts, await read(), query, signal)
+      } finally {
+        restoreCount--
+      }
     },
     async restoreExtra(kind, value, signal) {
       refuseFollower()
@@ -90,7 +78,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
     series: (signal) => backupState.series(signal),
     async restoreSeries(json, isPartial, signal) {
       refuseFollower()
-      return await restoreLine({ backupState, blocks: blocks.read.bind(blocks) }, json, isPartial, signal)
+      return await restoreLine(components, json, isPartial, signal)
     }
   }
 }

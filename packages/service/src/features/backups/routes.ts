@@ -69,7 +69,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: 
     }
     async function* frames(): AsyncGenerator<BlockFrame> {
       try {
-        for await (const { cid, bytes } of peer.backup.blocks(cids, signal))
+        for await (const { cid, bytes } of peer.blocks.read('backup', cids, signal))
           yield { cid: cid.bytes, bytes: guard.denies(cid) ? undefined : bytes }
       } catch (error) {
         if (!response.headersSent || signal.aborted) throw error

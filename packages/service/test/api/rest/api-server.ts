@@ -210,6 +210,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     repoStat: async () => ({ repoSizeBytes: 10, storageMaxBytes: 100 }),
     cat: () => listOf(Buffer.from('con'), Buffer.from('tent')),
     workers: async () => [],
+    blocks: { read: () => listOf() },
     backup: {
       pinset: async () => ({
         cluster: 'c',
@@ -257,6 +258,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     versions,
     follows,
     sizes,
+    blocks: flat.blocks,
     owners: flat.owners,
     denials: flat.denials,
     takedown: flat.takedown,

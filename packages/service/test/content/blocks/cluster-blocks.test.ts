@@ -35,7 +35,7 @@ function blocksAt(
     'a',
     absenceMs
   )
-  return (signal = new AbortController().signal) => Array.fromAsync(blocks.read([cid], signal))
+  return (signal = new AbortController().signal) => Array.fromAsync(blocks.read('backup', [cid], signal))
 }
 
 describe('the blocks of a cluster', () => {

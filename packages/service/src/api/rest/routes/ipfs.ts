@@ -21,7 +21,7 @@ export function ipfsRoutes(
   rules: DeniedPathsComponents,
   stopping: AbortSignal
 ): void {
-  const near = new NearBlocks((cids, signal) => peer.backup.blocks(cids, signal), stopping)
+  const near = new NearBlocks(peer.blocks, stopping)
   const elsewhere: CatCall['elsewhere'] = (cid, signal) => near.get(parseCid(cid), signal)
 
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {

@@ -10,7 +10,7 @@ import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
-import type { BackupApi, ListedName, Members, OwnerClaims, PinsetReader, TrashApi, VersionStore } from '@quorate/ports'
+import type { ListedName, Members, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
 
@@ -34,7 +34,7 @@ export interface NameContentComponents {
   readonly versions: Pick<VersionStore, 'list'>
   readonly connector: Pick<IpfsConnector, 'resolve'>
   /** Reads blocks from the members, and from nobody else. */
-  readonly blocks: BackupApi['blocks']
+  readonly blocks: ReadBlocks
   readonly survey: (call: AbortOptions) => Pick<CopySurvey, 'gapOf'>
 }
 

@@ -57,6 +57,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     follows: ownerFollows(parts, owner),
 
     peers: only(owner),
+    blocks: only(owner),
     backup: only(owner),
     health: only(owner),
     mirrors: only(owner),

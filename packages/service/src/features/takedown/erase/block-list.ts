@@ -14,7 +14,7 @@ import {
   RAW,
   unpackCid
 } from '@quorate/ipfs/dag'
-import type { BackupApi, ErasureLog } from '@quorate/ports'
+import type { ErasureLog, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { listLimits } from '../../../state/erase-ops.ts'
 
@@ -22,8 +22,7 @@ import { listLimits } from '../../../state/erase-ops.ts'
 export const MAX_LISTED_BLOCKS = 2_000_000
 const READS_AT_ONCE = 256
 
-/** Answers each CID once. */
-export type ReadBlocks = BackupApi['blocks']
+export type { ReadBlocks }
 
 export class BlockList {
   readonly cid: CidString
