@@ -6,7 +6,7 @@
  */
 
 import { tcpRule } from './addresses/listen-options.ts'
-import type { ConsulFiles } from './consul/consul-files.ts'
+import type { Setting } from './consul/consul-keys.ts'
 import { isObject, type JsonObject, type Shape } from './field.ts'
 import {
   consulShape,
@@ -80,7 +80,7 @@ export interface ServiceConfig extends Definitions {
   /** Set by `bind-address.ts`. It is not a key of the file. */
   readonly advertised?: Advertised
   /** Set by `agent/process/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
-  readonly consulKeys?: Pick<ConsulFiles, 'settings'> & { readonly tolerated: readonly string[] }
+  readonly consulKeys?: { readonly settings: ReadonlyMap<string, Setting>; readonly tolerated: readonly string[] }
   readonly pinTracker: { readonly stateless: StatelessSection }
   readonly monitor: { readonly pubsubmon: PubsubmonSection }
   readonly allocator: { readonly balanced: BalancedSection }

@@ -7,7 +7,7 @@ import { fillTemplate } from '../addresses/address-template.ts'
 import { clientHosts } from '../addresses/bind-address.ts'
 import { StartError } from '../errors.ts'
 import type { ServiceConfig } from '../schema.ts'
-import type { Setting } from './consul-files.ts'
+import type { Setting } from './consul-keys.ts'
 
 type Apis = ServiceConfig['api']
 

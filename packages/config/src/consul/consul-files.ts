@@ -16,21 +16,13 @@ import {
   ignoredKeys,
   isTurnedOff,
   movedKeys,
+  type OptionValue,
   optionKeys,
   refusedKeys,
   ruleFor,
+  type Setting,
   type ValueType
 } from './consul-keys.ts'
-
-export type OptionValue = string | boolean | string[]
-
-export interface Setting {
-  /** Consul's key, such as `ports.http`. */
-  readonly key: string
-  readonly value: OptionValue
-  /** Such as `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
-  readonly origin: string
-}
 
 export interface ConsulFiles {
   /** The files with only Quorate's sections and the definitions of services and checks. */

@@ -169,3 +169,13 @@ export function isTurnedOff(key: string, value: JsonValue): boolean {
   if (key.endsWith('default_policy')) return text !== 'deny'
   return /^(?:|null|false|0|-\d+|\[\]|\{\})$/.test(text) || (key === 'partition' && text === 'default')
 }
+
+export type OptionValue = string | boolean | string[]
+
+export interface Setting {
+  /** Consul's key, such as `ports.http`. */
+  readonly key: string
+  readonly value: OptionValue
+  /** Such as `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
+  readonly origin: string
+}

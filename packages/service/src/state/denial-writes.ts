@@ -1,9 +1,10 @@
 /** What the commands of `stored-denial.ts` do to the list of denied content, within one batch. Called by `pin-batch.ts`. */
 
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
+import type { BatchAccess } from './batch-access.ts'
 import { chunkKey } from './erase-ops.ts'
-import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
-import type { BatchAccess } from './pin-writes.ts'
+import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import type { Refused } from './ops.ts'
 import { DENIAL_PREFIX } from './state-store.ts'
 import {
   type DenialOperation,

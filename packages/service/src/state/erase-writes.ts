@@ -1,10 +1,12 @@
 /** What the commands of `erase-ops.ts` do, within one batch. Called by `pin-batch.ts`. */
 
+import type { BatchAccess } from './batch-access.ts'
 import type { DenialWrites } from './denial-writes.ts'
 import { chunkKey, type EraseOperation, encodeChunk, listLimits } from './erase-ops.ts'
-import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
+import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import type { Refused } from './ops.ts'
 import { cidToBytes, isProtected } from './pin-codec.ts'
-import { type BatchAccess, type PinWrites, pinKey } from './pin-writes.ts'
+import { type PinWrites, pinKey } from './pin-writes.ts'
 import { recordIn } from './stored-claims.ts'
 
 interface Writes {

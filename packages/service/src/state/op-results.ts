@@ -27,11 +27,6 @@ export interface Performed {
   readonly record?: Uint8Array
 }
 
-export interface Refused {
-  readonly code: OpErrorCode
-  readonly message: string
-}
-
 export const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
 
 /** How a command ended, as part of the digest. These values must never change, because peers of different releases compare digests. */

@@ -13,7 +13,6 @@ import type { Holder, Removal, StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
 import { encodeTokenRecord } from './access-token.ts'
 import { type EraseOperation, writeEraseOperation } from './erase-ops.ts'
-import type { Refused } from './op-results.ts'
 import { type OwnerErrorCode, type OwnerOperation, writeOwnerOperation } from './owner-ops.ts'
 import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { cidToBytes, encodePin } from './pin-codec.ts'
@@ -155,6 +154,12 @@ export type OpResult =
   /** `pin` is the removed pin. */
   | { readonly ok: true; readonly kind: 'unpin'; readonly pin: Pin }
   | { readonly ok: false; readonly code: OpErrorCode; readonly message: string }
+
+/** Why a command, or one claim of a command, was refused. */
+export interface Refused {
+  readonly code: OpErrorCode
+  readonly message: string
+}
 
 export type OpErrorCode =
   /** The CID to unpin is not pinned. */

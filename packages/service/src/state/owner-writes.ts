@@ -5,11 +5,12 @@
 
 import type { CidString, Pin } from '@quorate/client/api'
 import { type Claim, type Holder, type OwnedPin, ownerIn, type Removal } from '@quorate/ports'
+import type { BatchAccess } from './batch-access.ts'
 import { merge, ownerHolder, successorOf, supersededHolder } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { unmanaged } from './marks.ts'
-import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
-import type { OpErrorCode, PurgedEntry } from './ops.ts'
+import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import type { OpErrorCode, PurgedEntry, Refused } from './ops.ts'
 import {
   adding,
   decodeOwned,
@@ -30,7 +31,6 @@ import {
 } from './owned-content.ts'
 import type { NewClaim, OwnerOperation } from './owner-ops.ts'
 import { cidFromBytes, encodePin } from './pin-codec.ts'
-import type { BatchAccess } from './pin-writes.ts'
 import { keepsAllOf } from './removed-pin.ts'
 import { OWNER_PREFIX, type StoreWrite } from './state-store.ts'
 import {

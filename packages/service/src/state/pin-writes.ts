@@ -6,7 +6,8 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder, PinsetChange, Removal } from '@quorate/ports'
+import type { Claim, Holder, PinsetChange } from '@quorate/ports'
+import type { BatchAccess, Step, Stored } from './batch-access.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -42,7 +43,6 @@ import { holderOf, listedBy, type Series } from './series.ts'
 import { SeriesWrites } from './series-writes.ts'
 import { OWNED_PREFIX, PIN_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
-import type { NameOperation, StoredNames } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
 
 export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
@@ -66,31 +66,6 @@ type Command<Kind> = Extract<DecodedOperation, { kind: Kind }>
 export type PinCommand = Command<
   'pin' | 'unpin' | 'unpin-unchanged' | 'replace' | 'purge' | 'reallocate' | 'protect' | 'batch' | 'series-write'
 >
-
-/** What the commands use of their batch. */
-export interface BatchAccess {
-  get(key: string): Uint8Array | undefined
-  set(key: string, value: Uint8Array | undefined): void
-  /** Adds an effect to the digest. */
-  chain(index: number, outcome: number, effect?: Uint8Array): void
-  names(): StoredNames
-  changeName(index: number, operation: NameOperation): Performed
-  endTokensOf(owner: string): void
-  isErased(cid: CidString): boolean
-}
-
-/** The command that is being applied. */
-export interface Step {
-  readonly index: number
-  readonly removal: Removal | undefined
-  readonly scope: ClaimScope | undefined
-}
-
-/** A pin in the state. */
-export interface Stored extends ClaimedPin {
-  readonly cidBytes: Uint8Array
-  readonly value: Uint8Array
-}
 
 export class PinWrites {
   pinCount: number

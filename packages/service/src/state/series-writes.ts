@@ -2,13 +2,13 @@
 
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claim, Holder } from '@quorate/ports'
+import type { BatchAccess, Step, Stored } from './batch-access.ts'
 import { type ClaimedPin, claimOf, handedOver, isOfOperators, isOfOwner } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { missing, type OwnerWrites } from './owner-writes.ts'
-import type { BatchAccess, Step, Stored } from './pin-writes.ts'
 import {
   cidsOf,
   encodeSeries,

@@ -11,7 +11,6 @@ import type { Raft } from '@quorate/raft'
 import { encodeOperation, type OpResult } from '../../state/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import { FEATURE_LEVELS } from './feature-levels.ts'
-import type { RaftConsensus } from './raft-consensus.ts'
 
 /** No peer has this ID. The name in the record is the founding ID, followed by `@` and the time if the cluster got it at its bootstrap. */
 const RECORD_ID = 'founding'
@@ -28,7 +27,7 @@ export function foundingIn(records: Pick<PeerRecords, 'get'>): Founding | undefi
 
 export interface FoundingKeeperComponents {
   readonly raft: Pick<Raft<OpResult>, 'status' | 'readBarrier' | 'propose' | 'on'>
-  readonly consensus: Pick<RaftConsensus, 'readBarrier'>
+  readonly consensus: { readBarrier(options: AbortOptions): Promise<unknown> }
   readonly records: Pick<PeerRecords, 'get'>
   /** Called once the state has the founding ID, and again after a failure. */
   readonly onKnown: (founding: Founding) => Promise<void>

@@ -2,7 +2,7 @@
 
 import { ApiError, type CidString, InvalidPinError } from '@quorate/client/api'
 import { clusterClock, type TrashEntry } from '@quorate/ports'
-import type { Refused } from '../../state/op-results.ts'
+import type { Refused } from '../../state/ops.ts'
 
 /** Whether an entry of the trash still keeps its content. */
 export const keepsContent = (entry: TrashEntry | undefined): boolean => !clusterClock.hasPassed(entry?.keptUntilMs ?? 0)

@@ -3,7 +3,7 @@
  * longer than to start it. The queue is told of every change, so what it has in memory is always current. Created by `operation-store.ts`.
  */
 
-import type { StoredOperation } from './operation-store.ts'
+import type { StoredOperation } from './operation.ts'
 
 /** How many operations are read at a time. */
 const PAGE = 64

@@ -31,6 +31,7 @@ import {
   laneOf,
   type Operation,
   type OperationKind,
+  type StoredOperation,
   type TrackerConfig
 } from './operation.ts'
 
@@ -79,11 +80,6 @@ export interface Update {
   readonly id: string
   readonly before: Entry
   readonly after: Entry
-}
-
-export interface StoredOperation {
-  readonly id: string
-  readonly operation: Operation
 }
 
 /** A change of the schedule. */

@@ -200,3 +200,8 @@ export function decodeOperation(bytes: Uint8Array): Operation {
     pin: decodePin(reader.bytes()).pin
   }
 }
+
+export interface StoredOperation {
+  readonly id: string
+  readonly operation: Operation
+}

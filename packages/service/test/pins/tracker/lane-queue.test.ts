@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { LaneQueue } from '../../../src/pins/tracker/lane-queue.ts'
-import { queuedOperation } from '../../../src/pins/tracker/operation.ts'
-import type { StoredOperation } from '../../../src/pins/tracker/operation-store.ts'
+import { queuedOperation, type StoredOperation } from '../../../src/pins/tracker/operation.ts'
 import { testPin } from '../../state/fixtures.ts'
 
 const pin = testPin(1)
