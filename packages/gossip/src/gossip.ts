@@ -5,7 +5,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { asError, errorMessage, Lock, MalformedError } from '@quorate/base'
+import { asError, errorCode, errorMessage, Lock, MalformedError } from '@quorate/base'
 import { createLinks, type FrameLinks } from '@quorate/wire'
 import type { Gossip, GossipInit, JoinFailure, JoinResult, Member, MemberListener } from './api.ts'
 import { decodeMessage, encodeMessage, MAX_MESSAGE_BYTES } from './codec.ts'
@@ -59,7 +59,7 @@ function reasonOf(error: unknown): string {
 /** Whether a dial failed because no process listens. A busy machine accepts connections, but then takes long. */
 const isNothingThere = (error: unknown): boolean => {
   const errors = innermost(error)
-  return errors.some((inner) => errorMessage(inner).includes('ECONNREFUSED')) && !errors.some(isTimeout)
+  return errors.some((inner) => errorCode(inner) === 'ECONNREFUSED') && !errors.some(isTimeout)
 }
 
 /**

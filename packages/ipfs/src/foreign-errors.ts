@@ -15,7 +15,11 @@ const KUBO_MESSAGES = {
   /** From `resolve`. */
   'no-link': /no link named/,
   /** From an offline `block/get`. */
-  'not-stored': /not found locally/
+  'not-stored': /not found locally/,
+  /** From `block/get`, in either of the wordings for a block that the node does not have. */
+  missing: /not found locally|could not find/,
+  /** From `block/get`: the node does not have the block, or the stored bytes do not match its hash. */
+  'missing-or-damaged': /not found|not find|hash/
 }
 
 /** Whether Kubo has refused a request for the given reason. */

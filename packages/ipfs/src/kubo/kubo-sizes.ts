@@ -4,8 +4,7 @@
  */
 
 import { rm } from 'node:fs/promises'
-import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { HeldPins, IpfsConnector, LargestQuery, PinMeasuring, PinSizes } from '../connector.ts'
@@ -105,7 +104,7 @@ export class KuboSizes implements PinSizes {
   async #rest(signal: AbortSignal): Promise<void> {
     const restMs = Math.min(MAX_REST_MS, REST_FACTOR * this.#workedMs)
     this.#workedMs = 0
-    if (restMs > 0 && performance.now() - this.#pinnedAtMs < BUSY_MS) await delay(restMs, undefined, { signal })
+    if (restMs > 0 && performance.now() - this.#pinnedAtMs < BUSY_MS) await pauseOrThrow(restMs, signal)
   }
 
   async #measure(id: string, signal: AbortSignal): Promise<number | undefined> {

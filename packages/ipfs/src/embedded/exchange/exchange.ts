@@ -6,8 +6,7 @@
  * All callers that want the same block share one entry. The entry ends however the block arrives, also by an upload.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { backoffMs } from '@quorate/base'
+import { backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
@@ -169,7 +168,7 @@ export class Exchange {
   #sharedPause(pauseMs: number): Promise<unknown> {
     const shared =
       this.#pauses.get(pauseMs) ??
-      delay(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
+      pause(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
     this.#pauses.set(pauseMs, shared)
     return shared
   }

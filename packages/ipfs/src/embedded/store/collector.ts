@@ -1,8 +1,6 @@
 /** Decides when garbage is collected: on request, and when the repository is nearly full. `deletion-gate.ts` decides what is deleted. */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type BackgroundWorker, errorMessage, type Logger, pause, type WorkerStatus } from '@quorate/base'
 import type { RepoStat } from '../../connector.ts'
 import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
@@ -81,7 +79,7 @@ export class Collector implements BackgroundWorker {
       const part = 1 - Math.min(COPY_SHARE, COPY_BYTES / this.#parts.repoStat().storageMaxBytes)
       if (collecting === undefined || !exceeds(part)) return
       while (this.#collecting === collecting && exceeds(part)) {
-        this.#nextLook ??= delay(LOOK_INTERVAL_MS).then(() => {
+        this.#nextLook ??= pause(LOOK_INTERVAL_MS).then(() => {
           this.#nextLook = undefined
         })
         yield this.#nextLook

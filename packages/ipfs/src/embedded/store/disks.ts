@@ -7,8 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { access, constants, opendir, readFile, rm, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type { DiskInit, DiskStatus } from '../../connector.ts'
 import { IpfsRequestError } from '../../errors.ts'
@@ -121,7 +120,7 @@ export class Disks {
   async #untilStalled(signal: AbortSignal): Promise<void> {
     for (let before = -1; before !== this.#namesRead; ) {
       before = this.#namesRead
-      await delay(FIRST_ANSWER_MS, undefined, { signal })
+      await pauseOrThrow(FIRST_ANSWER_MS, signal)
     }
   }
 

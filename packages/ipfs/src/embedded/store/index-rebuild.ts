@@ -3,8 +3,7 @@
  * node that has lost its index would fetch all of its content again. Used by `node.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { Activity } from '@quorate/base'
+import { Activity, pauseOrThrow } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import type { ReadBlock } from '../../dag/unixfs.ts'
@@ -57,7 +56,7 @@ export class IndexRebuild {
         const bytes = await blocks.read(cid, signal)
         if (bytes !== undefined) return bytes
         if (!mayFind()) break
-        await delay(POLL_MS, undefined, { signal })
+        await pauseOrThrow(POLL_MS, signal)
       }
       onWait(false)
       return await fetch(cid, signal)

@@ -1,6 +1,7 @@
 /** Makes the background work of the store take short turns, and pause while uploads and reads are running. Each block store has one `Pace`. */
 
-import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 
 /** The length of a turn while the store has no users. It bounds the delay of the first request. */
 const IDLE_TURN_MS = 5
@@ -56,7 +57,7 @@ export class Pace {
       },
       async pause() {
         const nowMs = performance.now()
-        await (isBusy(nowMs) ? delay(Math.min(LONGEST_PAUSE_MS, (nowMs - beganMs) * PAUSE_FACTOR)) : nextTurn())
+        await (isBusy(nowMs) ? pause(Math.min(LONGEST_PAUSE_MS, (nowMs - beganMs) * PAUSE_FACTOR)) : nextTurn())
         signal.throwIfAborted()
         beganMs = performance.now()
       }

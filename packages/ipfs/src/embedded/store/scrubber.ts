@@ -3,9 +3,7 @@
  * other copies may be damaged too. It reads pack by pack in the order of the bytes, which a hard disk does fastest. Started by `node.ts` after the check of the store.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage, LoopWorker, pause } from '@quorate/base'
+import { errorMessage, type Logger, LoopWorker, pause, pauseOrThrow, type WorkerStatus } from '@quorate/base'
 import type { BlockStore } from './block-store.ts'
 import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
@@ -106,7 +104,7 @@ export class Scrubber extends LoopWorker {
       const plannedAtMs = resumedAtMs + (readBytes * 1000) / rate
       allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + (bytes * 1000) / MOST_BYTES_PER_SECOND
       const waitMs = Math.max(plannedAtMs, allowedAtMs) - nowMs
-      if (waitMs >= LEAST_PAUSE_MS) await delay(waitMs, undefined, { signal })
+      if (waitMs >= LEAST_PAUSE_MS) await pauseOrThrow(waitMs, signal)
     }
     const save = (): Promise<void> => {
       savedAtMs = performance.now()

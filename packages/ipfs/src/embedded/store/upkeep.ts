@@ -4,9 +4,7 @@
  * owner reports them and fetches their blocks again. Started by `node.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage, retry } from '@quorate/base'
+import { errorMessage, type Logger, pause, pauseOrThrow, retry } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import type { BlockStore } from './block-store.ts'
 import { DiskBusyError } from './disk-io.ts'
@@ -82,7 +80,7 @@ export class Upkeep {
   /** Like `settled`, but resolves after this time at the latest. */
   async settledWithin(limitMs: number, signal: AbortSignal): Promise<void> {
     const done = new AbortController()
-    const limit = delay(limitMs, undefined, { signal: AbortSignal.any([signal, done.signal]) })
+    const limit = pauseOrThrow(limitMs, AbortSignal.any([signal, done.signal]))
     await Promise.race([this.settled(), limit]).finally(() => done.abort())
   }
 
@@ -123,7 +121,7 @@ export class Upkeep {
   async #audit(): Promise<void> {
     const { blocks, pins, logger, onPinsLost } = this.#parts
     // The loss is reported in the middle of a read.
-    await delay(0)
+    await pause(0)
     const explained = blocks.beginExplainingLoss()
     let marks: Promise<void>[] = []
     let count = 0
@@ -161,7 +159,7 @@ export class Upkeep {
     let packs: Iterator<number> = blocks.packs.sizes.keys()
     await this.#persist('look at the packs', async () => {
       for (;;) {
-        await delay(WATCH_INTERVAL_MS, undefined, { signal: this.#signal })
+        await pauseOrThrow(WATCH_INTERVAL_MS, this.#signal)
         const turn = blocks.pace.turn(this.#signal)
         for (let count = 0; count < WATCHED_PACKS; count++) {
           const next = packs.next()

@@ -4,10 +4,8 @@
  */
 
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { Backoff, errorMessage } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, type Logger, pause } from '@quorate/base'
 import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import type { DenyListData } from '../../deny/deny-list.ts'
@@ -96,7 +94,7 @@ export class NodeThread {
     }, STOP_TIMEOUT_MS)
     const hasEnded = await Promise.race([
       running.ended.promise.then(() => true),
-      delay(2 * STOP_TIMEOUT_MS, false, { ref: false })
+      pause(2 * STOP_TIMEOUT_MS, undefined, { ref: false }).then(() => false)
     ])
     clearTimeout(timeout)
     if (!hasEnded)

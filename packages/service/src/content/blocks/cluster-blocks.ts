@@ -5,7 +5,7 @@
 
 import { errorMessage, type Logger, threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { type IpfsConnector, IpfsRequestError, isKuboRefusal } from '@quorate/ipfs'
 import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
 import type { BlockReader, Member, Members, ReadBlock, ReadPurpose } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
@@ -278,7 +278,7 @@ export class ClusterBlocks implements BlockReader {
       // The node has answered, and lacks the block or has a damaged one. Kubo tells this only in words.
       if (
         error instanceof IpfsRequestError &&
-        (error.code === 'corrupt' || error.code === 'not-found' || /not found|not find|hash/.test(error.message))
+        (error.code === 'corrupt' || error.code === 'not-found' || isKuboRefusal(error, 'missing-or-damaged'))
       )
         return undefined
       throw error

@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { Deadline, each, errorCode } from '@quorate/base'
 import type { ContentState } from '@quorate/client/api'
-import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import { type IpfsConnector, isKuboRefusal, type PinRoot } from '@quorate/ipfs'
 import { isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { covers } from '../tracker/decide.ts'
@@ -59,4 +59,4 @@ async function stateOf(connector: IpfsConnector, root: PinRoot, signal: AbortSig
 const isMissingBlock = (error: unknown): boolean =>
   error instanceof Error &&
   error.name === 'IpfsRequestError' &&
-  (errorCode(error) === 'not-found' || /not found locally|could not find/.test(error.message))
+  (errorCode(error) === 'not-found' || isKuboRefusal(error, 'missing'))
