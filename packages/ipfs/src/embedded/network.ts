@@ -1,5 +1,5 @@
 /**
- * The network of the embedded node: its libp2p host, its permanent connections, and the block exchange. Called by `node.ts`.
+ * The network of the embedded node: its libp2p host, its permanent connections, and the block exchange. Started by `node.ts`.
  */
 
 import { randomBytes } from 'node:crypto'

@@ -1,4 +1,4 @@
-/** Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `node.ts`, which then writes the pin. */
+/** Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `pinner.ts`, which then writes the pin. */
 
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'

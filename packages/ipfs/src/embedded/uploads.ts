@@ -1,5 +1,5 @@
 /**
- * Verifies and stores the blocks of uploads, and protects them from garbage collection until the upload ends. The uploads come from `node.ts`, and
+ * Verifies and stores the blocks of uploads, and protects them from garbage collection until the upload ends. The uploads come from the connector, and
  * from trusted nodes (`exchange/pushed-blocks.ts`).
  */
 

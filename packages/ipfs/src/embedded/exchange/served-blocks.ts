@@ -1,4 +1,4 @@
-/** Reads blocks for `block-server.ts`, and those of listed disks for `node.ts`, in the thread pool, so that a slow read does not stop the other transfers of the node. Created by `node.ts`. */
+/** Reads blocks for `block-server.ts`, and those of listed disks for `block-loader.ts`, in the thread pool, so that a slow read does not stop the other transfers of the node. Created by `node.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import type { BlockStore } from '../store/block-store.ts'

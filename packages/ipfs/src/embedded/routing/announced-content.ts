@@ -1,4 +1,4 @@
-/** Lists the blocks that each strategy announces. Created by `node.ts` for `announcer.ts`. */
+/** Lists the blocks that each strategy announces. Created by `node-routing.ts` for `announcer.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import { DAG_PB, inlineBytes, packCid, rawCidOf, unpackCid } from '../../dag/cids.ts'

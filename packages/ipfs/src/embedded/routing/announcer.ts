@@ -1,5 +1,5 @@
 /**
- * Announces to the DHT which blocks this node has, so that other nodes find them. `node.ts` creates it unless the strategy is `none`.
+ * Announces to the DHT which blocks this node has, so that other nodes find them. `node-routing.ts` creates it unless the strategy is `none`.
  *
  * Servers keep a record for 48 hours, so a sweep announces everything again every 22 hours. A restarted node continues its sweep. New pins
  * have a queue of their own, the newest first.

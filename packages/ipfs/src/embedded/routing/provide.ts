@@ -1,4 +1,4 @@
-/** Announces blocks once, on request, whatever the strategy of `announcer.ts` is. Called by `node.ts`. */
+/** Announces blocks once, on request, whatever the strategy of `announcer.ts` is. Called by `node-routing.ts`. */
 
 import { each, errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'

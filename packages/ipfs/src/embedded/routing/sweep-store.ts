@@ -1,4 +1,4 @@
-/** Stores the state of the announcer in the database of the embedded node. Used by `node.ts`. */
+/** Stores the state of the announcer in the database of the embedded node. Used by `node-routing.ts`. */
 
 import { ByteWriter, readWhole } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'

@@ -155,6 +155,13 @@ export class BlockIndex {
       yield page.map(([key, value]) => [textOf(key).slice(1), decodePlace(value)])
     }
   }
+
+  /** Counts the blocks, by reading all locations. */
+  async count(signal: AbortSignal): Promise<number> {
+    let count = 0
+    for await (const page of this.places(signal)) count += page.length
+    return count
+  }
 }
 
 const bytesOf = (key: string): Buffer => Buffer.from(key, 'latin1')

@@ -1,6 +1,6 @@
 /**
  * Shows the progress of `store-check.ts` as the worker `index`, and lets pins wait for blocks that it may be about to find in the packs. Without this, a
- * node that has lost its index would fetch all of its content again. Used by `node.ts`.
+ * node that has lost its index would fetch all of its content again. Used by `pinner.ts`.
  */
 
 import { Activity, pauseOrThrow } from '@quorate/base'

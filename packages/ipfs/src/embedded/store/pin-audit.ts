@@ -1,4 +1,4 @@
-/** Finds out whether a pin lacks a block, after the block store has lost some. Called by `upkeep.ts` and `node.ts`. */
+/** Finds out whether a pin lacks a block, after the block store has lost some. Called by `upkeep.ts` and `pinner.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import { inlineBytes } from '../../dag/cids.ts'

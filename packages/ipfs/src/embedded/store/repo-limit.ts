@@ -1,6 +1,6 @@
 /**
  * Limits the size of the repository by `storage_max` and by the space on the disk. The owner's own data is usually on the
- * same disk. On a full disk the owner stops working, and then even the pins that fill it cannot be removed. Used by `node.ts`.
+ * same disk. On a full disk the owner stops working, and then even the pins that fill it cannot be removed. Used by `block-writer.ts`.
  */
 
 import type { DiskSpace } from '@quorate/base/disk'

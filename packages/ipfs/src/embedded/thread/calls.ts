@@ -12,10 +12,13 @@ import type {
   PinProgress,
   SwarmRoles
 } from '../../connector.ts'
+import { parseCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
+import { readFile, resolvePath } from '../../dag/unixfs.ts'
 import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
-import type { EmbeddedNode, NodePinOptions } from '../node.ts'
+import type { EmbeddedNode } from '../node.ts'
+import type { NodePinOptions } from '../pinner.ts'
 import type { Handler, ServedCall } from './channel.ts'
 
 /** The answer of the connector to `compare` is a stream of these: the missing pins, and at the end perhaps why they are not known. */
@@ -33,65 +36,72 @@ export type Row = (call: NodeCall, ...args: never[]) => ReturnType<Handler>
 export const directCalls = {
   id: async ({ node }) => node.id(),
   hasLostIndex: async ({ node }) => node.hasLostIndex,
-  pinLsCid: ({ node }, cid: CidString) => node.pinLsCid(cid),
-  resolve: ({ node, signal }, path: string) => node.resolve(path, signal),
-  repoStat: async ({ node }) => node.repoStat(),
-  disks: async ({ node }) => node.disks(),
-  getNameRecords: ({ node, signal }, name: string) => node.getNameRecords(name, signal),
-  putNameRecord: ({ node, signal }, name: string, record: Uint8Array) => node.putNameRecord(name, record, signal),
+  pinLsCid: async ({ node }, cid: CidString) => node.pins.get(parseCid(cid)),
+  resolve: async ({ node, signal }, path: string) => (await resolvePath(path, node.loader.read, signal)).toString(),
+  repoStat: async ({ node }) => node.writer.repoStat(),
+  disks: async ({ node }) => node.disks.statuses(),
+  getNameRecords: ({ node, signal }, name: string) => node.routing.getNameRecords(name, signal),
+  putNameRecord: ({ node, signal }, name: string, record: Uint8Array) =>
+    node.routing.putNameRecord(name, record, signal),
   describeNode: ({ node }, id: PeerIdString) => node.network.directory.describe(id),
   connections: ({ node }) => node.network.directory.connections(),
   connectNode: ({ node, signal }, target: NodeAddresses) => node.network.directory.connect(target, signal),
   traffic: async ({ node }) => node.network.traffic.read(),
-  findProviders: ({ node, signal }, cid: CidString, count: number) => node.findProviders(cid, count, signal),
-  provide: ({ node, signal }, cid: CidString, isRecursive: boolean) => node.provide(cid, isRecursive, signal),
-  countBlocks: ({ node, signal }) => node.countBlocks(signal),
-  publicStatus: async ({ node }) => node.publicStatus(),
-  swarmPeers: async ({ node }) => node.swarmPeers()
+  findProviders: ({ node, signal }, cid: CidString, count: number) => node.routing.findProviders(cid, count, signal),
+  provide: ({ node, signal }, cid: CidString, isRecursive: boolean) => node.routing.provide(cid, isRecursive, signal),
+  countBlocks: ({ node, signal }) => node.blocks.index.count(signal),
+  publicStatus: async ({ node }) => node.routing.publicStatus(),
+  swarmPeers: async ({ node }) => node.network.peers()
 } satisfies Record<string, Row>
 
 /** For the other rows, the connector converts arguments, sets another time limit or handles a stream. */
 export const calls = {
   ...directCalls,
   pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
-    node.pin(cid, options, signal, progress),
-  unpin: ({ node }, cid: CidString) => node.unpin(cid),
-  pinLs: ({ node }) => node.pinLs(),
+    node.pinner.pin(cid, options, signal, progress),
+  unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
+  pinLs: ({ node }) => node.pinner.list(),
   pinLsMany: async ({ node }, cids: string) => {
-    const modes = await node.pinLsMany(cids.split(' '))
+    const modes = await node.pins.getMany(cids.split(' '))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
   },
-  verifyPin: ({ node, signal }, pin: PinRoot) => node.verifyPin(pin, signal),
+  verifyPin: ({ node, signal }, pin: PinRoot) => node.pinner.verify(pin, signal),
   sizes: ({ node }, pins: readonly PinRoot[]) => node.sizes.get(pins),
   largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
-  lacks: ({ node }, pins: readonly PinRoot[]) => node.lacks(pins),
+  lacks: ({ node }, pins: readonly PinRoot[]) => node.gate.lacks(pins),
   compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
-  isOutOfReach: ({ node }, cid: CidString) => node.isOutOfReach(cid),
-  findNear: async ({ node }, cids: string) => (await node.findNear(cids.split(' '))).join(' '),
+  isOutOfReach: ({ node }, cid: CidString) => node.loader.isOutOfReach(cid),
+  findNear: async ({ node }, cids: string) => (await node.loader.findNear(cids.split(' '))).join(' '),
   putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, copyTo?: BlockCopies) =>
-    node.putBlocks(upload, id, signal, copyTo),
-  release: async ({ node }, id: number) => node.release(id),
-  getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.getBlock(cid, isLocal, signal),
+    node.uploads.put(upload, id, signal, copyTo),
+  release: async ({ node }, id: number) => node.uploads.end(id),
+  getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.loader.getBlock(cid, isLocal, signal),
   openFetch: async ({ node }, id: string, root: CidString, origins: readonly MultiaddrString[]) =>
     node.fetches.open(id, root, origins),
   fetchBlock: ({ node, signal }, id: string, cid: CidString) => node.fetches.getBlock(id, cid, signal),
   endFetch: async ({ node }, id: string) => node.fetches.end(id),
-  locate: async ({ node }, cids: readonly string[]) => node.locate(cids),
-  readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[]) => node.readFrom(peer, cids, signal),
-  cat: ({ node, signal }, cid: CidString) => node.cat(cid, signal),
-  repoGc: ({ node, signal }, collectsUnknown: boolean) => node.repoGc(signal, collectsUnknown),
-  removeBlocks: ({ node, signal }, cids: readonly CidString[]) => node.removeBlocks(cids, signal),
-  discard: ({ node, signal }, content: Discard) => node.discard(content, signal),
-  wipe: ({ node, upload, signal }: NodeCall<string>, isComplete: boolean) => node.wipe(upload, isComplete, signal),
+  locate: async ({ node }, cids: readonly string[]) => node.loader.locate(cids),
+  async *readFrom({ node, signal }, peer: PeerIdString, cids: readonly string[]) {
+    yield* node.network.readFrom(peer, cids.map(unpackCid), signal)
+  },
+  cat: ({ node, signal }, cid: CidString) => readFile(parseCid(cid), node.loader.read, signal),
+  repoGc: ({ node, signal }, collectsUnknown: boolean) => node.collector.collect(signal, collectsUnknown),
+  removeBlocks: ({ node, signal }, cids: readonly CidString[]) =>
+    node.garbage.remove(cids.map(parseCid), signal).finally(() => node.collector.noteGarbage()),
+  discard: ({ node, signal }, content: Discard) => node.garbage.discard(content, signal),
+  wipe: ({ node, upload, signal }: NodeCall<string>, isComplete: boolean) =>
+    node.garbage.wipe(upload, isComplete, signal),
   openSearch: async ({ node }, id: string, block: CidString) => node.searches.open(id, block),
   searchAmong: ({ node, signal }, id: string, roots: readonly PinRoot[]) => node.searches.among(id, roots, signal),
   endSearch: ({ node }, id: string) => node.searches.end(id),
-  listBlocks: ({ node }) => node.listBlocks(),
-  setDisks: ({ node }, disks: readonly DiskInit[]) => node.setDisks(disks),
+  async *listBlocks({ node }) {
+    for await (const multihash of node.blocks.multihashes()) yield { cid: rawCidOf(multihash).toString() }
+  },
+  setDisks: ({ node }, disks: readonly DiskInit[]) => node.disks.set(disks),
   setDenyList: async ({ node }, list: DenyListData) => node.setDenyList(new DenyList(list)),
   workers: async ({ node }) => node.workers(),
   connectSwarm: ({ node, signal }, addresses: readonly MultiaddrString[], roles?: SwarmRoles) =>
-    node.connectSwarm(addresses, signal, roles)
+    node.network.connectSwarm(addresses, signal, roles)
 } satisfies Record<string, Row>
 
 export type Calls = typeof calls

@@ -100,7 +100,7 @@ const answerer = new Answerer(new GatheringPort(port), handlers, (error) => node
 const STATUS_INTERVAL_MS = 5000
 let lastStatus: AnnounceStatus | undefined
 setInterval(() => {
-  const status = node.announceStatus
+  const status = node.routing.announcer?.counts
   if (status !== undefined && status !== lastStatus) post({ type: 'announced', status })
   lastStatus = status
 }, STATUS_INTERVAL_MS).unref()

@@ -66,12 +66,12 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     others.push(started)
     return started
   }
-  const pin = (root: string) => ipfs.pin(root, { mode: 'recursive' }, patience(), () => undefined)
+  const pin = (root: string) => ipfs.pinner.pin(root, { mode: 'recursive' }, patience(), () => undefined)
   /** Starts a node that trusts `ipfs` and has this DAG. */
   const holderOf = async (dag: Dag): Promise<string[]> => {
     const holder = await start()
-    await holder.putBlocks(streamOf(dag.blocks), 1, never)
-    await holder.connectSwarm(ipfs.id().addresses, patience())
+    await holder.uploads.put(streamOf(dag.blocks), 1, never)
+    await holder.network.connectSwarm(ipfs.id().addresses, patience())
     return [...holder.id().addresses]
   }
 
@@ -101,7 +101,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
         return Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(cid.toString()) })))
       }
     })
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     await pin(dag.root)
     assert.deepEqual(asked.toSorted(), [...blocks.keys()].toSorted())
     assert.ok(requests < 250, `${requests} requests`)
@@ -128,7 +128,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       })
     })
     const addresses = (await Promise.all(holders)).map(({ address }) => address)
-    await ipfs.connectSwarm(addresses, patience())
+    await ipfs.network.connectSwarm(addresses, patience())
     await pin(root.cid)
     return counts
   }
@@ -147,9 +147,9 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   it('also sends nodes below the requested ones, so that a deep DAG needs few round trips', async () => {
     const chain = [node([])]
     while (chain.length < 300) chain.push(node([chain.at(-1)!]))
-    await ipfs.putBlocks(streamOf(chain), 1, never)
+    await ipfs.uploads.put(streamOf(chain), 1, never)
     const trusted = await other()
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     const top = CID.parse(chain.at(-1)!.cid)
     const answer = await trusted.rpc.call(ipfs.id().addresses[0]!, 'get', encodeCids([top]))
     assert.equal([...decodeRecords(answer)].length, chain.length)
@@ -159,19 +159,20 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const chain = [node([])]
     while (chain.length < 300) chain.push(node([chain.at(-1)!]))
     const root = chain.at(-1)!.cid
-    await ipfs.connectSwarm(await holderOf({ root, blocks: chain }), patience())
+    await ipfs.network.connectSwarm(await holderOf({ root, blocks: chain }), patience())
     await pin(root)
   })
 
   it('finds a block at a trusted node at once, after many that no trusted node has', async () => {
     const blocks = Array.from({ length: 5 }, () => randomBlock())
-    await ipfs.connectSwarm(await holderOf({ root: blocks[0]!.cid, blocks }), patience())
+    await ipfs.network.connectSwarm(await holderOf({ root: blocks[0]!.cid, blocks }), patience())
     const searches = new AbortController()
     const absent = Array.from({ length: 40 }, () =>
-      ipfs.pin(randomBlock().cid, { mode: 'recursive' }, searches.signal, () => undefined).catch(() => undefined)
+      ipfs.pinner.pin(randomBlock().cid, { mode: 'recursive' }, searches.signal, () => undefined).catch(() => undefined)
     )
     await setTimeout(500)
-    for (const { cid } of blocks) await ipfs.pin(cid, { mode: 'recursive' }, AbortSignal.timeout(500), () => undefined)
+    for (const { cid } of blocks)
+      await ipfs.pinner.pin(cid, { mode: 'recursive' }, AbortSignal.timeout(500), () => undefined)
     searches.abort()
     await Promise.all(absent)
   })
@@ -188,7 +189,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
         )
       }
     })
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     await pin(dag.root)
   })
 
@@ -202,7 +203,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       },
       has: (request) => Uint8Array.from(decodeCids(request), () => 1)
     })
-    await ipfs.connectSwarm([liar.address, ...(await holderOf(dag))], patience())
+    await ipfs.network.connectSwarm([liar.address, ...(await holderOf(dag))], patience())
     await pin(dag.root)
     assert.ok(lies <= 2, `the liar was asked ${lies} times`)
   })
@@ -217,18 +218,18 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
         }
       }
     })
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     await pin(wanted.cid)
-    assert.ok(ipfs.repoStat().repoSizeBytes < 1000)
+    assert.ok(ipfs.writer.repoStat().repoSizeBytes < 1000)
   })
 
   it('waits at most half a second for a trusted node that hangs, and only once', async () => {
     const dags = [randomDag(20), randomDag(20)]
     const hanging = await other({ get: () => new Promise(() => undefined), has: () => new Promise(() => undefined) })
     const holder = await holderOf({ root: '', blocks: dags.flatMap(({ blocks }) => blocks) })
-    await ipfs.connectSwarm([hanging.address], patience())
+    await ipfs.network.connectSwarm([hanging.address], patience())
     const first = pin(dags[0]!.root)
-    await ipfs.connectSwarm([hanging.address, ...holder], patience())
+    await ipfs.network.connectSwarm([hanging.address, ...holder], patience())
     await first
     const startMs = performance.now()
     await pin(dags[1]!.root)
@@ -238,7 +239,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
 
   it('answers only trusted nodes', async () => {
     const block = randomBlock()
-    await ipfs.putBlocks(streamOf([block]), 1, never)
+    await ipfs.uploads.put(streamOf([block]), 1, never)
     const stranger = await other()
     const address = ipfs.id().addresses[0]!
     for (const method of ['get', 'has']) {
@@ -246,9 +247,9 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
         name: 'RpcUnreachableError'
       })
     }
-    await ipfs.connectSwarm([stranger.address], patience())
+    await ipfs.network.connectSwarm([stranger.address], patience())
     assert.equal((await stranger.rpc.call(address, 'has', encodeCids([CID.parse(block.cid)])))[0], 1)
-    await ipfs.connectSwarm([], patience())
+    await ipfs.network.connectSwarm([], patience())
     await assert.rejects(stranger.rpc.call(address, 'has', encodeCids([CID.parse(block.cid)])), {
       name: 'RpcRefusedError',
       code: 'forbidden'
@@ -257,9 +258,9 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
 
   it('refuses malformed requests, too many blocks at once and too many requests', async () => {
     const large = Array.from({ length: 20 }, () => randomBlock(1_000_000))
-    await ipfs.putBlocks(streamOf(large), 1, never)
+    await ipfs.uploads.put(streamOf(large), 1, never)
     const trusted = await other()
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     const address = ipfs.id().addresses[0]!
     const cids = large.map(({ cid }) => CID.parse(cid))
     for (const request of [Buffer.alloc(50, 0xff), encodeCids(Array.from({ length: 257 }, () => cids[0]!))]) {
@@ -285,28 +286,28 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   it('copies an upload to trusted nodes while it arrives, and they keep it until it is released', async () => {
     const trusted = await start()
     const addresses = [ipfs, trusted].flatMap((each) => each.id().addresses)
-    await Promise.all([ipfs, trusted].map((each) => each.connectSwarm(addresses, patience())))
+    await Promise.all([ipfs, trusted].map((each) => each.network.connectSwarm(addresses, patience())))
     const dag = randomDag(100, 20_000)
-    await ipfs.putBlocks(streamOf(dag.blocks), 1, never, { nodes: [trusted.id().id!], count: 1 })
-    assert.deepEqual(await collect(trusted.repoGc(never)), [])
+    await ipfs.uploads.put(streamOf(dag.blocks), 1, never, { nodes: [trusted.id().id!], count: 1 })
+    assert.deepEqual(await collect(trusted.collector.collect(never)), [])
     await ipfs.stop()
     nodes.splice(nodes.indexOf(ipfs), 1)
     // All blocks must be on this node, because the other one is gone.
-    await trusted.pin(dag.root, { mode: 'recursive' }, patience(), () => undefined)
+    await trusted.pinner.pin(dag.root, { mode: 'recursive' }, patience(), () => undefined)
   })
 
   it('waits at most two seconds for a trusted node that accepts no blocks', async () => {
     const hanging = await other({ put: () => new Promise(() => undefined) })
-    await ipfs.connectSwarm([hanging.address], patience())
+    await ipfs.network.connectSwarm([hanging.address], patience())
     const startMs = performance.now()
     const copyTo = { nodes: [hanging.libp2p.peerId.toString()], count: 1 }
-    await ipfs.putBlocks(streamOf(randomDag(10).blocks), 1, never, copyTo)
+    await ipfs.uploads.put(streamOf(randomDag(10).blocks), 1, never, copyTo)
     assert.ok(performance.now() - startMs < 4000)
   })
 
   it('accepts no wrong blocks from a trusted node, and limits its uploads', async () => {
     const trusted = await other()
-    await ipfs.connectSwarm([trusted.address], patience())
+    await ipfs.network.connectSwarm([trusted.address], patience())
     const address = ipfs.id().addresses[0]!
     const put = (upload: number, cid: string, bytes: Uint8Array) => {
       const record = encodeRecord({ cid: CID.parse(cid), bytes })

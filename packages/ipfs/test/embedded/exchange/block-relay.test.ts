@@ -35,14 +35,15 @@ describe('trusted nodes that can only dial out', { timeout: 60_000 }, () => {
     const [relay, a, b] = [await start(t, ['/ip4/127.0.0.1/tcp/0']), await start(t), await start(t)]
     const addresses = [...relay.id().addresses, ...[a, b].map((node) => `/p2p/${node.id().id}`)]
     const roles = { relays: [relay.id().id!], remotes: [], readers: [], isComplete: true }
-    for (const node of [relay, a, b]) await node.connectSwarm(addresses, never, roles)
+    for (const node of [relay, a, b]) await node.network.connectSwarm(addresses, never, roles)
     const [ofA, ofB] = [randomDag(40, 200_000), randomDag(300)]
-    await a.putBlocks(streamOf(ofA.blocks), 1, never)
-    await b.putBlocks(streamOf(ofB.blocks), 1, never)
-    const pin = (node: EmbeddedNode, cid: string) => node.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
+    await a.uploads.put(streamOf(ofA.blocks), 1, never)
+    await b.uploads.put(streamOf(ofB.blocks), 1, never)
+    const pin = (node: EmbeddedNode, cid: string) =>
+      node.pinner.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
     await Promise.all([pin(b, ofA.root), pin(a, ofB.root)])
-    assert.equal(relay.repoStat().repoSizeBytes, 0)
-    assert.deepEqual(a.swarmPeers(), [relay.id().id])
+    assert.equal(relay.writer.repoStat().repoSizeBytes, 0)
+    assert.deepEqual(a.network.peers(), [relay.id().id])
   })
 })
 

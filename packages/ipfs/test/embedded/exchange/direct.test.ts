@@ -153,8 +153,8 @@ it('copies pins and uploads between two nodes, whose blocks stay whole although 
     return started
   }
   const [sender, receiver] = [await start(), await start()]
-  await sender.connectSwarm(receiver.id().addresses, never)
-  await receiver.connectSwarm(sender.id().addresses, never)
+  await sender.network.connectSwarm(receiver.id().addresses, never)
+  await receiver.network.connectSwarm(sender.id().addresses, never)
   // Several of the smaller blocks share a message, and the repeated ones have several callers.
   const dagOf = () => {
     const leaves = Array.from({ length: 120 }, (_, at) => randomBlock([262_144, 50_000, 40_000, 100][at % 4]))
@@ -164,12 +164,15 @@ it('copies pins and uploads between two nodes, whose blocks stay whole although 
   for (const [id, copies] of [0, 0, 1].entries()) {
     const { root, blocks } = dagOf()
     const copyTo = { nodes: copies === 0 ? [] : [receiver.id().id!], count: copies }
-    await sender.putBlocks(streamOf(blocks), id, never, copyTo)
-    const reads = blocks.slice(0, 20).map(({ cid }) => receiver.getBlock(cid, false, never))
-    await receiver.pin(root, { mode: 'recursive' }, never, () => undefined)
+    await sender.uploads.put(streamOf(blocks), id, never, copyTo)
+    const reads = blocks.slice(0, 20).map(({ cid }) => receiver.loader.getBlock(cid, false, never))
+    await receiver.pinner.pin(root, { mode: 'recursive' }, never, () => undefined)
     for (const [at, bytes] of (await Promise.all(reads)).entries())
       assert.ok(Buffer.from(bytes).equals(blocks[at]!.bytes))
-    assert.deepEqual(await receiver.verifyPin({ cid: root, mode: 'recursive' }, never), { isWhole: true, detail: '' })
+    assert.deepEqual(await receiver.pinner.verify({ cid: root, mode: 'recursive' }, never), {
+      isWhole: true,
+      detail: ''
+    })
     await until(() => events.find((facts) => (facts as { isReceiver?: boolean }).isReceiver))
   }
   const { receivedBytes, sentBytes } = receiver.network.traffic.read()

@@ -41,11 +41,11 @@ describe('a stream with requests for blocks', { timeout: 20_000 }, () => {
       await rm(folder, { recursive: true, force: true })
     })
     const blocks = [randomBlock(), randomBlock()] as const
-    await node.putBlocks(streamOf(blocks), 1, new AbortController().signal)
+    await node.uploads.put(streamOf(blocks), 1, new AbortController().signal)
     let answered = Promise.withResolvers<void>()
     await other.handle(BITSWAP, () => answered.resolve())
     await other.dial(multiaddr(node.id().addresses[0]))
-    await node.connectSwarm([`/p2p/${other.peerId}`], t.signal)
+    await node.network.connectSwarm([`/p2p/${other.peerId}`], t.signal)
 
     // The test decides when the time limits of the library end.
     const limits: AbortController[] = []

@@ -15,7 +15,6 @@ import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 import { until } from '../../../../base/test/until.ts'
 import type { IpfsBlock, SwarmRoles } from '../../../src/connector.ts'
-import { packCid } from '../../../src/dag/cids.ts'
 import { DenyList } from '../../../src/deny/deny-list.ts'
 import {
   BITSWAP_PROTOCOL,
@@ -46,7 +45,7 @@ async function start(t: TestContext, blocks: readonly IpfsBlock[] = []): Promise
     await node.stop()
     await rm(folder, { recursive: true, force: true })
   })
-  await node.putBlocks(streamOf(blocks), 1, never)
+  await node.uploads.put(streamOf(blocks), 1, never)
   return node
 }
 
@@ -94,7 +93,7 @@ async function connectOther(t: TestContext, node: EmbeddedNode, { has = [] as re
 }
 
 const pin = (node: EmbeddedNode, cid: string, origins: readonly string[] = [], signal = AbortSignal.timeout(15_000)) =>
-  node.pin(cid, { mode: 'recursive', origins }, signal, () => undefined)
+  node.pinner.pin(cid, { mode: 'recursive', origins }, signal, () => undefined)
 
 /** Starts a pin that cannot finish. */
 function search(t: TestContext, node: EmbeddedNode, cid: string, origins: readonly string[] = []): void {
@@ -110,7 +109,7 @@ describe('a denied block', { timeout: 60_000 }, () => {
     const node = await start(t, [large])
     const others = [await connectOther(t, node), await connectOther(t, node), await connectOther(t, node)] as const
     const [reader, keeper, trusted] = others
-    await node.connectSwarm([trusted.address], never, {
+    await node.network.connectSwarm([trusted.address], never, {
       ...complete,
       readers: [reader.id, keeper.id],
       keepers: [keeper.id]
@@ -120,7 +119,7 @@ describe('a denied block', { timeout: 60_000 }, () => {
     await until(() => others.every((other) => other.wasAskedFor(last.cid)))
     node.setDenyList(denying(large, late))
     for (const other of others) await other.want(large.cid, 'have')
-    await node.putBlocks(streamOf([late]), 2, never)
+    await node.uploads.put(streamOf([late]), 2, never)
     await until(() => others.every((other) => other.wasAskedFor(large.cid)))
     await until(() => keeper.got(late) && trusted.got(late) && reader.wasAskedFor(late.cid))
     const isOffered = ({ heard }: typeof reader): boolean => {
@@ -138,19 +137,20 @@ describe('a denied block', { timeout: 60_000 }, () => {
     const idOf = (one: EmbeddedNode): string => one.id().id!
     const [id, { addresses }] = [idOf(node), node.id()]
     node.setDenyList(denying(inner))
-    await node.connectSwarm([], never, {
+    await node.network.connectSwarm([], never, {
       ...complete,
       readers: [idOf(reader), idOf(keeper)],
       keepers: [idOf(keeper)]
     })
-    for (const other of [reader, keeper]) await other.connectSwarm(addresses, never, { ...complete, remotes: [id] })
-    for (const other of [reader, keeper]) await other.getBlock(root.cid, false, never)
-    await assert.rejects(reader.getBlock(inner.cid, false, AbortSignal.timeout(300)), { name: 'TimeoutError' })
-    assert.deepEqual(await reader.findNear([inner.cid]), [])
-    assert.deepEqual(await Array.fromAsync(reader.readFrom(id, [packCid(CID.parse(inner.cid))], never)), [])
-    await keeper.getBlock(inner.cid, false, never)
+    for (const other of [reader, keeper])
+      await other.network.connectSwarm(addresses, never, { ...complete, remotes: [id] })
+    for (const other of [reader, keeper]) await other.loader.getBlock(root.cid, false, never)
+    await assert.rejects(reader.loader.getBlock(inner.cid, false, AbortSignal.timeout(300)), { name: 'TimeoutError' })
+    assert.deepEqual(await reader.loader.findNear([inner.cid]), [])
+    assert.deepEqual(await Array.fromAsync(reader.network.readFrom(id, [CID.parse(inner.cid)], never)), [])
+    await keeper.loader.getBlock(inner.cid, false, never)
     node.setDenyList(DenyList.empty)
-    await reader.getBlock(inner.cid, false, never)
+    await reader.loader.getBlock(inner.cid, false, never)
   })
 
   it('is not fetched from the origin of a pin', async (t) => {
@@ -162,7 +162,7 @@ describe('a denied block', { timeout: 60_000 }, () => {
     const refused = assert.rejects(pin(node, dag.root, [origin.address]), { code: 'denied' })
     // Until it knows all sources, the node cannot tell that none has the block.
     await until(() => origin.wasAskedFor(dag.root))
-    await node.connectSwarm([], never, complete)
+    await node.network.connectSwarm([], never, complete)
     await refused
     assert.equal(origin.wasAskedFor(leaf.cid), false)
     node.setDenyList(DenyList.empty)
@@ -181,16 +181,16 @@ describe('a private node', { timeout: 60_000 }, () => {
       await connectOther(t, node)
     ]
     const roles = { ...complete, remotes: [remote.id], readers: [reader.id] }
-    await node.connectSwarm([trusted.address, remote.address], never, roles)
+    await node.network.connectSwarm([trusted.address, remote.address], never, roles)
     for (const other of [stranger, remote, reader, trusted]) await other.want(first.cid)
     await until(() => trusted.got(first) && reader.got(first))
     assert.deepEqual([stranger.heard().length, remote.heard().length], [0, 0])
 
     const later = randomBlock()
     await trusted.want(later.cid)
-    await node.connectSwarm([], never, roles)
+    await node.network.connectSwarm([], never, roles)
     await trusted.want(second.cid).catch(() => undefined)
-    await node.putBlocks(streamOf([later]), 2, never)
+    await node.uploads.put(streamOf([later]), 2, never)
     await reader.want(later.cid)
     await until(() => reader.got(later))
     assert.deepEqual([trusted.got(second), trusted.got(later)], [false, false])
@@ -200,7 +200,7 @@ describe('a private node', { timeout: 60_000 }, () => {
     const block = randomBlock()
     const node = await start(t, [block])
     const trusted = await connectOther(t, node, { wants: block.cid })
-    await node.connectSwarm([trusted.address], never)
+    await node.network.connectSwarm([trusted.address], never)
     await until(() => trusted.got(block))
   })
 
@@ -209,14 +209,14 @@ describe('a private node', { timeout: 60_000 }, () => {
     const node = await start(t)
     const trusted = await connectOther(t, node, { has: dag.blocks })
     const pinned = pin(node, dag.root)
-    await node.connectSwarm([trusted.address], never)
+    await node.network.connectSwarm([trusted.address], never)
     await pinned
   })
 
   it('asks only the origins of a pin, and tells them of no other pin', async (t) => {
     const dag = randomDag(30)
     const node = await start(t)
-    await node.connectSwarm([], never, complete)
+    await node.network.connectSwarm([], never, complete)
     const [origin, stranger] = [await connectOther(t, node, { has: dag.blocks }), await connectOther(t, node)]
     const unrelated = randomBlock().cid
     search(t, node, unrelated, [node.id().addresses[0]!])
@@ -230,9 +230,9 @@ describe('a private node', { timeout: 60_000 }, () => {
     const [node, trusted] = [await start(t), await start(t, inside.blocks)]
     const [supplier, stranger] = [await connectOther(t, node, { has: outside.blocks }), await connectOther(t, node)]
     // The trusted node refuses at first, because it does not know this node yet.
-    await node.connectSwarm(trusted.id().addresses, never, complete)
+    await node.network.connectSwarm(trusted.id().addresses, never, complete)
     const pinned = Promise.all([pin(node, inside.root), pin(node, outside.root)])
-    await trusted.connectSwarm(node.id().addresses, never, complete)
+    await trusted.network.connectSwarm(node.id().addresses, never, complete)
     await pinned
     for (const { cid } of inside.blocks) assert.ok(!supplier.wasAskedFor(cid) && !stranger.wasAskedFor(cid))
     for (const { cid } of outside.blocks.slice(0, -1)) assert.ok(!stranger.wasAskedFor(cid))
@@ -244,17 +244,17 @@ describe('a private node', { timeout: 60_000 }, () => {
     const stranger = await connectOther(t, node, { has: supplied })
     const down = '/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
     const secret = randomBlock().cid
-    await node.connectSwarm([], never, { ...complete, isComplete: false })
+    await node.network.connectSwarm([], never, { ...complete, isComplete: false })
     search(t, node, secret)
     await pin(node, supplied[0]!.cid, [stranger.address])
-    await node.connectSwarm([down], never, complete)
+    await node.network.connectSwarm([down], never, complete)
     search(t, node, secret)
     await pin(node, supplied[1]!.cid, [stranger.address])
     assert.equal(stranger.wasAskedFor(secret), false)
 
-    await node.connectSwarm([], never, complete)
+    await node.network.connectSwarm([], never, complete)
     const read = randomBlock().cid
-    node.getBlock(read, false, t.signal).catch(() => undefined)
+    node.loader.getBlock(read, false, t.signal).catch(() => undefined)
     await pin(node, supplied[2]!.cid)
     assert.equal(stranger.wasAskedFor(read), false)
   })

@@ -7,6 +7,7 @@
 
 import { setImmediate as turn } from 'node:timers/promises'
 import type { IpfsBlock } from '../../../src/connector.ts'
+import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import { EmbeddedNode, type NodeOwner } from '../../../src/embedded/node.ts'
 import { collect, node, streamOf } from '../../blocks.ts'
@@ -61,23 +62,23 @@ export async function churn(
   const change = async (mine: readonly Root[], random: () => number): Promise<void> => {
     while (!signal.aborted) {
       const { cid, blocks } = mine[Math.floor(random() * mine.length)]!
-      if ((await ipfs.pinLsCid(cid)) !== undefined) {
+      if (ipfs.pins.get(parseCid(cid)) !== undefined) {
         onEvent('unpinning', cid)
-        await ipfs.unpin(cid)
+        await ipfs.pinner.unpin(cid)
         onEvent('unpinned', cid)
       } else {
         const hold = holds++
-        await ipfs.putBlocks(streamOf(blocks), hold, never)
+        await ipfs.uploads.put(streamOf(blocks), hold, never)
         // The hold lasts until the pin is complete, because no other node could provide blocks that are deleted before.
-        await ipfs.pin(cid, { mode: 'recursive' }, never, () => undefined)
-        ipfs.release(hold)
+        await ipfs.pinner.pin(cid, { mode: 'recursive' }, never, () => undefined)
+        ipfs.uploads.end(hold)
         onEvent('pinned', cid)
       }
     }
   }
   const collectGarbage = async (): Promise<void> => {
     while (!signal.aborted) {
-      const removed = await collect(ipfs.repoGc(never))
+      const removed = await collect(ipfs.collector.collect(never))
       onEvent('collected', String(removed.length))
       await turn()
     }

@@ -18,7 +18,7 @@ it('a search for lost blocks that was interrupted begins again', { timeout: 20_0
   const signal = new AbortController().signal
   const lost = randomBlock()
   const first = await startNode(folder)
-  await first.putBlocks(streamOf([lost]), 1, signal)
+  await first.uploads.put(streamOf([lost]), 1, signal)
   await first.stop()
 
   // The new index knows another block, as if the process had been killed after it had found some.
@@ -36,7 +36,7 @@ it('a search for lost blocks that was interrupted begins again', { timeout: 20_0
 
   const second = await startNode(folder)
   for (const { cid, bytes } of [lost, found])
-    assert.deepEqual(Buffer.from(await second.getBlock(cid, true, signal)), Buffer.from(bytes))
+    assert.deepEqual(Buffer.from(await second.loader.getBlock(cid, true, signal)), Buffer.from(bytes))
   assert.equal(existsSync(`${index}.damaged`), false)
   await second.stop()
 })
@@ -47,7 +47,7 @@ it('a table of the database that cannot be read is repaired by the next start', 
   const signal = new AbortController().signal
   const block = randomBlock()
   const first = await startNode(folder)
-  await first.putBlocks(streamOf([block]), 1, signal)
+  await first.uploads.put(streamOf([block]), 1, signal)
   await first.stop()
   // LevelDB moves the records from its log to a table.
   await (await startNode(folder)).stop()
@@ -61,6 +61,6 @@ it('a table of the database that cannot be read is repaired by the next start', 
   assert.match(String(await stuck.promise), /IO error/)
   await damaged?.stop()
   const second = await startNode(folder)
-  assert.deepEqual(Buffer.from(await second.getBlock(block.cid, true, signal)), Buffer.from(block.bytes))
+  assert.deepEqual(Buffer.from(await second.loader.getBlock(block.cid, true, signal)), Buffer.from(block.bytes))
   await second.stop()
 })

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DiskInit } from '../../../src/connector.ts'
+import { parseCid } from '../../../src/dag/cids.ts'
 import { EmbeddedNode } from '../../../src/embedded/node.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
 import { DiskIo, diskTiming } from '../../../src/embedded/store/disk-io.ts'
@@ -44,7 +45,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     ipfs = new EmbeddedNode(init, quiet, {
       missingPins: async function* () {
         const pins = dags.map(({ root: cid }) => ({ cid, mode: 'recursive' }) as const)
-        const lacks = await ipfs.lacks(pins)
+        const lacks = await ipfs.gate.lacks(pins)
         yield* pins.filter((_pin, at) => lacks[at])
       },
       onPinsLost: () => undefined,
@@ -52,29 +53,29 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     })
     await ipfs.start()
   }
-  const pin = (dag: Dag) => ipfs.pin(dag.root, { mode: 'recursive' }, never, () => undefined)
+  const pin = (dag: Dag) => ipfs.pinner.pin(dag.root, { mode: 'recursive' }, never, () => undefined)
   const add = async (): Promise<Dag> => {
     const dag = randomDag(3)
-    await ipfs.putBlocks(streamOf(dag.blocks), 1, never)
+    await ipfs.uploads.put(streamOf(dag.blocks), 1, never)
     await pin(dag)
-    ipfs.release(1)
+    ipfs.uploads.end(1)
     dags.push(dag)
     return dag
   }
   const until = async (condition: () => boolean | Promise<boolean>) => {
     for (const endMs = performance.now() + 60_000; !(await condition()); await delay(20))
-      assert.ok(performance.now() < endMs, `waited in vain: ${JSON.stringify(ipfs.disks())}`)
+      assert.ok(performance.now() < endMs, `waited in vain: ${JSON.stringify(ipfs.disks.statuses())}`)
   }
   const isReadable = async () => {
     for (const { cid, bytes } of dags.flatMap(({ blocks }) => blocks)) {
-      const found = await ipfs.getBlock(cid, true, never).catch(() => undefined)
+      const found = await ipfs.loader.getBlock(cid, true, never).catch(() => undefined)
       if (found === undefined || Buffer.compare(found, bytes) !== 0) return false
     }
     return true
   }
   const packsIn = (name: string) => readdirSync(join(root, name)).filter((file) => file.endsWith('.pack'))
-  const states = () => ipfs.disks().map(({ state }) => state)
-  const gc = (collectsUnknown = false) => collect(ipfs.repoGc(never, collectsUnknown))
+  const states = () => ipfs.disks.statuses().map(({ state }) => state)
+  const gc = (collectsUnknown = false) => collect(ipfs.collector.collect(never, collectsUnknown))
   /** @param lost - paths that are deleted meanwhile */
   const restart = async (lost: string[], ...disks: DiskInit[]) => {
     await ipfs.stop()
@@ -85,12 +86,12 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   const addSplit = async (): Promise<Dag> => {
     await start(disk('b'))
     const dag = randomDag(3)
-    await ipfs.putBlocks(streamOf(dag.blocks.filter(({ cid }) => cid !== dag.root)), 1, never)
-    await ipfs.setDisks([disk('a'), disk('b', { capacityBytes: 1 })])
-    await ipfs.putBlocks(streamOf(dag.blocks), 2, never)
+    await ipfs.uploads.put(streamOf(dag.blocks.filter(({ cid }) => cid !== dag.root)), 1, never)
+    await ipfs.disks.set([disk('a'), disk('b', { capacityBytes: 1 })])
+    await ipfs.uploads.put(streamOf(dag.blocks), 2, never)
     await pin(dag)
     dags.push(dag)
-    for (const upload of [1, 2]) ipfs.release(upload)
+    for (const upload of [1, 2]) ipfs.uploads.end(upload)
     return dag
   }
   const UNKNOWN = /unknown origin.*ipfs gc --local --collect-unknown/
@@ -152,10 +153,10 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     await symlink(join(root, 'a'), join(root, 'link'))
     await start(disk('empty'), disk('b'), disk('absent'))
     await assert.rejects(add(), { code: 'no-space' })
-    await ipfs.setDisks([disk('a')])
+    await ipfs.disks.set([disk('a')])
     await add()
-    await ipfs.setDisks([disk('a'), disk('empty'), disk('b'), disk('link')])
-    const details = ipfs.disks().map(({ detail }) => detail)
+    await ipfs.disks.set([disk('a'), disk('empty'), disk('b'), disk('link')])
+    const details = ipfs.disks.statuses().map(({ detail }) => detail)
     assert.match(details.join('\n'), /^\nit is not mounted.*\nit belongs to another.*\nit is the same folder/)
     assert.deepEqual([readdirSync(join(root, 'empty')), packsIn('b'), packsIn('node/packs')], [[], [], []])
     assert.equal(await readFile(join(root, 'b', 'quorate-disk'), 'utf8'), 'another node')
@@ -165,13 +166,13 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   it('drains its own folder and then a disk, which it refuses to forget before', async () => {
     await start()
     await add()
-    await ipfs.setDisks([disk('node/packs', { drain: true }), disk('a')])
+    await ipfs.disks.set([disk('node/packs', { drain: true }), disk('a')])
     await until(() => states()[0] === 'drained')
     await add()
-    await assert.rejects(ipfs.setDisks([disk('b')]), /still has content/)
-    await ipfs.setDisks([disk('a', { drain: true }), disk('b', { capacityBytes: 1 })])
-    await until(() => /no room/.test(ipfs.disks()[0]!.detail))
-    await ipfs.setDisks([disk('a', { drain: true }), disk('b')])
+    await assert.rejects(ipfs.disks.set([disk('b')]), /still has content/)
+    await ipfs.disks.set([disk('a', { drain: true }), disk('b', { capacityBytes: 1 })])
+    await until(() => /no room/.test(ipfs.disks.statuses()[0]!.detail))
+    await ipfs.disks.set([disk('a', { drain: true }), disk('b')])
     await until(() => states()[0] === 'drained')
     await ipfs.stop()
     await start(disk('b'))
@@ -180,10 +181,10 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
 
   it('keeps the blocks below those of a missing disk, and uses the disk when it is back', async () => {
     const dag = await addSplit()
-    await ipfs.setDisks([disk('a'), disk('b')])
+    await ipfs.disks.set([disk('a'), disk('b')])
     unmount('a')
     await add()
-    await until(async () => (await ipfs.pinLsCid(dag.root)) === undefined)
+    await until(() => ipfs.pins.get(parseCid(dag.root)) === undefined)
     await assert.rejects(gc(), /the disk .* may have parts of pins/)
     await ipfs.stop()
     await start(disk('a'), disk('b'))
@@ -220,11 +221,11 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   it('collects the disk of a lost node only after the word of an operator, also when it is full', async () => {
     await start(disk('a'))
     const [wanted, unwanted] = [await add(), await add()]
-    const full = disk('a', { capacityBytes: Math.ceil(ipfs.repoStat().repoSizeBytes * 1.05) })
+    const full = disk('a', { capacityBytes: Math.ceil(ipfs.writer.repoStat().repoSizeBytes * 1.05) })
     await writeFile(join(root, 'a', 'quorate-disk'), '')
     dags = []
     await restart(['node'], full)
-    await ipfs.putBlocks(streamOf([randomBlock(6)]), 1, never)
+    await ipfs.uploads.put(streamOf([randomBlock(6)]), 1, never)
     const row = () => ipfs.workers().find(({ name }) => name === 'collection')!
     await until(() => row().state === 'failing')
     assert.match(row().detail, /because the disk .*a had packs/)
@@ -250,7 +251,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     dags.pop()
     await restart([], disk('a'))
     await assert.rejects(gc(), UNKNOWN)
-    assert.deepEqual([await isReadable(), await ipfs.pinLsCid(own.root)], [true, undefined])
+    assert.deepEqual([await isReadable(), ipfs.pins.get(parseCid(own.root))], [true, undefined])
   })
 
   it('asks for the word if packs are copied in, or if its folder is older than its disk', async () => {
@@ -297,7 +298,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     refuse('a', { code: 'EIO' }, 'open')
     await add()
     assert.deepEqual(
-      ipfs.disks().map(({ usedBytes }) => usedBytes > 0),
+      ipfs.disks.statuses().map(({ usedBytes }) => usedBytes > 0),
       [false, true]
     )
     assert.ok(await isReadable())
@@ -324,12 +325,18 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     const dag = await addSplit()
     await restart([], disk('a'), disk('b'))
     const putBack = makeHang(join(root, 'a', packsIn('a')[0]!))
-    const reads = Array.from({ length: 20 }, () => ipfs.getBlock(dag.root, true, never).catch(({ code }) => code))
+    const reads = Array.from({ length: 20 }, () =>
+      ipfs.loader.getBlock(dag.root, true, never).catch(({ code }) => code)
+    )
     const collected = gc().catch(({ message }) => message)
-    await ipfs.getBlock(dag.blocks.find(({ cid }) => cid !== dag.root)!.cid, true, never)
+    await ipfs.loader.getBlock(dag.blocks.find(({ cid }) => cid !== dag.root)!.cid, true, never)
     await add()
-    await until(() => ipfs.disks()[0]!.detail === 'it does not answer')
-    assert.deepEqual([states()[0], await ipfs.pinLsCid(dag.root)], ['active', 'recursive'], 'a slow disk is no loss')
+    await until(() => ipfs.disks.statuses()[0]!.detail === 'it does not answer')
+    assert.deepEqual(
+      [states()[0], ipfs.pins.get(parseCid(dag.root))],
+      ['active', 'recursive'],
+      'a slow disk is no loss'
+    )
     diskTiming.hangTicks = 3
     assert.deepEqual(new Set(await Promise.all(reads)), new Set(['not-found']))
     diskTiming.hangTicks = 1e6
@@ -346,8 +353,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     const dag = await addSplit()
     await restart([], disk('a'), disk('b'))
     const putBack = makeHang(join(root, 'a', packsIn('a')[0]!))
-    const checked = ipfs.verifyPin({ cid: dag.root, mode: 'recursive' }, never)
-    await assert.rejects(ipfs.getBlock(dag.root, true, AbortSignal.timeout(1)), { name: 'TimeoutError' })
+    const checked = ipfs.pinner.verify({ cid: dag.root, mode: 'recursive' }, never)
+    await assert.rejects(ipfs.loader.getBlock(dag.root, true, AbortSignal.timeout(1)), { name: 'TimeoutError' })
     putBack()
     assert.deepEqual(await checked, { isWhole: true, detail: '' })
   })
@@ -368,7 +375,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
       }
     )
     await add()
-    assert.deepEqual([packsIn('b').length, ipfs.disks()[0]!.detail], [1, 'it does not answer'])
+    assert.deepEqual([packsIn('b').length, ipfs.disks.statuses()[0]!.detail], [1, 'it does not answer'])
     answered.resolve()
     await restart(['node/index'], disk('a'), disk('b'))
     await until(isReadable)
@@ -377,12 +384,12 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   it('reports a read-only disk, and frees the space of the others', async () => {
     await start(disk('a'))
     await add()
-    await ipfs.setDisks([disk('a', { capacityBytes: 1 }), disk('b')])
+    await ipfs.disks.set([disk('a', { capacityBytes: 1 }), disk('b')])
     await add()
     makeReadOnly('a')
-    await until(() => /access is refused/.test(ipfs.disks()[0]!.detail))
+    await until(() => /access is refused/.test(ipfs.disks.statuses()[0]!.detail))
     const blocks = dags.flatMap((dag) => dag.blocks).length
-    for (const dag of dags.splice(0)) await ipfs.unpin(dag.root)
+    for (const dag of dags.splice(0)) await ipfs.pinner.unpin(dag.root)
     assert.equal((await gc()).length, blocks)
     assert.deepEqual([packsIn('a').length, packsIn('b').length], [1, 0])
   })
@@ -391,7 +398,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     await start(disk('a'))
     await add()
     makeReadOnly('a')
-    await ipfs.setDisks([disk('a', { drain: true }), disk('b')])
+    await ipfs.disks.set([disk('a', { drain: true }), disk('b')])
     await until(() => states()[0] === 'drained')
     const disks = [disk('a', { drain: true }), disk('b')]
     for (const list of [disks, disks.toReversed()]) {
@@ -399,7 +406,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
       await start(...list)
       assert.deepEqual([await gc(), packsIn('b').length], [[], 1])
     }
-    await ipfs.setDisks([disk('b')])
+    await ipfs.disks.set([disk('b')])
     assert.ok(await isReadable())
   })
 
@@ -411,8 +418,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     const error = { message: 'structure needs cleaning', code: 'Unknown system error -117', errno: -117 }
     refuseInThread('a', error, 'openSync')
     assert.equal(await isReadable(), false)
-    await until(async () => (await ipfs.pinLsCid(dag.root)) === undefined)
-    assert.match(ipfs.disks()[0]!.detail, /needs cleaning/)
+    await until(() => ipfs.pins.get(parseCid(dag.root)) === undefined)
+    assert.match(ipfs.disks.statuses()[0]!.detail, /needs cleaning/)
   })
 
   for (const isCopy of [true, false]) {
@@ -436,7 +443,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     await ipfs.stop()
     for (let pack = 1; pack <= 300; pack++) await writeFile(packPath(join(root, 'a'), pack * 7), 'x')
     await start(disk('a'))
-    await until(() => ipfs.repoStat().repoSizeBytes >= 300)
-    assert.equal(ipfs.disks()[0]!.packs, 300)
+    await until(() => ipfs.writer.repoStat().repoSizeBytes >= 300)
+    assert.equal(ipfs.disks.statuses()[0]!.packs, 300)
   })
 })

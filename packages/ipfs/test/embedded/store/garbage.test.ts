@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
+import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
 import { Garbage } from '../../../src/embedded/store/garbage.ts'
 import { collect, randomBlock, streamOf } from '../../blocks.ts'
@@ -15,9 +16,9 @@ import { churn, forest, type Root, startNode } from './churn.ts'
 const never = new AbortController().signal
 
 async function assertComplete(ipfs: EmbeddedNode, { cid, blocks }: Root): Promise<void> {
-  assert.equal(await ipfs.pinLsCid(cid), 'recursive', `${cid} is not pinned`)
+  assert.equal(ipfs.pins.get(parseCid(cid)), 'recursive', `${cid} is not pinned`)
   for (const block of blocks) {
-    const bytes = await ipfs.getBlock(block.cid, false, AbortSignal.timeout(2000))
+    const bytes = await ipfs.loader.getBlock(block.cid, false, AbortSignal.timeout(2000))
     assert.deepEqual(Buffer.from(bytes), Buffer.from(block.bytes))
   }
 }
@@ -37,10 +38,10 @@ describe('garbage collection', { timeout: 300_000 }, () => {
       yield* original.call(this, signal)
       await mayEnd.promise
     })
-    await ipfs.putBlocks(streamOf([randomBlock(800_000)]), 1, never)
-    ipfs.release(1)
-    await ipfs.putBlocks(streamOf([randomBlock(500_000)]), 2, never)
-    assert.ok(ipfs.repoStat().repoSizeBytes < 600_000)
+    await ipfs.uploads.put(streamOf([randomBlock(800_000)]), 1, never)
+    ipfs.uploads.end(1)
+    await ipfs.uploads.put(streamOf([randomBlock(500_000)]), 2, never)
+    assert.ok(ipfs.writer.repoStat().repoSizeBytes < 600_000)
   })
 
   it('deletes a block whose pin was aborted', async () => {
@@ -48,13 +49,13 @@ describe('garbage collection', { timeout: 300_000 }, () => {
     const ipfs = await startNode(folder)
     try {
       const block = randomBlock()
-      await ipfs.putBlocks(streamOf([block]), 1, never)
+      await ipfs.uploads.put(streamOf([block]), 1, never)
       const caller = new AbortController()
-      const pinning = ipfs.pin(block.cid, { mode: 'recursive' }, caller.signal, () => undefined)
+      const pinning = ipfs.pinner.pin(block.cid, { mode: 'recursive' }, caller.signal, () => undefined)
       caller.abort()
       await assert.rejects(pinning, { name: 'AbortError' })
-      ipfs.release(1)
-      assert.deepEqual(await collect(ipfs.repoGc(never)), [{ cid: block.cid }])
+      ipfs.uploads.end(1)
+      assert.deepEqual(await collect(ipfs.collector.collect(never)), [{ cid: block.cid }])
     } finally {
       await ipfs.stop()
       await rm(folder, { recursive: true, force: true })
@@ -67,18 +68,18 @@ describe('garbage collection', { timeout: 300_000 }, () => {
     const collections = t.mock.method(Garbage.prototype, 'collect').mock
     const add = async (bytes: number): Promise<string> => {
       const block = randomBlock(bytes)
-      await ipfs.putBlocks(streamOf([block]), 1, never)
-      await ipfs.pin(block.cid, { mode: 'recursive' }, never, () => undefined)
-      ipfs.release(1)
+      await ipfs.uploads.put(streamOf([block]), 1, never)
+      await ipfs.pinner.pin(block.cid, { mode: 'recursive' }, never, () => undefined)
+      ipfs.uploads.end(1)
       return block.cid
     }
     try {
       const large = await add(995_000)
       for (let count = 0; count < 20; count++) await add(100)
       assert.equal(collections.callCount(), 1)
-      await ipfs.unpin(large)
+      await ipfs.pinner.unpin(large)
       await add(3000)
-      assert.ok(ipfs.repoStat().repoSizeBytes < 10_000)
+      assert.ok(ipfs.writer.repoStat().repoSizeBytes < 10_000)
     } finally {
       await ipfs.stop()
       await rm(folder, { recursive: true, force: true })
@@ -100,7 +101,7 @@ describe('garbage collection', { timeout: 300_000 }, () => {
           if (++collections >= 10 && removed > 0) enough.abort()
         })
         for (const root of roots) {
-          if ((await ipfs.pinLsCid(root.cid)) !== undefined) await assertComplete(ipfs, root)
+          if (ipfs.pins.get(parseCid(root.cid)) !== undefined) await assertComplete(ipfs, root)
         }
       }
     } finally {
@@ -132,8 +133,8 @@ describe('garbage collection', { timeout: 300_000 }, () => {
         try {
           for (const cid of pinned) await assertComplete(ipfs, roots.get(cid)!)
           // From here on, this includes pins that were written but not printed before the kill.
-          for await (const { cid } of ipfs.pinLs()) pinned.add(cid)
-          await collect(ipfs.repoGc(never))
+          for await (const { cid } of ipfs.pinner.list()) pinned.add(cid)
+          await collect(ipfs.collector.collect(never))
           for (const cid of pinned) await assertComplete(ipfs, roots.get(cid)!)
         } finally {
           await ipfs.stop()

@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
+import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
 import { collect } from '../../blocks.ts'
@@ -44,7 +45,11 @@ async function eventually(t: TestContext, condition: () => boolean | Promise<boo
 
 async function assertStored(ipfs: EmbeddedNode, cids: Iterable<string>): Promise<void> {
   for (const block of new Set([...cids].flatMap((cid) => roots.get(cid)!.blocks)))
-    assert.equal(Buffer.compare(await ipfs.getBlock(block.cid, true, never), block.bytes), 0, `${block.cid} differs`)
+    assert.equal(
+      Buffer.compare(await ipfs.loader.getBlock(block.cid, true, never), block.bytes),
+      0,
+      `${block.cid} differs`
+    )
 }
 
 /** Moves the packs to a disk of the node that is being emptied, and adds an empty disk. */
@@ -90,16 +95,16 @@ async function round(t: TestContext, work: Work, moment: string, count: number):
   }
 
   await withNode(async (ipfs) => {
-    await eventually(t, () => ipfs.disks().every(({ state }) => state !== 'missing'))
+    await eventually(t, () => ipfs.disks.statuses().every(({ state }) => state !== 'missing'))
     await assertStored(ipfs, pinned)
-    for (const cid of pinned) assert.equal(await ipfs.pinLsCid(cid), 'recursive', `${cid} is not pinned`)
+    for (const cid of pinned) assert.equal(ipfs.pins.get(parseCid(cid)), 'recursive', `${cid} is not pinned`)
     // Some pins were written, and not acknowledged. They must be whole too.
-    for await (const { cid } of ipfs.pinLs()) pinned.add(cid)
+    for await (const { cid } of ipfs.pinner.list()) pinned.add(cid)
     if (work === 'emptying') {
-      await eventually(t, () => ipfs.disks().some(({ state }) => state === 'drained'))
+      await eventually(t, () => ipfs.disks.statuses().some(({ state }) => state === 'drained'))
       assert.deepEqual(await readdir(join(folder, 'old')), ['quorate-disk'])
     }
-    await collect(ipfs.repoGc(never))
+    await collect(ipfs.collector.collect(never))
     await assertStored(ipfs, pinned)
   })
 

@@ -12,10 +12,10 @@ it('a pin reads no leaf that is here, also after a restart', async (t) => {
   const folder = await temporaryFolder()
   let ipfs = await startNode(folder)
   t.after(() => ipfs.stop().then(() => rm(folder, { recursive: true })))
-  const pin = (cid: string) => ipfs.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
+  const pin = (cid: string) => ipfs.pinner.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
   const [chunk, cbor, malformed] = [node([]), block(Uint8Array.of(0xa0), 0x71), block(Uint8Array.of(0xff), 0x70)]
   const root = node([chunk, cbor])
-  await ipfs.putBlocks(streamOf([chunk, cbor, root, malformed]), 1, t.signal)
+  await ipfs.uploads.put(streamOf([chunk, cbor, root, malformed]), 1, t.signal)
   await ipfs.stop()
   ipfs = await startNode(folder)
 

@@ -22,15 +22,15 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   const owner: Partial<NodeOwner> = {
     missingPins: async function* () {
       const pins = dags.map(({ root }) => ({ cid: root, mode: 'recursive' }) as const)
-      const lacks = await ipfs.lacks(pins)
+      const lacks = await ipfs.gate.lacks(pins)
       yield* pins.filter((_pin, at) => lacks[at])
     },
     onPinsLost: () => lostPins.resolve()
   }
   const add = async ({ root, blocks }: Dag) => {
-    await ipfs.putBlocks(streamOf(blocks), 1, never)
-    await ipfs.pin(root, { mode: 'recursive' }, never, () => undefined)
-    ipfs.release(1)
+    await ipfs.uploads.put(streamOf(blocks), 1, never)
+    await ipfs.pinner.pin(root, { mode: 'recursive' }, never, () => undefined)
+    ipfs.uploads.end(1)
   }
   const restart = async (damage: () => Promise<unknown>, other: Partial<NodeOwner> = {}) => {
     await ipfs.stop()
@@ -47,10 +47,10 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   }
   const assertReadable = async (which = dags) => {
     for (const { cid, bytes } of which.flatMap(({ blocks }) => blocks))
-      assert.deepEqual(Buffer.from(await ipfs.getBlock(cid, true, never)), Buffer.from(bytes))
+      assert.deepEqual(Buffer.from(await ipfs.loader.getBlock(cid, true, never)), Buffer.from(bytes))
   }
-  const pinned = async () => (await ipfs.pinLsMany(dags.map(({ root }) => root))).map((mode) => mode !== undefined)
-  const gc = () => collect(ipfs.repoGc(never))
+  const pinned = async () => (await ipfs.pins.getMany(dags.map(({ root }) => root))).map((mode) => mode !== undefined)
+  const gc = () => collect(ipfs.collector.collect(never))
 
   beforeEach(async () => {
     folder = await temporaryFolder()
@@ -88,7 +88,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
 
   it('finds damage behind an open file when it verifies a pin, and takes the blocks again', async () => {
     const [dag] = dags as [Dag]
-    const verify = () => ipfs.verifyPin({ cid: dag.root, mode: 'recursive' }, never)
+    const verify = () => ipfs.pinner.verify({ cid: dag.root, mode: 'recursive' }, never)
     const damage = async () => {
       await assertReadable()
       for (const pack of await filesIn('packs', '.pack')) {
@@ -191,7 +191,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   it('uses an emptied pack that is put back while it runs', async () => {
     const bytes = await readFile(firstPack())
     await restart(() => truncate(firstPack(), 0))
-    const repaired = ipfs.pin(dags[0]!.root, { mode: 'recursive' }, never, () => undefined)
+    const repaired = ipfs.pinner.pin(dags[0]!.root, { mode: 'recursive' }, never, () => undefined)
     await writeFile(firstPack(), bytes)
     await repaired
     await gc()
@@ -201,7 +201,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   it('withdraws a pin as soon as a read finds a damaged block', async () => {
     const [leaf] = dags[2]!.blocks
     await flip(firstPack(), (bytes) => bytes.indexOf(leaf!.bytes))
-    await assert.rejects(ipfs.getBlock(leaf!.cid, true, never), { code: 'not-found' })
+    await assert.rejects(ipfs.loader.getBlock(leaf!.cid, true, never), { code: 'not-found' })
     await lostPins.promise
     assert.deepEqual(await pinned(), [true, true, false, true, true, true])
   })

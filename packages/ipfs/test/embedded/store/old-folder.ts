@@ -37,12 +37,12 @@ if (import.meta.main) {
     // Each start begins a pack.
     const ipfs = await startNode(folder)
     for (const root of roots) {
-      await ipfs.putBlocks(streamOf(root.blocks), 1, never)
-      await ipfs.pin(root.cid, { mode: 'recursive' }, never, () => undefined)
-      ipfs.release(1)
-      if (unpinned.has(root)) await ipfs.unpin(root.cid)
+      await ipfs.uploads.put(streamOf(root.blocks), 1, never)
+      await ipfs.pinner.pin(root.cid, { mode: 'recursive' }, never, () => undefined)
+      ipfs.uploads.end(1)
+      if (unpinned.has(root)) await ipfs.pinner.unpin(root.cid)
     }
-    if (roots[0] === first.at(-1)) await collect(ipfs.repoGc(never))
+    if (roots[0] === first.at(-1)) await collect(ipfs.collector.collect(never))
     await ipfs.stop()
   }
   execFileSync('tar', ['-czf', OLD_FOLDER, '--owner=0', '--group=0', '--exclude=LOG*', '-C', folder, 'index', 'packs'])

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { it } from 'node:test'
+import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
 import { collect, node, randomBlock } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
@@ -35,7 +36,7 @@ for (const [moment, count, what] of KILLS) {
     await withNode((ipfs) => store(ipfs, [pinned![0]!, secret![0]!, loose![0]!]))
     await withNode(async (ipfs) => {
       await store(ipfs, [pinned![1]!, secret![1]!, loose![1]!, root])
-      await ipfs.pin(root.cid, { mode: 'recursive' }, never, () => undefined)
+      await ipfs.pinner.pin(root.cid, { mode: 'recursive' }, never, () => undefined)
     })
 
     const args = [join(import.meta.dirname, 'wiping.ts'), folder, moment, `${count}`, ...secret!.map(({ cid }) => cid)]
@@ -44,12 +45,13 @@ for (const [moment, count, what] of KILLS) {
     assert.equal(child.signalCode, 'SIGKILL')
 
     const check = async (ipfs: EmbeddedNode): Promise<void> => {
-      for (const { cid, bytes } of others) assert.equal(Buffer.compare(await ipfs.getBlock(cid, true, never), bytes), 0)
-      assert.equal((await collect(ipfs.listBlocks())).length, others.length)
+      for (const { cid, bytes } of others)
+        assert.equal(Buffer.compare(await ipfs.loader.getBlock(cid, true, never), bytes), 0)
+      assert.equal((await collect(ipfs.blocks.multihashes())).length, others.length)
       assert.deepEqual(await onDisk(folder, secret!), [false, false])
     }
     await withNode(async (ipfs) => {
-      assert.equal(await ipfs.pinLsCid(root.cid), 'recursive')
+      assert.equal(ipfs.pins.get(parseCid(root.cid)), 'recursive')
       assert.deepEqual((await wipe(ipfs, secret!)).kept, [])
       await check(ipfs)
     })

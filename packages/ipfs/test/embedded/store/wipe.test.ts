@@ -5,7 +5,7 @@ import { appendFile, copyFile, mkdir, readdir, rename, rm, writeFile } from 'nod
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { IpfsBlock } from '../../../src/connector.ts'
-import { blockKey, parseCid } from '../../../src/dag/cids.ts'
+import { blockKey, parseCid, rawCidOf } from '../../../src/dag/cids.ts'
 import { DenyList } from '../../../src/deny/deny-list.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import { checksumOf } from '../../../src/embedded/store/checksum.ts'
@@ -44,7 +44,7 @@ async function open(t: TestContext, disks: readonly string[] = []) {
     wanted,
     ipfs: await start(),
     pack: (number: number) => packPath(join(folder, 'packs'), number),
-    pin: ({ cid }: IpfsBlock) => test.ipfs.pin(cid, { mode: 'recursive' }, never, () => undefined),
+    pin: ({ cid }: IpfsBlock) => test.ipfs.pinner.pin(cid, { mode: 'recursive' }, never, () => undefined),
     async restart(meanwhile?: () => Promise<unknown>) {
       await test.ipfs.stop()
       await meanwhile?.()
@@ -92,7 +92,7 @@ describe('a wipe', () => {
       await test.pin(large)
       await test.restart()
     }
-    await collect(test.ipfs.repoGc(never))
+    await collect(test.ipfs.collector.collect(never))
     assert.deepEqual(await onDisk(test.folder, collected), [true, true])
     assert.equal((await wipe(test.ipfs, collected.slice(0, 1))).wiped, 0)
     assert.deepEqual(await onDisk(test.folder, collected), [false, true])
@@ -118,7 +118,7 @@ describe('a wipe', () => {
     assert.deepEqual(await onDisk(test.folder, secret), [false, false, false])
     await test.restart(() => rm(join(test.folder, 'index'), { recursive: true }))
     await wipe(test.ipfs, [])
-    const listed = (await collect(test.ipfs.listBlocks())).map(({ cid }) => cid)
+    const listed = (await collect(test.ipfs.blocks.multihashes())).map((multihash) => rawCidOf(multihash).toString())
     assert.deepEqual(listed.sort(), others.map(({ cid }) => cid).sort())
   })
 
@@ -163,14 +163,14 @@ describe('a wipe', () => {
     const [old, fresh] = [join(test.folder, 'old'), join(test.folder, 'new')]
     await mkdir(fresh)
     await writeFile(join(fresh, 'quorate-disk'), '')
-    await test.ipfs.setDisks([
+    await test.ipfs.disks.set([
       { folder: old, capacityBytes: 0, drain: true },
       { folder: fresh, capacityBytes: 0 }
     ])
     await wipe(test.ipfs, secret)
     assert.deepEqual(await onDisk(test.folder, secret), [false, false, false, false])
-    await until(() => test.ipfs.disks()[0]?.state === 'drained')
-    assert.equal(await test.ipfs.countBlocks(never), 4)
+    await until(() => test.ipfs.disks.statuses()[0]?.state === 'drained')
+    assert.equal(await test.ipfs.blocks.index.count(never), 4)
   })
 
   it('takes a list that is larger than its memory, rewrites only its packs, and fails for a kept pack', async () => {
@@ -205,20 +205,20 @@ describe('an erased block', () => {
     const root = node([secret])
     await store(test.ipfs, [root])
     const waiting = assert.rejects(test.pin(root), ERASED)
-    const reading = assert.rejects(test.ipfs.getBlock(secret.cid, false, never), ERASED)
+    const reading = assert.rejects(test.ipfs.loader.getBlock(secret.cid, false, never), ERASED)
     // Both wait for the block by the time that this is written.
     await store(test.ipfs, [randomBlock()])
     test.ipfs.setDenyList(erasing(secret))
     await Promise.all([waiting, reading])
     await assert.rejects(store(test.ipfs, [secret]), ERASED)
-    await assert.rejects(test.ipfs.getBlock(secret.cid, false, never), ERASED)
+    await assert.rejects(test.ipfs.loader.getBlock(secret.cid, false, never), ERASED)
     assert.deepEqual(await onDisk(test.folder, [secret]), [false])
 
     test.ipfs.setDenyList(DenyList.of([{ cid: secret.cid, erasedIndex: 0 }]))
     await store(test.ipfs, [secret])
     test.ipfs.setDenyList(erasing(secret))
     await assert.rejects(test.pin(root), ERASED)
-    assert.equal((await test.ipfs.getBlock(secret.cid, true, never)).length, 100)
+    assert.equal((await test.ipfs.loader.getBlock(secret.cid, true, never)).length, 100)
   })
 
   it('is kept for a pin of the node, and not for one that is only wanted', async (t) => {
@@ -230,7 +230,7 @@ describe('an erased block', () => {
     await test.pin(site)
     test.ipfs.setDenyList(erasing(file))
     assert.equal((await wipe(test.ipfs, [file, leaf])).pinned, 2)
-    await test.ipfs.unpin(site.cid)
+    await test.ipfs.pinner.unpin(site.cid)
     test.wanted.push({ cid: site.cid, mode: 'recursive' })
     assert.deepEqual(await wipe(test.ipfs, [file, leaf, sibling]), {
       wiped: 2,
@@ -242,7 +242,7 @@ describe('an erased block', () => {
     // After the loss of its pins, the node must read all blocks of a wanted one.
     await test.restart(() => rm(join(test.folder, 'index'), { recursive: true }))
     test.ipfs.setDenyList(erasing(file))
-    assert.deepEqual(await collect(test.ipfs.repoGc(never)), [])
+    assert.deepEqual(await collect(test.ipfs.collector.collect(never)), [])
   })
 
   it('stays while a pin runs that has passed it', async (t) => {
@@ -252,7 +252,7 @@ describe('an erased block', () => {
     await store(test.ipfs, [secret, root])
     test.wanted.push({ cid: root.cid, mode: 'recursive' })
     let blocks = 0
-    const pinning = test.ipfs.pin(root.cid, { mode: 'recursive' }, never, (progress) => {
+    const pinning = test.ipfs.pinner.pin(root.cid, { mode: 'recursive' }, never, (progress) => {
       blocks = progress.blocks
     })
     await until(() => blocks === 2)
@@ -260,6 +260,6 @@ describe('an erased block', () => {
     assert.deepEqual(await wipe(test.ipfs, [secret]), { wiped: 0, pinned: 0, busy: 1, kept: [{ cid: secret.cid }] })
     await store(test.ipfs, [late])
     await pinning
-    assert.equal((await test.ipfs.verifyPin({ cid: root.cid, mode: 'recursive' }, never)).isWhole, true)
+    assert.equal((await test.ipfs.pinner.verify({ cid: root.cid, mode: 'recursive' }, never)).isWhole, true)
   })
 })

@@ -16,11 +16,11 @@ import { type Call, killAt } from './kill-points.ts'
 export const never: AbortSignal = new AbortController().signal
 
 export const wipe = (ipfs: EmbeddedNode, blocks: readonly { cid: string }[], isComplete = true): Promise<WipeResult> =>
-  ipfs.wipe(streamOf(blocks.map(({ cid }) => blockKey(parseCid(cid)))), isComplete, never)
+  ipfs.garbage.wipe(streamOf(blocks.map(({ cid }) => blockKey(parseCid(cid)))), isComplete, never)
 
 export async function store(ipfs: EmbeddedNode, blocks: readonly IpfsBlock[]): Promise<void> {
-  await ipfs.putBlocks(streamOf(blocks), 1, never)
-  ipfs.release(1)
+  await ipfs.uploads.put(streamOf(blocks), 1, never)
+  ipfs.uploads.end(1)
 }
 
 /** For each block, whether any file below the folder has its first bytes. */

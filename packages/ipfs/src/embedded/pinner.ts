@@ -1,0 +1,130 @@
+/**
+ * Adds, removes, lists and verifies the pins of the embedded node.
+ *
+ * When `pin` resolves, every block of the DAG and the pin itself survive a loss of power, and no garbage collection removes
+ * them until `unpin`. The block store writes a pin together with its last blocks, or after them (`store/block-store.ts`).
+ */
+
+import type { CID } from 'multiformats/cid'
+import type { PinCheck, PinProgress } from '../connector.ts'
+import { assertHashKnown, parseCid } from '../dag/cids.ts'
+import { checkDag, requirePin } from '../dag/dag-check.ts'
+import { assertCodecKnown } from '../dag/links.ts'
+import { IpfsRequestError } from '../errors.ts'
+import type { CidString, MultiaddrString, PinMode, PinRoot } from '../types.ts'
+import type { BlockLoader } from './block-loader.ts'
+import type { Network } from './network.ts'
+import type { PinFetcher } from './pin-fetcher.ts'
+import type { BlockStore } from './store/block-store.ts'
+import type { Collector } from './store/collector.ts'
+import { despiteBusyDisks } from './store/disk-io.ts'
+import type { Garbage } from './store/garbage.ts'
+import type { IndexRebuild } from './store/index-rebuild.ts'
+import { isComplete } from './store/pin-audit.ts'
+import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
+
+/** The part of `IpfsPinOptions` that can be sent to the thread of the node. */
+export interface NodePinOptions {
+  readonly mode: PinMode
+  readonly origins?: readonly MultiaddrString[] | undefined
+  readonly isAtRemote?: boolean | undefined
+  readonly pinnedAtMs?: number | undefined
+}
+
+export interface PinnerComponents {
+  readonly blocks: BlockStore
+  readonly pins: PinStore
+  readonly garbage: Garbage
+  readonly collector: Collector
+  readonly loader: BlockLoader
+  readonly fetcher: PinFetcher
+  readonly rebuild: IndexRebuild
+  readonly network: () => Network
+  /** Called when all blocks of a pin are here, just before the pin is written. */
+  readonly onFetched: (pin: StoredPin) => void
+  readonly onPinsLost: () => void
+  /** Aborts when the node stops. */
+  readonly stopped: AbortSignal
+}
+
+export class Pinner {
+  readonly #parts: PinnerComponents
+
+  constructor(components: PinnerComponents) {
+    this.#parts = components
+  }
+
+  /** Fetches the missing blocks of a DAG, and then writes its pin. Waits for the blocks until the signal aborts. */
+  async pin(
+    cidString: CidString,
+    options: NodePinOptions,
+    signal: AbortSignal,
+    onProgress: (progress: PinProgress) => void
+  ): Promise<void> {
+    const { blocks, pins, garbage, loader, fetcher, rebuild } = this.#parts
+    const cid = parseCid(cidString)
+    assertHashKnown(cid)
+    if (options.mode === 'recursive') assertCodecKnown(cid)
+    // After a loss, any pin may be incomplete.
+    if (!blocks.hasLoss && pins.get(cid) === options.mode) {
+      // An interrupted unpin may not be on disk yet. After this, it is there, or has failed.
+      await blocks.commit().catch(() => undefined)
+      if (pins.get(cid) === options.mode) return
+    }
+    const { mark: since, losses } = blocks
+    const pin = { cid, mode: options.mode }
+    await garbage.whilePinning(pin, async () => {
+      const { origins = [], isAtRemote = false } = options
+      const isRepair = pins.isIncomplete(cid)
+      let progress: PinProgress = { blocks: 0, bytes: 0 }
+      const report = (change: Partial<PinProgress>): void => {
+        progress = { ...progress, ...change }
+        onProgress(progress)
+      }
+      using supply = this.#parts
+        .network()
+        .supplyOf(
+          { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
+          signal
+        )
+      const fetch = rebuild.before(
+        (block, fetchSignal) => loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask),
+        { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
+      )
+      const bytes = await fetcher.fetchAll(pin, fetch, signal, report)
+      signal.throwIfAborted()
+      this.#parts.onFetched(pin)
+      await pins.put(cid, options.mode, since, bytes)
+    })
+    // The audit that follows a loss has not seen this pin.
+    if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
+      await pins.markIncomplete(cid)
+      throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
+    }
+  }
+
+  async unpin(cid: CidString): Promise<void> {
+    await this.#parts.pins.delete(parseCid(cid))
+    this.#parts.collector.noteGarbage()
+  }
+
+  /** Lists the complete pins. */
+  async *list(): AsyncGenerator<PinLine> {
+    const { pins } = this.#parts
+    for await (const pin of pins.list()) if (!pins.isIncomplete(pin.cid)) yield pinLine(pin)
+  }
+
+  /** See `IpfsConnector.verifyPin`. A pin that fails the check counts as absent from then on. */
+  async verify({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+    const { blocks, pins, onPinsLost } = this.#parts
+    const root = parseCid(cid)
+    const readIntact = (block: CID): Promise<Uint8Array | undefined> =>
+      despiteBusyDisks(() => blocks.readIntact(block), signal)
+    const check = await checkDag({ root, mode, readIntact, signal })
+    // The audit that follows a loss takes a while, and the caller may pin again at once.
+    if (!check.isWhole && [mode, 'recursive'].includes(pins.get(root) ?? '')) {
+      await pins.markIncomplete(root).finally(onPinsLost)
+    }
+    return requirePin(check, mode, pins.get(root))
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * What the embedded node publishes and looks up in the public network: provider records and IPNS records. It runs the
+ * announcer, if the node has one. On a private node, lookups find nothing outside the node, and publishing is refused.
+ */
+
+import { join } from 'node:path'
+import type { Logger, WorkerStatus } from '@quorate/base'
+import type { LevelDatastore } from 'datastore-level'
+import type { PublicStatus } from '../../connector.ts'
+import { inlineBytes, parseCid } from '../../dag/cids.ts'
+import type { DenyList } from '../../deny/deny-list.ts'
+import { isDenied } from '../../deny/read-guard.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import type { NodeAddresses } from '../../network-features.ts'
+import type { CidString } from '../../types.ts'
+import type { EmbeddedNodeInit } from '../init.ts'
+import type { Network } from '../network.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import type { PinStore } from '../store/pin-store.ts'
+import { AnnouncedContent } from './announced-content.ts'
+import { Announcer } from './announcer.ts'
+import { provide } from './provide.ts'
+import { loadSweep, saveSweep } from './sweep-store.ts'
+
+export interface NodeRoutingComponents {
+  readonly database: LevelDatastore
+  readonly blocks: BlockStore
+  readonly pins: PinStore
+  readonly denyList: () => DenyList
+  readonly network: () => Network
+  readonly logger: Logger
+}
+
+export class NodeRouting {
+  /** Undefined before `start`, and if the node does not announce its content. */
+  announcer: Announcer | undefined
+  readonly #parts: NodeRoutingComponents
+  readonly #init: EmbeddedNodeInit
+
+  constructor(components: NodeRoutingComponents, init: EmbeddedNodeInit) {
+    this.#parts = components
+    this.#init = init
+  }
+
+  /** Creates the announcer. While the deny list is pending, the caller must start the announcer when the list arrives. */
+  start(): void {
+    const { database, blocks, pins, denyList, network, logger } = this.#parts
+    const { announce = 'none', folder } = this.#init
+    if (this.#init.network === 'private' || announce === 'none') return
+    this.announcer = new Announcer(
+      {
+        dht: network().dht,
+        startStranger: () => network().startStranger(),
+        content: new AnnouncedContent({ strategy: announce, blocks, pins, denyList }),
+        loadState: () => loadSweep(database),
+        saveState: (state) => saveSweep(blocks, state),
+        logger
+      },
+      { spoolFile: join(folder, 'sweep.tmp') }
+    )
+    if (!denyList().data.isPending) this.announcer.start()
+  }
+
+  /** The row of the announcer in the list of background work. */
+  status(): WorkerStatus {
+    return this.announcer?.status() ?? { name: 'announcing', state: 'off', detail: this.#whyNoAnnouncer }
+  }
+
+  /** Whether strangers can reach this node and find its content. Undefined for a private node. */
+  publicStatus(): PublicStatus | undefined {
+    const status = this.#parts.network().publicStatus()
+    if (status === undefined) return undefined
+    return this.announcer ? { ...status, announcing: this.announcer.health } : { ...status, state: 'silent' }
+  }
+
+  /** Returns up to `count` providers of a block. This node comes first, if it offers the block. */
+  async findProviders(text: CidString, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
+    const { blocks, denyList, network } = this.#parts
+    const cid = parseCid(text)
+    const { directory, peerId, routing } = network()
+    const own = blocks.has(cid) && !isDenied(denyList(), cid) ? [await directory.describe(peerId)] : []
+    return [...own, ...((await routing?.findProviders(cid, count - own.length, signal)) ?? [])]
+  }
+
+  /** Announces a stored block once, and with `isRecursive` also the blocks below it. */
+  async provide(text: CidString, isRecursive: boolean, signal: AbortSignal): Promise<void> {
+    const { blocks, pins, denyList, network } = this.#parts
+    const cid = parseCid(text)
+    if (this.announcer === undefined)
+      throw new IpfsRequestError(`cannot provide: ${this.#whyNoAnnouncer}`, 'unsupported')
+    if (inlineBytes(cid) !== undefined) return
+    if (!blocks.has(cid)) throw new IpfsRequestError(`block ${cid} not found locally, cannot provide`, 'not-found')
+    await provide({ dht: network().dht, blocks, pins, denyList }, cid, isRecursive, signal)
+  }
+
+  async getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+    return (await this.#parts.network().routing?.getNameRecords(name, signal)) ?? []
+  }
+
+  async putNameRecord(name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+    const { routing } = this.#parts.network()
+    if (routing === undefined)
+      throw new IpfsRequestError(`cannot publish the record of ${name}: the network is private`, 'unsupported')
+    await routing.putNameRecord(name, record, signal)
+  }
+
+  get #whyNoAnnouncer(): string {
+    return this.#init.network === 'private' ? 'the network is private' : 'announce is none'
+  }
+}
