@@ -196,11 +196,11 @@ export interface PinSizes {
   ): Promise<{ readonly pins: readonly MeasuredPin[]; readonly isComplete: boolean }>
 }
 
-/** Lists the pins that the owner of a node has made, always in the same order. @param after - the CID that was seen last */
+/** Lists the pins that the embedder of a node has made, always in the same order. @param after - the CID that was seen last */
 export type HeldPins = (after: CidString | undefined, signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 
 export interface PinMeasuring extends BackgroundWorker {
-  /** Call this when the owner may have got pins that the node had already. */
+  /** Call this when the embedder may have got pins that the node had already. */
   searchAgain(): void
 }
 
@@ -264,7 +264,7 @@ export interface IpfsConnector extends Startable {
     options?: AbortOptions & { readonly isLocal?: boolean; readonly along?: NamedPath }
   ): Promise<Uint8Array>
   /**
-   * Searches for blocks as a pin does, but the caller asks for each one.
+   * Fetches blocks as a pin does, but the caller asks for each one.
    *
    * @param origins - a stranger has named them, so the node connects only to addresses that any stranger may name
    */

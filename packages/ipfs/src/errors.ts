@@ -32,7 +32,7 @@ export class IpfsUnavailableError extends Error {
   override readonly name: string = 'IpfsUnavailableError'
 }
 
-/** The node did not answer in time. It may be busy, or searching for content that no node has. */
+/** The node did not answer in time. It may be busy, or waiting for content that no node has. */
 export class IpfsTimeoutError extends IpfsUnavailableError {
   static override readonly name = 'IpfsTimeoutError'
   override readonly name = 'IpfsTimeoutError'

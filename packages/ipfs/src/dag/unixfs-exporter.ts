@@ -1,6 +1,6 @@
 /**
  * `ipfs-unixfs-exporter`, which reads files and directories from blocks, with other functions for two things that it does not do safely. Import the library
- * only from here. One is reading the content of files (`unixfs-content.ts`). The other is the search for names, above all in large directories.
+ * only from here. One is reading the content of files (`unixfs-content.ts`). The other is finding names, above all in large directories.
  *
  * A large directory is a tree of blocks, in which the hash of a name leads to its entry. The library sorts all names that it sees into a tree of its own,
  * and never ends if two names have the same hash, or if the tree has no branches. Anybody can make such a directory, and it would stop the whole process.
@@ -194,7 +194,7 @@ async function followLink(
   const node = await readNode(blocks, directory)
   const [name = '', ...rest] = path
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
-  // The option keeps the library from its own search in shards, also if it reads the block in another way.
+  // The option keeps the library from its own lookup in shards, also if it reads the block in another way.
   const askLibrary = async (bytes: Uint8Array) =>
     (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next())
       .value ?? undefined

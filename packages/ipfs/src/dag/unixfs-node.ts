@@ -1,5 +1,5 @@
 /**
- * Decodes the blocks of UnixFS into a form that is quick to search, and caches those that only lead to other blocks. Used by `unixfs-exporter.ts` and
+ * Decodes the blocks of UnixFS into a form in which names are found quickly, and caches those that only lead to other blocks. Used by `unixfs-exporter.ts` and
  * `unixfs-content.ts`. Links are kept as strings, because a `CID` object is large and keeps its whole block in memory.
  */
 

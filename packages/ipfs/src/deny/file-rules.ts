@@ -12,7 +12,7 @@ const MAX_KEY_CHARACTERS = 256
 
 const isDenying = (rank: number): boolean => rank > 0 && rank % 2 === 0
 
-/** What is known about a root. Each search costs several hashes, and a request asks about the same blocks and paths several times. */
+/** What is known about a root. Each match costs several hashes, and a request asks about the same blocks and paths several times. */
 interface Known {
   readonly rank: number
   /** Only once a path below it has been asked about. */
@@ -51,7 +51,7 @@ export class FileRules {
     if (isDenying(Math.max(denying, rank))) return true
     // Only a rule that names a denied block opens a path through it. Otherwise `!/index.html` would open all denied sites.
     if (root.kind !== 'block' || !isDenying(known.rank)) return false
-    const own = this.#search(root, known.below!.spellings, path, false)
+    const own = this.#match(root, known.below!.spellings, path, false)
     return own < known.rank || isDenying(own)
   }
 
@@ -62,7 +62,7 @@ export class FileRules {
     if (known === undefined) {
       // A double hash does not show what it denies, so the parser cannot drop those of empty content.
       const isExempt = root.kind === 'block' && isEmptyBlock(root.cid)
-      known = { rank: isExempt ? 0 : this.#search(root, spellingsOf(root), '') }
+      known = { rank: isExempt ? 0 : this.#match(root, spellingsOf(root), '') }
       this.#remember(this.#known, key, known)
     }
     return known
@@ -72,7 +72,7 @@ export class FileRules {
     known.below ??= { spellings: spellingsOf(root), ranks: new Map() }
     let rank = known.below.ranks.get(path)
     if (rank === undefined) {
-      rank = this.#search(root, known.below.spellings, path)
+      rank = this.#match(root, known.below.spellings, path)
       this.#remember(known.below.ranks, path, rank)
     }
     return rank
@@ -85,7 +85,7 @@ export class FileRules {
   }
 
   /** @param withAnyRoot - whether the rules for a path below any root count */
-  #search(root: Root, { modern, legacy }: Spellings, path: string, withAnyRoot = path !== ''): number {
+  #match(root: Root, { modern, legacy }: Spellings, path: string, withAnyRoot = path !== ''): number {
     const digests = this.#hasClearRules ? this.#clearDigests(root, path, withAnyRoot) : []
     for (const code of this.#hashCodes) {
       if (modern !== undefined) digests.push(digestOf(code, path === '' ? modern : `${modern}/${path}`))

@@ -9,10 +9,10 @@ import { isDeepStrictEqual } from 'node:util'
 
 /** Of a rule: three for the digest, and one for the rank. */
 const WORDS = 4
-/** A slot has the number of a rule, counted from 1, and above it a few bits of its digest. So a search reads few rules. */
+/** A slot has the number of a rule, counted from 1, and above it a few bits of its digest. So a lookup reads few rules. */
 const MAX_RULES = 2 ** 24 - 1
 const TAG = ~MAX_RULES
-/** A search for an absent digest then reads about eight neighbouring slots. */
+/** A lookup for an absent digest then reads about eight neighbouring slots. */
 const LOAD = 0.75
 const MAX_BYTES = 4 * (WORDS + 2) * MAX_RULES
 const GROWTH_BYTES = 256 * 1024
@@ -44,7 +44,7 @@ function fold(digest: string): void {
 }
 
 /** The slot of the rule that has the digest in `entry`, or else the free slot for it. */
-function search({ rules, slots, seed }: Indexed): number {
+function findSlot({ rules, slots, seed }: Indexed): number {
   let mixed = seed
   for (let at = 0; at < 3; at++) {
     mixed = Math.imul(mixed ^ entry[at]!, 0x9e3779b1)
@@ -62,7 +62,7 @@ function search({ rules, slots, seed }: Indexed): number {
 /** @returns 0 if the table has no rule with this digest */
 export function rankIn(table: RuleTable, digest: string): number {
   fold(digest)
-  const number = table.slots[search(table)]! & MAX_RULES
+  const number = table.slots[findSlot(table)]! & MAX_RULES
   return number === 0 ? 0 : table.rules[WORDS * number - 1]!
 }
 
@@ -101,7 +101,7 @@ export class TableBuilder implements Disposable {
     for (let rule = 0; rule < count; rule++) {
       if (rule % RULES_PER_TURN === 0) await nextTurn(undefined, { signal })
       for (let at = 0; at < 3; at++) entry[at] = rules[WORDS * rule + at]!
-      slots[search(table)] = (entry[0]! & TAG) | (rule + 1)
+      slots[findSlot(table)] = (entry[0]! & TAG) | (rule + 1)
     }
     this.#isFinished = true
     return table

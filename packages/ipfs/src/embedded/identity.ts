@@ -25,7 +25,7 @@ export async function loadOrCreateIdentity(folder: string, logger: Logger): Prom
       if (await key.publicKey.verify(bytes, await key.sign(bytes))) return key
       throw new Error('its two parts do not match')
     } catch (error) {
-      // The owner tells the other nodes the new ID. Without a key, the content of this node could not be read.
+      // The embedder tells the other nodes the new ID. Without a key, the content of this node could not be read.
       logger.warn({ path, error: errorMessage(error) }, 'the key of the IPFS node is damaged: it gets a new ID')
     }
   }

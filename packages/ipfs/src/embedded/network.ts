@@ -29,7 +29,7 @@ import { relayBlocks } from './exchange/block-relay.ts'
 import { type AnswerGet, serveBlocks } from './exchange/block-server.ts'
 import { type AskStrangers, Exchange } from './exchange/exchange.ts'
 import { sourceAudience, strangerAudience } from './exchange/private-audiences.ts'
-import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
+import { type BlockSink, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
 import { loadOrCreateIdentity } from './identity.ts'
@@ -73,8 +73,8 @@ const READING_CALLS = ['get', 'has', ANNOUNCE]
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
-  readonly keeper: BlockKeeper
-  /** Only trusted nodes and keepers get these blocks. */
+  readonly uploads: BlockSink
+  /** Only trusted nodes and unfiltered readers get these blocks. */
   readonly denyList: () => DenyList
   readonly logger: Logger
 }
@@ -136,7 +136,7 @@ export class Network {
     publicParts: PublicParts | undefined
   ) {
     const isPublic = publicParts !== undefined
-    const { blocks, keeper, logger } = components
+    const { blocks, uploads, logger } = components
     this.#components = components
     this.#libp2p = libp2p
     this.#connected = connectedPeers(libp2p)
@@ -154,10 +154,10 @@ export class Network {
       accept: mayRead,
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
-    const deniedTo = (peer: string): DenyList => (swarm.isKeeper(peer) ? DenyList.empty : components.denyList())
+    const deniedTo = (peer: string): DenyList => (swarm.getsDeniedBlocks(peer) ? DenyList.empty : components.denyList())
     this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
-    this.#pushed = new PushedBlocks(this.#rpc, keeper, (node) => this.#direct.prepare(node))
+    this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node))
     this.#reader = new RemoteReader(this.#rpc, this.#direct)
     this.#client = new BlockClient({
       rpc: this.#rpc,
@@ -451,7 +451,7 @@ export class Network {
       return { ask, [Symbol.dispose]: () => undefined }
     }
     const trusted = this.#public.dials.trustOrigins(originTrust === 'origin' ? origins : [])
-    const search = this.#public.routing.search({
+    const fetch = this.#public.routing.providerFetch({
       bitswap: this.#bitswap,
       root,
       origins,
@@ -459,8 +459,8 @@ export class Network {
       onReport,
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
-    void search.connectToOrigins(signal)
-    return { ...trusted, ask: (cid, asking) => search.ask(cid, asking) }
+    void fetch.connectToOrigins(signal)
+    return { ...trusted, ask: (cid, asking) => fetch.ask(cid, asking) }
   }
 
   /** For a block that is not fetched for a pin. Undefined on a private node, which asks only its sources for it. */
@@ -468,7 +468,8 @@ export class Network {
     const routing = this.#public?.routing
     const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
     return (
-      routing && ((cid, signal) => routing.search({ bitswap: this.#bitswap, origins: [], onBlock }).ask(cid, signal))
+      routing &&
+      ((cid, signal) => routing.providerFetch({ bitswap: this.#bitswap, origins: [], onBlock }).ask(cid, signal))
     )
   }
 }

@@ -52,8 +52,8 @@ const CHECK_AT_START_MS = 3000
 const CHECK_AT_START_PACKS = 10_000
 
 /** What the node needs from the program that uses it. */
-export interface NodeOwner {
-  /** The pins that the owner wants, and for which `lacks` is true. @throws if the owner does not know all of its pins */
+export interface NodeEmbedder {
+  /** The pins that the embedder wants, and for which `lacks` is true. @throws if the embedder does not know all of its pins */
   missingPins(signal: AbortSignal): AsyncIterable<PinRoot>
   /** Some pins count as absent from now on, because they have lost blocks. */
   onPinsLost(): void
@@ -80,7 +80,7 @@ export class EmbeddedNode {
   readonly uploads: Uploads
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
-  readonly #owner: NodeOwner
+  readonly #embedder: NodeEmbedder
   readonly #upkeep: Upkeep
   readonly #database: LevelDatastore
   readonly #served: ServedBlocks
@@ -93,8 +93,8 @@ export class EmbeddedNode {
   #isIndexUnusable = false
   #denyList: DenyList
 
-  constructor(init: EmbeddedNodeInit, logger: Logger, owner: NodeOwner) {
-    this.#owner = owner
+  constructor(init: EmbeddedNodeInit, logger: Logger, embedder: NodeEmbedder) {
+    this.#embedder = embedder
     this.#init = init
     this.#logger = logger
     this.#denyList = init.awaitsDenyList === true ? DenyList.pending : DenyList.empty
@@ -103,8 +103,8 @@ export class EmbeddedNode {
       folder: init.folder,
       database: this.#database,
       maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY,
-      onStuck: (error) => owner.onStuck(error),
-      onRemoval: () => owner.onRemoval?.(),
+      onStuck: (error) => embedder.onStuck(error),
+      onRemoval: () => embedder.onRemoval?.(),
       onPackBack: () => this.#upkeep.checkAgain(),
       onLoss: () => this.#upkeep.audit()
     })
@@ -126,7 +126,7 @@ export class EmbeddedNode {
         rebuild: this.#rebuild,
         onFound: (cid) => this.#network?.exchange.found(cid, () => this.blocks.get(cid)),
         onChecked: () => this.#endWaitsForStored(),
-        onPinsLost: () => owner.onPinsLost(),
+        onPinsLost: () => embedder.onPinsLost(),
         settleDuplicates: () => this.disks.settleDuplicates(),
         onUnusable: (error) => this.noteFailure(error)
       },
@@ -137,7 +137,7 @@ export class EmbeddedNode {
         blocks,
         pins,
         upkeep: this.#upkeep,
-        missingPins: (signal) => owner.missingPins(signal)
+        missingPins: (signal) => embedder.missingPins(signal)
       },
       init.folder
     )
@@ -185,7 +185,7 @@ export class EmbeddedNode {
       fetcher,
       rebuild: this.#rebuild,
       onFetched: (pin) => this.routing.announcer?.add(pin),
-      onPinsLost: () => owner.onPinsLost(),
+      onPinsLost: () => embedder.onPinsLost(),
       stopped: this.#stopped.signal
     })
     this.uploads = new Uploads({
@@ -222,7 +222,7 @@ export class EmbeddedNode {
         {
           blocks: this.blocks,
           served: this.#served,
-          keeper: this.uploads,
+          uploads: this.uploads,
           denyList: () => this.#denyList,
           logger: this.#logger
         },
@@ -251,7 +251,7 @@ export class EmbeddedNode {
       { error: errorMessage(error) },
       'the index of the IPFS node is damaged. The node restarts, and makes it again from the packs'
     )
-    const stuck = (): void => this.#owner.onStuck(error)
+    const stuck = (): void => this.#embedder.onStuck(error)
     void noteDamagedIndex(this.#init.folder).then(stuck, stuck)
   }
 

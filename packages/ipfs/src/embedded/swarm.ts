@@ -77,7 +77,7 @@ export class Swarm {
   }
 
   /** True for the nodes that get denied blocks: the trusted nodes and the keepers. */
-  isKeeper(peer: string): boolean {
+  getsDeniedBlocks(peer: string): boolean {
     return this.isTrusted(peer) || this.#roles.keepers?.includes(peer) === true
   }
 

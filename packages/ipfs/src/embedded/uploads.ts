@@ -8,7 +8,7 @@ import type { BlockCopies, IpfsBlock } from '../connector.ts'
 import { inlineBytes, MAX_BLOCK_BYTES, parseCid, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
-import type { BlockKeeper } from './exchange/pushed-blocks.ts'
+import type { BlockSink } from './exchange/pushed-blocks.ts'
 import { verifyBlock } from './exchange/verify-block.ts'
 import type { BlockStore } from './store/block-store.ts'
 import { despiteBusyDisks } from './store/disk-io.ts'
@@ -27,7 +27,7 @@ export interface UploadsComponents {
   readonly onReleased: () => void
 }
 
-export class Uploads implements BlockKeeper {
+export class Uploads implements BlockSink {
   readonly #components: UploadsComponents
   readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
 

@@ -325,7 +325,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return true
   }
 
-  /** Kubo stops at the first CID that is not pinned in this mode. `type=all` would be slow, because Kubo would search the DAGs of all pins. */
+  /** Kubo stops at the first CID that is not pinned in this mode. `type=all` would be slow, because Kubo would scan the DAGs of all pins. */
   async #arePinned(cids: readonly CidString[], mode: PinMode, options: AbortOptions | undefined): Promise<boolean> {
     try {
       await this.#rpc.run('pin/ls', { ...this.#limited(options), args: cids, params: { type: mode } })

@@ -9,7 +9,7 @@ import { type KuboCall, type KuboCredentials, KuboRpc } from './rpc.ts'
 
 const IDLE_TIMEOUT_MS = 5 * 60_000
 
-/** All methods throw the errors of `KuboRpc.stream`. The owner must call `close`. */
+/** All methods throw the errors of `KuboRpc.stream`. Whoever creates the reader must call `close`. */
 export class KuboReader {
   readonly #rpc: KuboRpc
 

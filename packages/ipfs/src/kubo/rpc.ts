@@ -47,7 +47,7 @@ export interface KuboCall {
   readonly timeoutMs?: number | undefined
 }
 
-/** A call that has begun. Its owner must dispose of it. */
+/** A call that has begun. The caller must dispose of it. */
 interface RunningCall extends Disposable {
   readonly answered: Promise<IncomingMessage>
   /** Set when the headers have arrived. */

@@ -1,5 +1,5 @@
 /**
- * Runs Kubo's `pin update`, which reports no progress. The owner of a pin cancels one without progress, so the blocks that the whole daemon receives
+ * Runs Kubo's `pin update`, which reports no progress. The embedder cancels a pin without progress, so the blocks that the whole daemon receives
  * meanwhile count as that. An update without a provider therefore ends only when the daemon has no other downloads. Called by `kubo-connector.ts`.
  */
 

@@ -20,8 +20,8 @@ const PREFIX_END = '/size0'
 const VERSION = 1
 const TEXT = { valueEncoding: 'utf8' } as const
 const PAGE_ENTRIES = 1024
-/** Searches run one at a time, because each reads the whole table. */
-const MAX_SEARCHES = 16
+/** Scans run one at a time, because each reads the whole table. */
+const MAX_SCANS = 16
 
 export type SizeChange =
   | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
@@ -57,8 +57,8 @@ const isIntact = (key: string, value: string): boolean => value === encode(key, 
 
 export class SizeTable {
   readonly #database: LevelDatastore['db']
-  readonly #searching = new Lock()
-  #searches = 0
+  readonly #scanning = new Lock()
+  #scans = 0
 
   constructor(database: LevelDatastore) {
     this.#database = database.db
@@ -72,13 +72,13 @@ export class SizeTable {
 
   /** See `PinSizes.largest`. Has at most twice `limit` entries in memory. */
   async largest(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
-    if (this.#searches >= MAX_SEARCHES)
-      throw new IpfsRequestError(`${MAX_SEARCHES} searches for the largest pins are waiting already`)
-    this.#searches++
-    return await this.#searching.run(() => this.#search(limit, after, signal)).finally(() => this.#searches--)
+    if (this.#scans >= MAX_SCANS)
+      throw new IpfsRequestError(`${MAX_SCANS} searches for the largest pins are waiting already`)
+    this.#scans++
+    return await this.#scanning.run(() => this.#scan(limit, after, signal)).finally(() => this.#scans--)
   }
 
-  async #search(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
+  async #scan(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
     const maxBytes = after?.bytes ?? Number.POSITIVE_INFINITY
     const afterKey = after === undefined ? '' : PREFIX + sizeIdOf(after)
     const found: { key: string; bytes: number }[] = []

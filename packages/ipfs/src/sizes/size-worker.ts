@@ -2,12 +2,12 @@ import { LoopWorker, pause, Wakeup } from '@quorate/base'
 import { IpfsRequestError } from '../errors.ts'
 import { putSize, type SizeChange, type SizeTable } from './size-table.ts'
 
-/** Pins beyond this are found by a search of all pins. */
+/** Pins beyond this are found by a scan of all pins. */
 const MAX_QUEUED = 10_000
 /** Sizes are saved together, when there are so many or the first is so old. */
 const SAVE_COUNT = 256
 const SAVE_MS = 1000
-/** New pins wait so long, because their owner usually makes more of them. */
+/** New pins wait so long, because the embedder usually makes more of them. */
 const GATHER_MS = 500
 const RETRY_MS = 15_000
 /** Pins that could not be measured are tried again after this time. */
@@ -29,8 +29,8 @@ export class SizeWorker extends LoopWorker {
   readonly #queue = new Set<string>()
   /** The pins that leave the queue after the next save. */
   #taken = new Set<string>()
-  /** How far the search for pins without a size is. Undefined if none is needed. */
-  #search: { after?: string | undefined } | undefined = {}
+  /** How far the scan for pins without a size is. Undefined if none is needed. */
+  #scan: { after?: string | undefined } | undefined = {}
   #hasOverflowed = false
   #skipped = 0
   #retrySkipped: NodeJS.Timeout | undefined
@@ -61,7 +61,7 @@ export class SizeWorker extends LoopWorker {
   }
 
   get #hasWork(): boolean {
-    return this.#search !== undefined || this.#hasOverflowed || this.#queue.size > 0
+    return this.#scan !== undefined || this.#hasOverflowed || this.#queue.size > 0
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
@@ -75,14 +75,14 @@ export class SizeWorker extends LoopWorker {
       }
       if (this.#hasWork) continue
       await this.#wakeup.wait(undefined, signal)
-      waitMs = this.#search === undefined ? GATHER_MS : 0
+      waitMs = this.#scan === undefined ? GATHER_MS : 0
     }
   }
 
   async #work(signal: AbortSignal): Promise<void> {
     this.activity.begin('pins measured')
     while (this.#hasWork) {
-      if (this.#search === undefined && this.#hasOverflowed) this.searchAgain()
+      if (this.#scan === undefined && this.#hasOverflowed) this.searchAgain()
       await this.#findMissing(signal)
       await this.#measureQueued(signal)
     }
@@ -96,7 +96,7 @@ export class SizeWorker extends LoopWorker {
 
   /** Looks for missing sizes among all pins. */
   searchAgain(): void {
-    this.#search = {}
+    this.#scan = {}
     this.#hasOverflowed = false
     this.#skipped = 0
     this.#wakeup.wake()
@@ -104,17 +104,17 @@ export class SizeWorker extends LoopWorker {
 
   /** Fills the queue. The list is closed before pins are measured, because that can take hours. */
   async #findMissing(signal: AbortSignal): Promise<void> {
-    const search = this.#search
-    if (search === undefined) return
-    for await (const ids of this.#parts.pins(search.after, signal)) {
+    const scan = this.#scan
+    if (scan === undefined) return
+    for await (const ids of this.#parts.pins(scan.after, signal)) {
       const sizes = await this.#parts.table.get(ids)
       for (const [at, id] of ids.entries()) if (sizes[at] === undefined) this.#queue.add(id)
-      search.after = ids.at(-1) ?? search.after
+      scan.after = ids.at(-1) ?? scan.after
       if (this.#queue.size >= MAX_QUEUED / 2) return
       await this.#parts.pause(signal)
       signal.throwIfAborted()
     }
-    if (this.#search === search) this.#search = undefined
+    if (this.#scan === scan) this.#scan = undefined
   }
 
   /** A pin stays in the queue until its size is saved, so a failure loses none. */

@@ -35,7 +35,7 @@ const LIKELY_NODES = 16
 const FLIGHT_BYTES = 8 * 1024 * 1024
 /** Bitswap has no flow control, and large blocks may follow small ones. */
 const MAX_WANTS = 128
-/** More than the blocks that a node can owe. */
+/** More than the blocks that can be pending at a node. */
 const LAST_CHOICE = 1e6
 /** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
 const USUAL_BLOCK_BYTES = 256 * 1024
@@ -47,15 +47,15 @@ interface Node {
   readonly isInbound: boolean
   readonly sender: WantSender
   /** The blocks that it was asked to send, with the time of the request, the oldest first. */
-  readonly owed: Map<Wanted, number>
+  readonly pending: Map<Wanted, number>
   /** When a requested block, or a part of one, last arrived. -Infinity if none has. */
   heardAtMs: number
   isConnected: boolean
 }
 
 interface Question {
-  /** `asked`: whether it has the block. `owes`: the want is in `Node.owed`. */
-  state: 'asked' | 'has' | 'lacks' | 'owes'
+  /** `asked`: whether it has the block. `pending`: the want is in `Node.pending`. */
+  state: 'asked' | 'has' | 'lacks' | 'pending'
   readonly sinceMs: number
   readonly repeatMs: number
 }
@@ -201,17 +201,17 @@ export class BitswapClient {
 
   /** How much the messages of a node matter, given the blocks that it was asked to send. */
   interestIn(peer: string): Interest {
-    const owed = this.#nodes.get(peer)?.owed
-    if (owed === undefined || owed.size === 0) return 'none'
+    const pending = this.#nodes.get(peer)?.pending
+    if (pending === undefined || pending.size === 0) return 'none'
     const isNeeded = ({ sessions, audiences }: Wanted): boolean =>
       sessions.length > 0 || audiences.values().some((audience) => audience.reliesOn(peer))
-    return owed.keys().some(isNeeded) ? 'needed' : 'asked'
+    return pending.keys().some(isNeeded) ? 'needed' : 'asked'
   }
 
   /** Must be called when a part of a large message has arrived. */
   onProgress(peer: string): void {
     const node = this.#nodes.get(peer)
-    if (node !== undefined && node.owed.size > 0) node.heardAtMs = performance.now()
+    if (node !== undefined && node.pending.size > 0) node.heardAtMs = performance.now()
   }
 
   /** Takes the answers from a message. @throws if it is malformed */
@@ -234,7 +234,7 @@ export class BitswapClient {
     this.#latest = node
     this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
     for (const other of wanted.questions.keys())
-      if (other !== node && isOverdue(other.owed.get(wanted))) avoid(other, wanted)
+      if (other !== node && isOverdue(other.pending.get(wanted))) avoid(other, wanted)
     for (const session of wanted.sessions) session.bytes += bytes.length
     addSupplier(node, wanted)
     if (wanted.questions.has(node)) for (const audience of wanted.audiences) audience.onBlock?.(node.id)
@@ -244,12 +244,12 @@ export class BitswapClient {
   #onPresence(node: Node, wanted: Wanted, has: boolean): void {
     const question = wanted.questions.get(node)
     if (question === undefined) return
-    const wasOwed = question.state === 'owes'
+    const wasPending = question.state === 'pending'
     if (has) addSupplier(node, wanted)
-    else if (node.owed.delete(wanted)) avoid(node, wanted)
-    if (has && wasOwed) return
+    else if (node.pending.delete(wanted)) avoid(node, wanted)
+    if (has && wasPending) return
     question.state = has ? 'has' : 'lacks'
-    if (has || wasOwed) this.#plan(wanted)
+    if (has || wasPending) this.#plan(wanted)
   }
 
   /** Asks for the block itself, without an answer if it is missing. The node then sends the block whenever it gets it. */
@@ -292,15 +292,15 @@ export class BitswapClient {
   #ask(node: Node, wanted: Wanted, request: Exclude<Request, 'cancel'>, isRepeat = false): void {
     const sinceMs = performance.now()
     const repeatMs = isRepeat ? Math.min(2 * wanted.questions.get(node)!.repeatMs, LONGEST_REPEAT_MS) : FIRST_REPEAT_MS
-    wanted.questions.set(node, { state: request === 'have' ? 'asked' : 'owes', sinceMs, repeatMs })
-    if (request !== 'have' && !node.owed.has(wanted)) node.owed.set(wanted, sinceMs)
+    wanted.questions.set(node, { state: request === 'have' ? 'asked' : 'pending', sinceMs, repeatMs })
+    if (request !== 'have' && !node.pending.has(wanted)) node.pending.set(wanted, sinceMs)
     if (isRepeat) node.sender.send(wanted.key, wanted.cid, 'cancel')
     node.sender.send(wanted.key, wanted.cid, request)
   }
 
   /** Also for the node that has sent the block, because `@helia/bitswap` would ignore the next request for it. */
   #cancel(node: Node, wanted: Wanted): void {
-    node.owed.delete(wanted)
+    node.pending.delete(wanted)
     node.sender.send(wanted.key, wanted.cid, 'cancel')
   }
 
@@ -316,9 +316,9 @@ export class BitswapClient {
       if (wanted.sessions.length === 0) continue
       // A node drops requests if its list is full, and an answer is lost if its stream fails.
       for (const [node, { state, sinceMs, repeatMs }] of wanted.questions) {
-        const waitMs = state === 'owes' && isSending(node) ? LONGEST_REPEAT_MS : repeatMs
+        const waitMs = state === 'pending' && isSending(node) ? LONGEST_REPEAT_MS : repeatMs
         if (nowMs - sinceMs < waitMs || !this.#isCandidate(node, wanted)) continue
-        this.#ask(node, wanted, state === 'owes' ? 'block' : 'have', true)
+        this.#ask(node, wanted, state === 'pending' ? 'block' : 'have', true)
       }
       this.#plan(wanted)
     }
@@ -350,9 +350,9 @@ export class BitswapClient {
     const sender = new WantSender({
       connection: () => this.#components.libp2p.getConnections(remotePeer).find((each) => each.status === 'open'),
       // An audience may be all strangers, and open streams would keep their connections from being closed as idle.
-      owesBlocks: () => node.owed.keys().some(({ sessions }) => sessions.length > 0),
+      isStreamNeeded: () => node.pending.keys().some(({ sessions }) => sessions.length > 0),
       onFailed: () => {
-        for (const wanted of [...node.owed.keys()]) this.#onPresence(node, wanted, false)
+        for (const wanted of [...node.pending.keys()]) this.#onPresence(node, wanted, false)
       }
     })
     const isInbound = direction === 'inbound'
@@ -360,7 +360,7 @@ export class BitswapClient {
       id,
       isInbound,
       sender,
-      owed: new Map(),
+      pending: new Map(),
       heardAtMs: Number.NEGATIVE_INFINITY,
       isConnected: true
     }
@@ -375,7 +375,7 @@ export class BitswapClient {
     this.#nodes.delete(node.id)
     this.#likely = undefined
     node.isConnected = false
-    node.owed.clear()
+    node.pending.clear()
     for (const { questions, sessions } of this.#wants.values()) {
       questions.delete(node)
       for (const { providers, suppliers } of sessions) {
@@ -394,8 +394,8 @@ const isOverdue = (sinceMs: number | undefined): boolean =>
 function outlookOf(wanted: Wanted): Outlook {
   let outlook: Outlook = 'missing'
   for (const [node, { state }] of wanted.questions) {
-    if (state !== 'owes') continue
-    if (isOverdue(node.owed.get(wanted))) {
+    if (state !== 'pending') continue
+    if (isOverdue(node.pending.get(wanted))) {
       if (isSending(node)) outlook = 'slow'
     } else if (isSending(node) || wanted.sessions.some(({ suppliers }) => suppliers.has(node))) return 'coming'
     else if (outlook === 'missing') outlook = 'unanswered'
@@ -411,10 +411,10 @@ function bestSupplier(wanted: Wanted, isSecond: boolean): Node | undefined {
   for (const { suppliers } of wanted.sessions) {
     for (const [node, avoidedUntilMs] of suppliers) {
       const state = wanted.questions.get(node)?.state
-      if (!node.isConnected || state === 'lacks' || state === 'owes') continue
-      const isBehind = isOverdue(node.owed.values().next().value)
+      if (!node.isConnected || state === 'lacks' || state === 'pending') continue
+      const isBehind = isOverdue(node.pending.values().next().value)
       if (isSecond && (isBehind || avoidedUntilMs > nowMs)) continue
-      const load = node.owed.size + (isBehind || avoidedUntilMs > nowMs ? LAST_CHOICE : 0)
+      const load = node.pending.size + (isBehind || avoidedUntilMs > nowMs ? LAST_CHOICE : 0)
       if (load < lowest) [best, lowest] = [node, load]
     }
   }

@@ -3,7 +3,7 @@
  * stream, and one message requests or returns many blocks. `exchange.ts` calls this first and then asks all other peers by bitswap.
  * `block-server.ts` answers the requests. Trusted nodes that are not connected are asked through a relay (`block-relay.ts`).
  *
- * The blocks of a DAG are requested from all sources that have it (`holders.ts`).
+ * The blocks of a DAG are requested from all sources that have it (`likely-sources.ts`).
  *
  * Why not bitswap: it opens and negotiates new streams for each block, and every node that has a block sends it.
  *
@@ -21,7 +21,7 @@ import type { DirectLinks } from '../direct/direct-links.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, isAlone, MAX_CIDS } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
-import { Holders } from './holders.ts'
+import { LikelySources } from './likely-sources.ts'
 import { verifyBlock } from './verify-block.ts'
 
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
@@ -33,7 +33,7 @@ const FLIGHT_BYTES = CONCURRENT_CALLS * CALL_BYTES
 /** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
 const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 16
-/** A source hangs if it is silent for this time while it owes blocks. */
+/** A source hangs if it is silent for this time while blocks are expected from it. */
 const SILENCE_MS = 500
 /** The same for a source that is asked through a relay. */
 const RELAYED_SILENCE_MS = 3000
@@ -62,7 +62,7 @@ interface Source {
   /** Blocks that were requested but not received yet. */
   readonly asked: Map<string, Want>
   /** The keys of all blocks that running calls may still bring. They are not requested twice, because a slow link would get slower. */
-  readonly owed: Set<string>
+  readonly inFlight: Set<string>
   /** The relay through which it is asked, while it is not connected. */
   relay: string | undefined
   calls: number
@@ -78,7 +78,7 @@ interface Source {
 }
 
 /** A source that has a block. `nowhere`: all have answered that they lack it. */
-type Holder = Source | 'nowhere' | undefined
+type Located = Source | 'nowhere' | undefined
 
 export interface BlockClientComponents {
   readonly rpc: RpcEndpoint
@@ -104,9 +104,9 @@ export class BlockClient {
   readonly #components: BlockClientComponents
   readonly #sources = new Map<string, Source>()
   readonly #ahead = new AheadBlocks()
-  readonly #findConnected = inBatches<CID, Holder>(MAX_CIDS, (questions) => this.#findAll(questions))
+  readonly #findConnected = inBatches<CID, Located>(MAX_CIDS, (questions) => this.#findAll(questions))
   readonly #findUnreached: (cid: CID) => Promise<Found>
-  readonly #holders = new Holders<Source>()
+  readonly #likely = new LikelySources<Source>()
   #blockBytes = USUAL_BLOCK_BYTES
   #missesInRow = 0
 
@@ -146,17 +146,17 @@ export class BlockClient {
     const sources = this.#usable()
     if (sources.length === 0) return
     if (this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
-    const likely = this.#holders.choose((source) => sources.includes(source) || isRelayed(source))
+    const likely = this.#likely.choose((source) => sources.includes(source) || isRelayed(source))
     if (likely !== undefined) {
-      if (this.#holders.beginSearch(likely)) this.#searchHolders(cid, likely, sources)
+      if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)
       if (await this.#get(likely, cid, signal)) return
     }
-    // Another holder is asked without a search, which might find the slow one again.
-    const next = this.#holders.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
+    // Another likely source is asked first, because locating the block might find the slow source again.
+    const next = this.#likely.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
     if (next !== undefined && !signal.aborted && (await this.#get(next, cid, signal))) return
     const others = sources.filter((source) => source !== likely && source !== next)
-    const holder = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
-    if (typeof holder === 'object' && !signal.aborted && (await this.#get(holder, cid, signal))) return
+    const located = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
+    if (typeof located === 'object' && !signal.aborted && (await this.#get(located, cid, signal))) return
     const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
     if (typeof distant === 'object' && !signal.aborted && (await this.#get(distant, cid, signal))) return
     if (!signal.aborted) this.#missesInRow++
@@ -219,7 +219,7 @@ export class BlockClient {
         id,
         queue: new Map(),
         asked: new Map(),
-        owed: new Set(),
+        inFlight: new Set(),
         relay: undefined,
         calls: 0,
         blockedCalls: 0,
@@ -236,19 +236,19 @@ export class BlockClient {
   }
 
   /** Adds the sources that have this block too. Another datacenter is not asked for what the own one has. */
-  #searchHolders(cid: CID, known: Source, sources: readonly Source[]): void {
+  #locateMore(cid: CID, known: Source, sources: readonly Source[]): void {
     const { rpc, isTrusted } = this.#components
     const others = sources.filter((source) => source !== known && isTrusted(source.id) === isTrusted(known.id))
     for (const source of others) {
       rpc.call(source.id, 'has', encodeCids([cid]), { timeoutMs: SILENCE_MS }).then(
-        ([has]) => has === 1 && this.#holders.add(source),
+        ([has]) => has === 1 && this.#likely.add(source),
         () => undefined
       )
     }
   }
 
   /** Asks all connected sources, with one request to each. A block gets the first source that says that it has it. */
-  async #findAll(questions: readonly Question<CID, Holder>[]): Promise<void> {
+  async #findAll(questions: readonly Question<CID, Located>[]): Promise<void> {
     const request = encodeCids(questions.map(({ cid }) => cid))
     let silent = this.#components.sources().length
     const asking = this.#usable().map(async (source) => {
@@ -263,7 +263,7 @@ export class BlockClient {
   }
 
   /** Asks the trusted nodes that are not connected. */
-  async #findRelayed(cid: CID): Promise<Holder> {
+  async #findRelayed(cid: CID): Promise<Located> {
     if (this.#components.unreached().length === 0) return 'nowhere'
     const found = await this.#findUnreached(cid)
     if (typeof found !== 'object') return found
@@ -275,7 +275,7 @@ export class BlockClient {
   /** Resolves to true when the block has arrived, and to false when the source does not have it, hangs, or was asked for it already. */
   #get(source: Source, cid: CID, signal: AbortSignal): Promise<boolean> {
     const key = blockKey(cid)
-    if (source.queue.has(key) || source.owed.has(key)) return Promise.resolve(false)
+    if (source.queue.has(key) || source.inFlight.has(key)) return Promise.resolve(false)
     return new Promise((resolve) => {
       const onAbort = () => want.settle(false)
       const want: Want = {
@@ -306,7 +306,7 @@ export class BlockClient {
       for (const [key, want] of wants) {
         source.queue.delete(key)
         source.asked.set(key, want)
-        source.owed.add(key)
+        source.inFlight.add(key)
       }
       source.calls++
       const missing = new Map(wants)
@@ -314,7 +314,7 @@ export class BlockClient {
         source.calls--
         // The response is complete, so the missing blocks will not arrive.
         for (const [key, want] of wants) if (source.asked.get(key) === want) want.settle(false)
-        for (const key of missing.keys()) source.owed.delete(key)
+        for (const key of missing.keys()) source.inFlight.delete(key)
         this.#flush(source)
       })
       this.#flush(source)
@@ -346,9 +346,9 @@ export class BlockClient {
           // Only a promise is awaited. After any wait, the walk would request the children of this block, which may follow in this message.
           const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
-          source.owed.delete(key)
+          source.inFlight.delete(key)
           if (bytes === undefined) {
-            this.#holders.onLacking(source)
+            this.#likely.onLacking(source)
             want.settle(false)
             continue
           }
@@ -361,7 +361,7 @@ export class BlockClient {
           source.pausedUntilMs = 0
           source.pauseMs = FIRST_PAUSE_MS
           // A block that comes too late says nothing about the next ones.
-          if (source.asked.has(key)) this.#holders.onSent(source)
+          if (source.asked.has(key)) this.#likely.onSent(source)
           this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
           this.#missesInRow = 0
           // First, because `onBlock` aborts the signal of the want, and `ask` would then look for other sources.
@@ -375,14 +375,14 @@ export class BlockClient {
       }
     } catch (error) {
       logger.debug({ peer: source.id, error: (error as Error).message }, 'a known IPFS node sends no blocks')
-      // The next search may find another relay.
+      // Locating the next block may find another relay.
       source.relay = undefined
       if (source.heardAtMs === 0 && source.pausedUntilMs === 0) source.pauseMs = NEW_SOURCE_PAUSE_MS
       this.#hangs(source)
     }
   }
 
-  /** Checks regularly, while blocks are expected, whether the source has been silent for too long, or keeps a faster holder waiting. */
+  /** Checks regularly, while blocks are expected, whether the source has been silent for too long, or keeps a faster source waiting. */
   #watch(source: Source): void {
     source.watch ??= setTimeout(() => {
       source.watch = undefined
@@ -396,12 +396,12 @@ export class BlockClient {
     }, SILENCE_MS / 2)
   }
 
-  /** Moves the blocks of a slow holder to an idle one. Returns false if there is none. */
+  /** Moves the blocks of a slow source to an idle one. Returns false if there is none. */
   #relieve(source: Source): boolean {
     const connected = this.#usable()
-    if (source.blockedCalls > 0 || !this.#holders.hasIdleBeside(source, (other) => connected.includes(other)))
+    if (source.blockedCalls > 0 || !this.#likely.hasIdleBeside(source, (other) => connected.includes(other)))
       return false
-    this.#holders.onSlow(source)
+    this.#likely.onSlow(source)
     this.#giveUp(source)
     return true
   }

@@ -101,7 +101,7 @@ export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
     const open = new Set(questions)
     for (const relay of relays()) {
       if (silent.size === 0 || open.size === 0) break
-      const { answered, holders } = await askRelay(
+      const { answered, sources } = await askRelay(
         rpc,
         relay,
         [...silent].slice(0, MAX_RELAYED_NODES),
@@ -109,7 +109,7 @@ export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
       )
       for (const node of answered) silent.delete(node)
       questions.forEach((question, at) => {
-        const node = holders[at]
+        const node = sources[at]
         if (node !== undefined && open.delete(question)) question.resolve({ node, relay })
       })
     }
@@ -121,9 +121,9 @@ export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
 async function askRelay(rpc: RpcEndpoint, relay: string, nodes: readonly string[], cids: readonly CID[]) {
   const asking = rpc.call(relay, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS })
   const answer = Buffer.from(await asking.catch(() => new Uint8Array(0)))
-  if (answer.length !== nodes.length + 2 * cids.length) return { answered: [], holders: [] }
+  if (answer.length !== nodes.length + 2 * cids.length) return { answered: [], sources: [] }
   return {
     answered: nodes.filter((_node, at) => answer[at] === 1),
-    holders: cids.map((_cid, at) => nodes[answer.readUInt16LE(nodes.length + 2 * at) - 1])
+    sources: cids.map((_cid, at) => nodes[answer.readUInt16LE(nodes.length + 2 * at) - 1])
   }
 }

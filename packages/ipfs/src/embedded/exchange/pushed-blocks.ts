@@ -18,7 +18,7 @@ const MAX_UPLOADS = 64
 const SILENCE_MS = 120_000
 
 /** Stores the received blocks. */
-export interface BlockKeeper {
+export interface BlockSink {
   hold(): Hold
   /** @throws {IpfsRequestError} if the bytes do not match the CID or there is no space */
   keep(cid: CID, bytes: Uint8Array, hold: Hold): Promise<void>
@@ -31,12 +31,12 @@ interface Upload {
 }
 
 export class PushedBlocks {
-  readonly #keeper: BlockKeeper
+  readonly #sink: BlockSink
   readonly #uploads = new Map<string, Map<number, Upload>>()
 
   /** @param onBulk - a node sends many bytes over libp2p */
-  constructor(rpc: RpcEndpoint, keeper: BlockKeeper, onBulk: (peer: string) => void) {
-    this.#keeper = keeper
+  constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void) {
+    this.#sink = sink
     rpc.handle('put', async (request, { peer }) => {
       if (request.length >= BULK_BYTES) onBulk(peer)
       await this.put(peer, request)
@@ -52,7 +52,7 @@ export class PushedBlocks {
   async put(peer: string, message: Uint8Array): Promise<void> {
     const { hold } = this.#upload(peer, readUploadId(message))
     for (const { cid, bytes } of decodeRecords(message.subarray(UPLOAD_ID_BYTES))) {
-      if (bytes !== undefined) await this.#keeper.keep(cid, bytes, hold)
+      if (bytes !== undefined) await this.#sink.keep(cid, bytes, hold)
     }
   }
 
@@ -68,7 +68,7 @@ export class PushedBlocks {
       if (uploads.size >= MAX_UPLOADS) {
         throw new IpfsRequestError(`node ${peer} already has ${uploads.size} uploads on this node`, 'failed')
       }
-      upload = { hold: this.#keeper.hold(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
+      upload = { hold: this.#sink.hold(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
       uploads.set(id, upload)
     }
     upload.silence.refresh()
@@ -80,7 +80,7 @@ export class PushedBlocks {
     const upload = uploads?.get(id)
     if (uploads === undefined || upload === undefined) return
     clearTimeout(upload.silence)
-    this.#keeper.release(upload.hold)
+    this.#sink.release(upload.hold)
     uploads.delete(id)
     if (uploads.size === 0) this.#uploads.delete(peer)
   }

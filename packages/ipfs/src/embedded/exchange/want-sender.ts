@@ -1,6 +1,6 @@
 /**
- * Sends the bitswap requests of `bitswap-client.ts` to one node. The requests of one turn of the event loop share a write. The stream stays open while the node
- * owes blocks, because opening one takes a round trip, and because a connection with an open stream is not closed as idle.
+ * Sends the bitswap requests of `bitswap-client.ts` to one node. The requests of one turn of the event loop share a write. The stream stays open while
+ * `isStreamNeeded` is true, because opening one takes a round trip, and because a connection with an open stream is not closed as idle.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -17,7 +17,7 @@ const CANCEL_MS = 50
 export interface WantSenderComponents {
   /** Undefined if the node is not connected. */
   readonly connection: () => Connection | undefined
-  readonly owesBlocks: () => boolean
+  readonly isStreamNeeded: () => boolean
   /** Requests may have been lost. */
   readonly onFailed: () => void
 }
@@ -88,7 +88,7 @@ export class WantSender {
   }
 
   #closeIfIdle(): void {
-    if (this.#isSending || this.#components.owesBlocks()) {
+    if (this.#isSending || this.#components.isStreamNeeded()) {
       this.#idle?.refresh()
       return
     }

@@ -389,13 +389,13 @@ export class Announcer implements BackgroundWorker {
   #noteCheck(fault: string, before: string | undefined): void {
     this.#fault = fault
     const { fewestServers, isOwed } = this.#state
-    const isWell = fault === '' && !isOwed
-    if (isWell && this.#refusedCount === 0) {
+    const isHealthy = fault === '' && !isOwed
+    if (isHealthy && this.#refusedCount === 0) {
       this.#sweepBackoff.reset()
       this.#sweepPauseMs = this.#sweepBackoff.next()
     }
     const shortMs = this.#checkBackoff.next()
-    const pauseMs = isWell && fewestServers === REPLICATION ? this.#init.checkIntervalMs : shortMs
+    const pauseMs = isHealthy && fewestServers === REPLICATION ? this.#init.checkIntervalMs : shortMs
     this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + pauseMs)
     const note = fewestServers < REPLICATION ? { note: smallDht(fewestServers) } : {}
     if (fault === '' && before !== '') this.#components.logger.info(note, 'found its own records in the DHT')

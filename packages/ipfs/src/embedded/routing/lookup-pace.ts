@@ -1,5 +1,5 @@
 /**
- * Decides when a search (`search.ts`) looks up providers, and for which block. It does no I/O and reads no clock.
+ * Decides when a fetch (`provider-fetch.ts`) looks up providers, and for which block. It does no I/O and reads no clock.
  *
  * Nothing is looked up while blocks arrive, unless they only trickle. Otherwise the root comes first, because many providers announce only roots. The missing blocks
  * follow one by one. The pauses double as long as the lookups bring nothing.
@@ -21,7 +21,7 @@ const LONGEST_TRICKLE_PAUSE_MS = 600_000
 /** `root` and `block`: for a block that no node is sending. `faster`: the root, to find a faster provider. */
 export type Lookup = 'root' | 'block' | 'faster'
 
-export interface SearchState {
+export interface FetchState {
   /** The size of all blocks that have arrived. */
   readonly bytes: number
   /** Whether a wanted block is not expected from any node. */
@@ -85,7 +85,7 @@ export class LookupPace {
   }
 
   /** Returns the lookup to begin, for which `onEnded` must be called. */
-  next(nowMs: number, state: SearchState): Lookup | undefined {
+  next(nowMs: number, state: FetchState): Lookup | undefined {
     const lookup = this.#choose(nowMs, state, this.#isTrickling(nowMs, state.bytes))
     if (lookup === undefined) return undefined
     this.#running.push(lookup)
@@ -100,7 +100,7 @@ export class LookupPace {
     if (lookup === 'root') this.#root.begin(nowMs)
   }
 
-  #choose(nowMs: number, state: SearchState, isTrickling: boolean): Lookup | undefined {
+  #choose(nowMs: number, state: FetchState, isTrickling: boolean): Lookup | undefined {
     if (this.#running.length >= CONCURRENT_LOOKUPS) return undefined
     const isRootFree = this.#running.every((lookup) => lookup === 'block')
     const quietMs = this.#hasBlocks || state.isAnswerExpected ? QUIET_MS : FIRST_QUIET_MS

@@ -1,5 +1,5 @@
 /**
- * Puts the records of names into the DHT, for `name-records.ts`. The owner of a name announces it again only after hours, if a router or
+ * Puts the records of names into the DHT, for `name-records.ts`. The publisher of a name announces it again only after hours, if a router or
  * any server has taken it. A record that has reached few servers is therefore sent again as soon as a lookup finds more.
  */
 
@@ -12,7 +12,7 @@ import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, withBitFlipp
 /** Kubo resolves a name quickly only if 16 servers return its record, and many of the 20 closest are dead. */
 const RECIPIENTS = 36
 const RETRY_MS = 20_000
-/** By then the owner has announced the name again, unless it is gone. */
+/** By then the publisher has announced the name again, unless it is gone. */
 const KEEP_MS = 5 * 3_600_000
 /** Servers also refuse a record because they have a newer one. Attempts without a DHT do not count. */
 const MAX_ATTEMPTS = 10

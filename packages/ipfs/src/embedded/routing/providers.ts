@@ -1,6 +1,6 @@
 /**
  * Finds the nodes of the public network that have a block, and reaches them: it connects to a node, so that bitswap can request the block from it,
- * or requests the block from its HTTP gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/). All searches (`search.ts`) share it and
+ * or requests the block from its HTTP gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/). All fetches (`provider-fetch.ts`) share it and
  * its limits. Not used in a private network.
  */
 
@@ -17,7 +17,7 @@ import type { Router } from './routers.ts'
 
 /** In the DHT. Each one dials dozens of nodes. */
 const CONCURRENT_LOOKUPS = 8
-/** Further lookups are skipped. Their searches try again later. */
+/** Further lookups are skipped. Their fetches try again later. */
 const MAX_WAITING_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
 const DIAL_TIMEOUT_MS = 10_000

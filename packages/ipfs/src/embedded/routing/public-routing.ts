@@ -1,4 +1,4 @@
-/** What only a public node has: the searches for providers, IPNS records, and the memory of DHT peers. Loaded and created by `network.ts`. */
+/** What only a public node has: the lookups of providers, IPNS records, and the memory of DHT peers. Loaded and created by `network.ts`. */
 
 import { join } from 'node:path'
 import type { Libp2p, PeerInfo } from '@libp2p/interface'
@@ -13,10 +13,10 @@ import { DhtServers } from './dht-servers.ts'
 import { KnownPeers } from './known-peers.ts'
 import { getNameRecords, type NameRouting, putNameRecord } from './name-records.ts'
 import { NameSender } from './name-sender.ts'
+import { ProviderFetch, type ProviderFetchInit } from './provider-fetch.ts'
 import { Providers } from './providers.ts'
 import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from './public-network.ts'
 import { Router } from './routers.ts'
-import { Search, type SearchInit } from './search.ts'
 
 const FIND_TIMEOUT_MS = 35_000
 const FIRST_SAVE_MS = 10_000
@@ -82,8 +82,8 @@ export class PublicRouting {
     await this.#savePeers()
   }
 
-  search(init: Omit<SearchInit, 'providers'>): Search {
-    return new Search({ ...init, providers: this.#providers })
+  providerFetch(init: Omit<ProviderFetchInit, 'providers'>): ProviderFetch {
+    return new ProviderFetch({ ...init, providers: this.#providers })
   }
 
   /** Up to `count` other nodes, as they are named. None of them is dialled. */

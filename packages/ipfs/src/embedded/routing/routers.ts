@@ -12,8 +12,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Backoff, orUndefined, Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
+import { reasonOf } from './provider-report.ts'
 import { INDEXER_URL } from './public-network.ts'
-import { reasonOf } from './search-report.ts'
 
 /** The rest of a longer list of providers is ignored. */
 const MAX_ANSWER_BYTES = 1024 * 1024
@@ -26,7 +26,7 @@ const PROVIDER_TYPES = 'application/x-ndjson, application/json;q=0.5'
 const CONCURRENT_LOOKUPS = 16
 const MAX_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
-/** The empty folder. Many nodes provide it, so a router that searches the DHT answers soon. */
+/** The empty folder. Many nodes provide it, so a router that looks it up in the DHT answers soon. */
 const PROBE_PATH = 'providers/bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354'
 const PROBE_TIMEOUT_MS = 5000
 const PROBE_INTERVAL_MS = 10 * 60_000

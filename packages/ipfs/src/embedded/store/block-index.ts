@@ -47,7 +47,7 @@ export const placeChange = (key: string, place: Place): Change => ({
   value: encodePlace(place)
 })
 
-/** @param bytes - undefined: the next start searches the whole pack for blocks, if it exists */
+/** @param bytes - undefined: the next start scans the whole pack for blocks, if it exists */
 export function packChange(pack: number, bytes?: number): Change {
   const key = PACK_PREFIX + pack
   return bytes === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(String(bytes)) }

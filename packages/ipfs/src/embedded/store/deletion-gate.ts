@@ -8,7 +8,7 @@
  * 1. **The index agrees with the packs** (`store-check.ts`).
  * 2. **The origin of all packs is known** (`pack-origin.ts`), or the operator has accepted it. After a loss of its pins, the node must also have served
  *    only one cluster, because a pinset says nothing about the blocks of another.
- * 3. **The owner has named every pin that it wants and the node lacks** (`PinOwner`). Quorate's `wanted-pins.ts` does so only with a pinset that a leader
+ * 3. **The embedder has named every pin that it wants and the node lacks** (`PinOwner`). Quorate's `wanted-pins.ts` does so only with a pinset that a leader
  *    has confirmed, and no import pending. It includes kept removed pins, and copies that their new holders have not confirmed.
  * 4. **No disk is missing, or the node has all its pins, and none lacks a block.** A block on that disk may link to blocks on the others.
  * 5. **Every block with links was read, of each pin that was or may have been complete here.** Otherwise the blocks below it are not known. After a loss
@@ -121,7 +121,7 @@ export class DeletionGate {
       this.#assertNoDiskMissing()
       await survey.mark(pin, hasLostPins || pins.isIncomplete(pin.cid) ? 'finished' : 'unfinished')
     }
-    // After the owner's answer, because the owner adds its cluster to the file before it answers.
+    // After the embedder's answer, because the embedder adds its cluster to the file before it answers.
     const clusters = hasLostPins ? await readClusters(this.#folder) : []
     if (clusters.length > 1 && !collectsUnknown)
       throw refusal(
@@ -133,7 +133,7 @@ export class DeletionGate {
     for await (const pin of pins.list()) {
       const isIncomplete = incomplete.has(pin.cid)
       if (isIncomplete) this.#assertNoDiskMissing()
-      // An incomplete pin that the owner wants was marked above. Another is never repaired, and must not prevent every collection.
+      // An incomplete pin that the embedder wants was marked above. Another is never repaired, and must not prevent every collection.
       await survey.mark(pin, isIncomplete ? 'unfinished' : 'finished')
     }
     for (const pin of running) await survey.mark(pin, 'running')

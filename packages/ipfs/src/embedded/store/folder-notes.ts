@@ -1,4 +1,4 @@
-/** The files in which the embedded node and its owner note doubts for `deletion-gate.ts`. This stands alone, so that the owner need not load the store. */
+/** The files in which the embedded node and its embedder note doubts for `deletion-gate.ts`. This stands alone, so that the embedder need not load the store. */
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-/** Adds the blocks of a pack to the index: from its table if it has one, otherwise by a search. Called by `store-check.ts`. */
+/** Adds the blocks of a pack to the index: from its table if it has one, otherwise by a scan. Called by `store-check.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import { type Change, packChange, placeChange } from './block-index.ts'
@@ -7,7 +7,7 @@ import { isReadFailure } from './disk-faults.ts'
 import { leafChange } from './leaf-notes.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
-import { cidOfKey, searchPack } from './pack-search.ts'
+import { cidOfKey, scanPack } from './pack-scan.ts'
 import { isMissing, TABLE_PREFIX, tableChange } from './pack-tables.ts'
 import { scrubAtOnce } from './scrub-progress.ts'
 
@@ -71,7 +71,7 @@ export async function adoptPack(
     } else {
       file = io.call<number>('openSync', store.packs.path(pack), 'r')
       let isDamaged = false
-      for (const record of searchPack({ pack, start, end, file, io, isKnown })) {
+      for (const record of scanPack({ pack, start, end, file, io, isKnown })) {
         if (record === 'damage') isDamaged = true
         else if (record.bytes !== undefined && add(record.key, record.place))
           store.leaves.note(record.key, record.bytes)

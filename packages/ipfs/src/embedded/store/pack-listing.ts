@@ -6,14 +6,14 @@ import { isReadFailure } from './disk-faults.ts'
 import type { Turn } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
-import { searchPack } from './pack-search.ts'
+import { scanPack } from './pack-scan.ts'
 import { isMissing, type PackEntry, PackList, type PackTables } from './pack-tables.ts'
 
 const READ_BYTES = 1024 * 1024
 
 type ListedStore = { readonly index: BlockIndex; readonly packs: PackFiles; readonly tables: PackTables }
 
-/** Reads the table of the pack, or else searches the pack. */
+/** Reads the table of the pack, or else scans the pack. */
 export async function listPack(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
   return (await store.tables.read(pack))?.list ?? (await listRecords(store, pack, turn))
 }
@@ -26,7 +26,7 @@ export async function listRecords(store: ListedStore, pack: number, turn: Turn):
   let file: number | undefined
   try {
     file = io.call<number>('openSync', store.packs.path(pack), 'r')
-    for (const record of searchPack({ pack, file, io, start: 0, end: store.packs.sizes.get(pack) ?? 0, isKnown })) {
+    for (const record of scanPack({ pack, file, io, start: 0, end: store.packs.sizes.get(pack) ?? 0, isKnown })) {
       if (record === 'damage') list.isComplete = false
       else list.add({ key: record.key, place: record.place, leaf: undefined })
       if (turn.isOver) await turn.pause()

@@ -66,7 +66,7 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
 
 /**
  * Settles a pack on `disk` whose number the store has on another disk. An equal copy, which a crash in `movePack` leaves, is deleted. Otherwise it is
- * not known which of the two the index describes. Both get new numbers then, so that the check of the store searches them.
+ * not known which of the two the index describes. Both get new numbers then, so that the check of the store scans them.
  *
  * @returns whether the store must be checked again
  */
@@ -83,23 +83,24 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   if (!isEqual) await blocks.endPack()
   await blocks.origin.claimUpTo(index.lastPack + 2)
   if (!packs.confirm(disk)) return false
-  const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
-  if (holders.length === 2 && isSameFile(known, file))
+  const withCopy =
+    other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
+  if (withCopy.length === 2 && isSameFile(known, file))
     throw new Error(`${known.path} and ${file.path} are the same file`)
-  if (isEqual && holders.length === 2) {
+  if (isEqual && withCopy.length === 2) {
     if (kept === disk) packs.add(pack, disk)
-    const spare = holders.find((holder) => holder !== kept)!
+    const spare = withCopy.find((each) => each !== kept)!
     await removeSpare(fileOf(spare, pack))
     return false
   }
-  for (const holder of holders) {
+  for (const each of withCopy) {
     const number = ++index.lastPack
-    await holder.io.run(() => rename(packPath(holder.folder, pack), packPath(holder.folder, number)))
-    if (holder.absence === undefined) packs.add(number, holder)
+    await each.io.run(() => rename(packPath(each.folder, pack), packPath(each.folder, number)))
+    if (each.absence === undefined) packs.add(number, each)
   }
   packs.setSize(pack, undefined)
   await blocks.noteLoss()
-  for (const holder of holders) await syncNames(holder)
+  for (const each of withCopy) await syncNames(each)
   return true
 }
 

@@ -16,7 +16,7 @@ import { isSamePlace } from './pack-format.ts'
 import { listRecords, readListed } from './pack-listing.ts'
 import { isMissing, PackList, tableChange } from './pack-tables.ts'
 
-/** A smaller pack is searched about as fast as a table is read. */
+/** A smaller pack is scanned about as fast as a table is read. */
 const LEAST_PACK_BYTES = 4 * 1024 * 1024
 /** A table leaves at least this much of the disk free. */
 const FREE_BYTES = 64 * 1024 * 1024

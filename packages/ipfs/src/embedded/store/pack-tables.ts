@@ -1,6 +1,6 @@
 /**
  * The table at the end of a pack, which lists its blocks. `pack-sealer.ts` appends it. With it, a rebuild of the index, a compaction and the scrub need
- * not search the pack (`docs/decisions/0057-tables-in-packs.md`).
+ * not scan the pack (`docs/decisions/0057-tables-in-packs.md`).
  *
  * A table is a record with the key `T`, which is no multihash, so all readers of blocks skip it. Its bytes are, little endian:
  *

@@ -1,13 +1,13 @@
 /**
- * Limits the size of the repository by `storage_max` and by the space on the disk. The owner's own data is usually on the
- * same disk. On a full disk the owner stops working, and then even the pins that fill it cannot be removed. Used by `block-writer.ts`.
+ * Limits the size of the repository by `storage_max` and by the space on the disk. The embedder's own data is usually on the
+ * same disk. On a full disk the embedder stops working, and then even the pins that fill it cannot be removed. Used by `block-writer.ts`.
  */
 
 import type { DiskSpace } from '@quorate/base/disk'
 
 export { type DiskSpace, spaceOf } from '@quorate/base/disk'
 
-/** The repository leaves this much of the disk free. That is more than the owner needs to accept writes (`disk-reserve.ts` of `@quorate/base`). */
+/** The repository leaves this much of the disk free. That is more than the embedder needs to accept writes (`disk-reserve.ts` of `@quorate/base`). */
 const FREE_BYTES = 256 * 1024 * 1024
 /** On a small disk it leaves this part free. */
 const FREE_PART = 0.25

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { isDiskFull, spaceOf } from '@quorate/base/disk'
 
-/** What the repository leaves free for its owner (`repo-limit.ts`). */
+/** What the repository leaves free for its embedder (`repo-limit.ts`). */
 const FREE_BYTES = 256 * 1024 * 1024
 
 export class ScratchFile {

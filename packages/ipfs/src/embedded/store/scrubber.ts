@@ -9,7 +9,7 @@ import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace } from './pack-format.ts'
 import { listPack, readListed } from './pack-listing.ts'
-import { cidOfKey } from './pack-search.ts'
+import { cidOfKey } from './pack-scan.ts'
 import { tableChange } from './pack-tables.ts'
 import { loadScrubProgress, type ScrubPass, type ScrubProgress, scrubChanges } from './scrub-progress.ts'
 

@@ -17,7 +17,7 @@ const WORDS = 4
 const SLOT_BYTES = WORDS * 4
 /** With one unused slot, a page on disk is a page of the file system. */
 const PAGE_SLOTS = 255
-/** Smaller pages are quicker to search, but the first of them is full sooner. */
+/** Smaller pages are quicker to scan, but the first of them is full sooner. */
 const MEMORY_PAGE_SLOTS = [7, 127]
 const GROWTH = 4
 /** The first level is this many times smaller than the second, so that a small set needs little memory. */

@@ -23,7 +23,7 @@ import { despiteBusyDisks } from './disk-io.ts'
 import { IndexRebuild, REBUILD_KEY } from './index-rebuild.ts'
 import { adoptPack } from './pack-adoption.ts'
 import { decodePlace, PLACE_BYTES } from './pack-format.ts'
-import { cidOfKey } from './pack-search.ts'
+import { cidOfKey } from './pack-scan.ts'
 import { TABLE_PREFIX } from './pack-tables.ts'
 import { isMalformedPin } from './pin-store.ts'
 

@@ -1,7 +1,7 @@
 /**
  * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs,
- * and after each loss of blocks the search for the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
- * owner reports them and fetches their blocks again. Started by `node.ts`.
+ * and after each loss of blocks the audit that finds the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
+ * embedder reports them and fetches their blocks again. Started by `node.ts`.
  */
 
 import { errorMessage, type Logger, pause, pauseOrThrow, retry } from '@quorate/base'
@@ -16,7 +16,7 @@ import { type CheckListener, checkStore } from './store-check.ts'
 const WATCHED_PACKS = 1000
 const WATCH_INTERVAL_MS = 2000
 const RETRY_MS = 1000
-/** During a long search, the owner is told this often, because it then compares all pins. */
+/** During a long audit, the embedder is told this often, because it then compares all pins. */
 const REPORT_INTERVAL_MS = 5000
 const MARKS_AT_A_TIME = 1024
 
@@ -89,7 +89,7 @@ export class Upkeep {
     await Promise.all([this.settled(), ...this.#loops])
   }
 
-  /** Begins the search for incomplete pins if the store has lost blocks. */
+  /** Begins the audit for incomplete pins if the store has lost blocks. */
   audit(): void {
     if (this.doubt !== undefined || this.#auditing !== undefined || !this.#parts.blocks.hasLoss) return
     if (this.#signal.aborted) return

@@ -68,8 +68,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     stop: () => thread.stop(),
     run: () => thread.run(),
     announceStatus: () => thread.announceStatus,
-    setOwner(owner) {
-      thread.owner = owner
+    setOwner(embedder) {
+      thread.embedder = embedder
     },
     pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, signal, onProgress }) =>
       thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs }], { signal, onProgress }),

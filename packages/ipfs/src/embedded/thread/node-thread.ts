@@ -46,7 +46,7 @@ interface Running {
 
 export class NodeThread {
   readonly packs: PackReader
-  owner: PinOwner | undefined
+  embedder: PinOwner | undefined
   announceStatus: AnnounceStatus | undefined
   #init: EmbeddedNodeInit
   readonly #logger: Logger
@@ -138,7 +138,7 @@ export class NodeThread {
     else if (event.type === 'compare') void this.#compare(running, event.id)
     else if (event.type === 'pins-lost') {
       running.run = {}
-      if (running.isReady) this.owner?.onPinsLost()
+      if (running.isReady) this.embedder?.onPinsLost()
     } else if (event.type === 'ready') this.#onReady(running)
     else if (event.type === 'failed') running.cause = event.error.message
     // The node has stopped, but timers of its libraries would keep the thread running for another second.
@@ -180,12 +180,12 @@ export class NodeThread {
     const comparing = new AbortController()
     running.comparing = comparing
     const { signal } = comparing
-    const owner = this.owner
+    const embedder = this.embedder
     const lacking = (pins: readonly PinRoot[]) => running.caller.call('lacks', [pins], { signal }).result
     async function* lines(): AsyncGenerator<ComparisonLine> {
       try {
-        if (owner === undefined) throw new Error('this peer is still starting')
-        for await (const page of owner.missingPins(lacking, signal)) yield* page
+        if (embedder === undefined) throw new Error('this peer is still starting')
+        for await (const page of embedder.missingPins(lacking, signal)) yield* page
       } catch (error) {
         yield { error: errorMessage(error) }
       }
@@ -209,7 +209,7 @@ export class NodeThread {
       this.#launch().then(
         () => {
           this.#logger.info('the embedded IPFS node is running again')
-          this.owner?.onPinsLost()
+          this.embedder?.onPinsLost()
           if (this.#swarm !== undefined) this.call('connectSwarm', this.#swarm).catch(() => undefined)
         },
         (error: Error) => {

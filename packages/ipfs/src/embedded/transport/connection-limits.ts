@@ -240,7 +240,7 @@ export class ConnectionLimits {
     }
   }
 
-  /** Whether a connection gives way at a limit although it is not idle. A search asks every node, which must not make them all busy. */
+  /** Whether a connection gives way at a limit although it is not idle. A fetch may ask every node, which must not make them all busy. */
   #isSpare({ usedAtMs, transferAtMs }: Use, nowMs: number): boolean {
     const { idleMs } = this.#limits
     // An open request is noticed only at each check.

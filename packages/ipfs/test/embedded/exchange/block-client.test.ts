@@ -68,11 +68,11 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   }
   const pin = (root: string) => ipfs.pinner.pin(root, { mode: 'recursive' }, patience(), () => undefined)
   /** Starts a node that trusts `ipfs` and has this DAG. */
-  const holderOf = async (dag: Dag): Promise<string[]> => {
-    const holder = await start()
-    await holder.uploads.put(streamOf(dag.blocks), 1, never)
-    await holder.network.connectSwarm(ipfs.id().addresses, patience())
-    return [...holder.id().addresses]
+  const sourceOf = async (dag: Dag): Promise<string[]> => {
+    const source = await start()
+    await source.uploads.put(streamOf(dag.blocks), 1, never)
+    await source.network.connectSwarm(ipfs.id().addresses, patience())
+    return [...source.id().addresses]
   }
 
   beforeEach(async () => {
@@ -107,13 +107,13 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     assert.ok(requests < 250, `${requests} requests`)
   })
 
-  /** Each holder sends one block in a message, after its pause. @returns how many blocks each has sent when the pin is complete */
-  const pinFromHolders = async (pausesMs: readonly number[]): Promise<number[]> => {
+  /** Each source sends one block in a message, after its pause. @returns how many blocks each has sent when the pin is complete */
+  const pinFromSources = async (pausesMs: readonly number[]): Promise<number[]> => {
     const leaves = Array.from({ length: 200 }, () => randomBlock())
     const root = node(leaves)
     const blocks = new Map([root, ...leaves].map(({ cid, bytes }) => [cid, bytes]))
     const counts = pausesMs.map(() => 0)
-    const holders = pausesMs.map((pauseMs, at) => {
+    const sources = pausesMs.map((pauseMs, at) => {
       let turn = Promise.resolve()
       return other({
         has: (request) => Uint8Array.from(decodeCids(request), () => 1),
@@ -127,21 +127,21 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
         }
       })
     })
-    const addresses = (await Promise.all(holders)).map(({ address }) => address)
+    const addresses = (await Promise.all(sources)).map(({ address }) => address)
     await ipfs.network.connectSwarm(addresses, patience())
     await pin(root.cid)
     return counts
   }
 
   it('fetches a DAG from all nodes that have it', async () => {
-    const counts = await pinFromHolders([1, 1, 1])
+    const counts = await pinFromSources([1, 1, 1])
     assert.ok(Math.min(...counts) > 10, `${counts}`)
   })
 
-  it('moves the blocks of a slow holder to a faster one', async () => {
+  it('moves the blocks of a slow source to a faster one', async () => {
     // The slow one is never silent for long enough to count as hanging. Its share is at least 16 blocks.
-    const [slow] = await pinFromHolders([300, 1])
-    assert.ok(slow! < 12, `the slow holder has sent ${slow} blocks`)
+    const [slow] = await pinFromSources([300, 1])
+    assert.ok(slow! < 12, `the slow source has sent ${slow} blocks`)
   })
 
   it('also sends nodes below the requested ones, so that a deep DAG needs few round trips', async () => {
@@ -159,21 +159,21 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const chain = [node([])]
     while (chain.length < 300) chain.push(node([chain.at(-1)!]))
     const root = chain.at(-1)!.cid
-    await ipfs.network.connectSwarm(await holderOf({ root, blocks: chain }), patience())
+    await ipfs.network.connectSwarm(await sourceOf({ root, blocks: chain }), patience())
     await pin(root)
   })
 
   it('finds a block at a trusted node at once, after many that no trusted node has', async () => {
     const blocks = Array.from({ length: 5 }, () => randomBlock())
-    await ipfs.network.connectSwarm(await holderOf({ root: blocks[0]!.cid, blocks }), patience())
-    const searches = new AbortController()
+    await ipfs.network.connectSwarm(await sourceOf({ root: blocks[0]!.cid, blocks }), patience())
+    const fetches = new AbortController()
     const absent = Array.from({ length: 40 }, () =>
-      ipfs.pinner.pin(randomBlock().cid, { mode: 'recursive' }, searches.signal, () => undefined).catch(() => undefined)
+      ipfs.pinner.pin(randomBlock().cid, { mode: 'recursive' }, fetches.signal, () => undefined).catch(() => undefined)
     )
     await setTimeout(500)
     for (const { cid } of blocks)
       await ipfs.pinner.pin(cid, { mode: 'recursive' }, AbortSignal.timeout(500), () => undefined)
-    searches.abort()
+    fetches.abort()
     await Promise.all(absent)
   })
 
@@ -203,7 +203,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       },
       has: (request) => Uint8Array.from(decodeCids(request), () => 1)
     })
-    await ipfs.network.connectSwarm([liar.address, ...(await holderOf(dag))], patience())
+    await ipfs.network.connectSwarm([liar.address, ...(await sourceOf(dag))], patience())
     await pin(dag.root)
     assert.ok(lies <= 2, `the liar was asked ${lies} times`)
   })
@@ -226,10 +226,10 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   it('waits at most half a second for a trusted node that hangs, and only once', async () => {
     const dags = [randomDag(20), randomDag(20)]
     const hanging = await other({ get: () => new Promise(() => undefined), has: () => new Promise(() => undefined) })
-    const holder = await holderOf({ root: '', blocks: dags.flatMap(({ blocks }) => blocks) })
+    const source = await sourceOf({ root: '', blocks: dags.flatMap(({ blocks }) => blocks) })
     await ipfs.network.connectSwarm([hanging.address], patience())
     const first = pin(dags[0]!.root)
-    await ipfs.network.connectSwarm([hanging.address, ...holder], patience())
+    await ipfs.network.connectSwarm([hanging.address, ...source], patience())
     await first
     const startMs = performance.now()
     await pin(dags[1]!.root)

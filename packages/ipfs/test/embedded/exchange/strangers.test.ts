@@ -96,7 +96,7 @@ const pin = (node: EmbeddedNode, cid: string, origins: readonly string[] = [], s
   node.pinner.pin(cid, { mode: 'recursive', origins }, signal, () => undefined)
 
 /** Starts a pin that cannot finish. */
-function search(t: TestContext, node: EmbeddedNode, cid: string, origins: readonly string[] = []): void {
+function startPin(t: TestContext, node: EmbeddedNode, cid: string, origins: readonly string[] = []): void {
   pin(node, cid, origins, t.signal).catch(() => undefined)
 }
 
@@ -219,10 +219,24 @@ describe('a private node', { timeout: 60_000 }, () => {
     await node.network.connectSwarm([], never, complete)
     const [origin, stranger] = [await connectOther(t, node, { has: dag.blocks }), await connectOther(t, node)]
     const unrelated = randomBlock().cid
-    search(t, node, unrelated, [node.id().addresses[0]!])
+    startPin(t, node, unrelated, [node.id().addresses[0]!])
     await pin(node, dag.root, [origin.address])
     assert.equal(origin.wasAskedFor(unrelated), false)
     assert.equal(stranger.heard().length, 0)
+  })
+
+  it('does not ask the origin of one pin for the blocks of another pin that shares a block with it', async (t) => {
+    const [secret, last] = [randomBlock(), randomBlock()]
+    const shared = dagNode([secret])
+    const node = await start(t)
+    const [origin, otherOrigin] = [await connectOther(t, node, { has: [shared, last] }), await connectOther(t, node)]
+    startPin(t, node, shared.cid, [otherOrigin.address])
+    await until(() => otherOrigin.wasAskedFor(shared.cid))
+    await node.pinner.pin(shared.cid, { mode: 'direct', origins: [origin.address] }, t.signal, () => undefined)
+    await until(() => otherOrigin.wasAskedFor(secret.cid))
+    // This request arrives after all earlier ones.
+    await pin(node, last.cid, [origin.address])
+    assert.equal(origin.wasAskedFor(secret.cid), false)
   })
 
   it('asks strangers for a pin without origins only if no trusted node has it, and then only the one that has it', async (t) => {
@@ -245,10 +259,10 @@ describe('a private node', { timeout: 60_000 }, () => {
     const down = '/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
     const secret = randomBlock().cid
     await node.network.connectSwarm([], never, { ...complete, isComplete: false })
-    search(t, node, secret)
+    startPin(t, node, secret)
     await pin(node, supplied[0]!.cid, [stranger.address])
     await node.network.connectSwarm([down], never, complete)
-    search(t, node, secret)
+    startPin(t, node, secret)
     await pin(node, supplied[1]!.cid, [stranger.address])
     assert.equal(stranger.wasAskedFor(secret), false)
 
@@ -264,7 +278,7 @@ describe('a private node', { timeout: 60_000 }, () => {
     const node = await start(t)
     const [hog, origin] = [await connectOther(t, node), await connectOther(t, node, { has: [block] })]
     const wanted = randomBlock().cid
-    search(t, node, wanted, [hog.address])
+    startPin(t, node, wanted, [hog.address])
     await until(() => hog.wasAskedFor(wanted))
     const sendOpen = async (bytes: Uint8Array) => {
       const stream = await hog.open()

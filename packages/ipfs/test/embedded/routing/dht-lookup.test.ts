@@ -131,11 +131,11 @@ describe('a message of the DHT', () => {
 describe('the record of a name', { timeout: 60_000 }, () => {
   it('is sent again when the DHT answers, and when more of it is found', async (t) => {
     const dht = new SimulatedDht(2)
-    const holders = new Set<string>()
+    const withRecord = new Set<string>()
     const stopped = new AbortController()
     t.after(() => stopped.abort())
     const request = ({ name }: Server) => {
-      holders.add(name)
+      withRecord.add(name)
       return naming([])
     }
     const sender = new NameSender({ closest: dht.closestPeers.bind(dht), request }, stopped.signal, 5)
@@ -144,10 +144,10 @@ describe('the record of a name', { timeout: 60_000 }, () => {
     await assert.rejects(sender.put(name, key, t.signal), /no peer of the DHT/)
     await until('it has tried for a long time', () => dht.lookups > 20)
     dht.failFrom = Number.POSITIVE_INFINITY
-    await until('both servers have it', () => holders.size === 2)
+    await until('both servers have it', () => withRecord.size === 2)
     dht.servers.push(...newServers(100))
     const closest = names(closestTo(keyOfMultihash(name), dht.servers, 20))
-    await until('the closest servers have it', () => closest.every((server) => holders.has(server)))
-    assert.ok(holders.size >= 30, `${holders.size} servers have it`)
+    await until('the closest servers have it', () => closest.every((server) => withRecord.has(server)))
+    assert.ok(withRecord.size >= 30, `${withRecord.size} servers have it`)
   })
 })

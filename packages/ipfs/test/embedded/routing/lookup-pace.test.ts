@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { LookupPace, type SearchState } from '../../../src/embedded/routing/lookup-pace.ts'
+import { type FetchState, LookupPace } from '../../../src/embedded/routing/lookup-pace.ts'
 
 const STEP_MS = 125
 
-/** The lookups of a search, each as "kind@seconds". A lookup takes half a second. */
-function lookupsOf(seconds: number, blockEveryMs: number, blockBytes: number, state: Partial<SearchState>): string[] {
+/** The lookups of a fetch, each as "kind@seconds". A lookup takes half a second. */
+function lookupsOf(seconds: number, blockEveryMs: number, blockBytes: number, state: Partial<FetchState>): string[] {
   const pace = new LookupPace(0)
   const lookups: string[] = []
   const ends = new Map<number, () => void>()

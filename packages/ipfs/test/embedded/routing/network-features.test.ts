@@ -58,20 +58,20 @@ it('finds what another node has provided, and what a router names', async (t) =>
     response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ Providers }))
   })
   const init = { bootstrapMultiaddrs: server.getMultiaddrs().map(String), allowedNetworks: ['127.0.0.0/8'] }
-  const [holder, seeker] = await Promise.all([
+  const [provider, seeker] = await Promise.all([
     publicNode(t, { ...init, announce: 'roots' }),
     publicNode(t, { ...init, routers: [router.url] })
   ])
-  for (const node of [holder, seeker])
+  for (const node of [provider, seeker])
     await until('it is in the DHT', async () => (await node.embedded!.publicStatus!())?.state !== 'no-dht')
   const found = async (cid: string) => (await seeker.embedded!.network!.findProviders(cid, 20)).map(({ id }) => id)
-  const { id } = await holder.id()
-  await holder.putBlocks(streamOf([leaf, root]))
-  await holder.embedded!.network!.provide(root.cid, false)
+  const { id } = await provider.id()
+  await provider.putBlocks(streamOf([leaf, root]))
+  await provider.embedded!.network!.provide(root.cid, false)
   assert.deepEqual([await found(root.cid), await found(leaf.cid)], [[id], []])
-  await holder.embedded!.network!.provide(root.cid, true)
+  await provider.embedded!.network!.provide(root.cid, true)
   assert.deepEqual([await found(leaf.cid), await found(elsewhere.cid)], [[id], [named.ID]])
-  await assert.rejects(holder.embedded!.network!.provide(elsewhere.cid, false), /not found locally/)
+  await assert.rejects(provider.embedded!.network!.provide(elsewhere.cid, false), /not found locally/)
   await assert.rejects(seeker.embedded!.network!.provide(root.cid, false), /announce is none/)
 })
 

@@ -24,8 +24,8 @@ async function routerOf(t: TestContext, addresses: readonly string[]): Promise<s
   return (await serve(t, (_request, response) => response.end(lines.join('\n')))).url
 }
 
-/** Pins until the report of the search matches all patterns. */
-async function failedSearch(
+/** Pins until the report of its providers matches all patterns. */
+async function failedFetch(
   node: IpfsConnector,
   origins: readonly string[],
   patterns: readonly RegExp[]
@@ -61,7 +61,7 @@ describe('a public node', { timeout: 120_000 }, () => {
     })
     await node.pin(block.cid, { mode: 'direct' })
     assert.deepEqual(Buffer.from(await node.getBlock(block.cid, { isLocal: true })), Buffer.from(block.bytes))
-    await failedSearch(
+    await failedFetch(
       node,
       [],
       [
@@ -85,7 +85,7 @@ describe('a public node', { timeout: 120_000 }, () => {
       response.writeHead(302, { location: `http://localhost:${inner.port}/` }).end()
     )
     const node = await publicNode(t, { routers: [await routerOf(t, addresses)] })
-    await failedSearch(
+    await failedFetch(
       node,
       [redirecting.gateway],
       [/^21 providers found; [^;]* and 19 more: has a private address[^;]*$/]

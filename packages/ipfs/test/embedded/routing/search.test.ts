@@ -110,7 +110,7 @@ async function nodeWithRouter(t: TestContext, providersOf: (cid: string) => read
 const pin = (node: IpfsConnector, cid: string, origins: readonly BitswapNode[] = []): Promise<unknown> =>
   node.pin(cid, { mode: 'recursive', origins: origins.map(({ address }) => address) })
 
-describe('the search of a public node', { timeout: 120_000, concurrency: 3 }, () => {
+describe('a fetch of a public node', { timeout: 120_000, concurrency: 3 }, () => {
   it('looks up only the root while a slow provider keeps sending, and asks no bystander for other blocks', async (t) => {
     const { root, blocks } = randomDag(60)
     const [provider, bystander] = await Promise.all([bitswapNode(t, blocks, { pauseMs: 50 }), bitswapNode(t, [])])

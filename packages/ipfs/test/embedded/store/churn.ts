@@ -9,7 +9,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { IpfsBlock } from '../../../src/connector.ts'
 import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
-import { EmbeddedNode, type NodeOwner } from '../../../src/embedded/node.ts'
+import { EmbeddedNode, type NodeEmbedder } from '../../../src/embedded/node.ts'
 import { collect, node, streamOf } from '../../blocks.ts'
 import { quiet } from '../embedded-node.ts'
 
@@ -95,7 +95,7 @@ export async function churn(
 export async function startNode(
   folder: string,
   storageMaxBytes = 0,
-  owner: Partial<NodeOwner> = {},
+  embedder: Partial<NodeEmbedder> = {},
   init: Partial<EmbeddedNodeInit> = {},
   logger = quiet
 ): Promise<EmbeddedNode> {
@@ -108,7 +108,7 @@ export async function startNode(
       onStuck: (error) => {
         throw error
       },
-      ...owner
+      ...embedder
     }
   )
   await ipfs.start()

@@ -12,7 +12,7 @@ import { randomBlock, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from './churn.ts'
 
-it('a search for lost blocks that was interrupted begins again', { timeout: 20_000 }, async (t) => {
+it('an audit for lost blocks that was interrupted begins again', { timeout: 20_000 }, async (t) => {
   const folder = await temporaryFolder()
   t.after(() => rm(folder, { recursive: true, force: true }))
   const signal = new AbortController().signal

@@ -5,7 +5,7 @@ import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'no
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
-import type { EmbeddedNode, NodeOwner } from '../../../src/embedded/node.ts'
+import type { EmbeddedNode, NodeEmbedder } from '../../../src/embedded/node.ts'
 import { IpfsRequestError } from '../../../src/errors.ts'
 import { collect, type Dag, randomDag, streamOf } from '../../blocks.ts'
 import { quiet, temporaryFolder } from '../embedded-node.ts'
@@ -19,7 +19,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   let dags: Dag[]
   let lostPins: PromiseWithResolvers<void>
 
-  const owner: Partial<NodeOwner> = {
+  const embedder: Partial<NodeEmbedder> = {
     missingPins: async function* () {
       const pins = dags.map(({ root }) => ({ cid: root, mode: 'recursive' }) as const)
       const lacks = await ipfs.gate.lacks(pins)
@@ -32,10 +32,10 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await ipfs.pinner.pin(root, { mode: 'recursive' }, never, () => undefined)
     ipfs.uploads.end(1)
   }
-  const restart = async (damage: () => Promise<unknown>, other: Partial<NodeOwner> = {}) => {
+  const restart = async (damage: () => Promise<unknown>, other: Partial<NodeEmbedder> = {}) => {
     await ipfs.stop()
     await damage()
-    ipfs = await startNode(folder, 0, { ...owner, ...other })
+    ipfs = await startNode(folder, 0, { ...embedder, ...other })
   }
   const filesIn = async (name: string, ending: string) =>
     (await readdir(join(folder, name))).filter((file) => file.endsWith(ending)).map((file) => join(folder, name, file))
@@ -55,7 +55,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   beforeEach(async () => {
     folder = await temporaryFolder()
     lostPins = Promise.withResolvers()
-    ipfs = await startNode(folder, 0, owner)
+    ipfs = await startNode(folder, 0, embedder)
     dags = Array.from({ length: 6 }, () => randomDag(3))
     for (const dag of dags) await add(dag)
   })
@@ -72,7 +72,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await assertReadable()
   })
 
-  it('deletes nothing while the pins of the owner are unknown, and says why, also to an upload', async () => {
+  it('deletes nothing while the pins of the embedder are unknown, and says why, also to an upload', async () => {
     await ipfs.stop()
     await rm(join(folder, 'index'), { recursive: true })
     const { size } = await stat(firstPack())

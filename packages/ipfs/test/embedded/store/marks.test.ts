@@ -149,7 +149,7 @@ describe('a collection', () => {
     assert.deepEqual(await collect(garbage.collect(t.signal)), [])
   })
 
-  it('keeps the blocks of a pin that becomes incomplete after the owner was asked', async (t) => {
+  it('keeps the blocks of a pin that becomes incomplete after the embedder was asked', async (t) => {
     const leaf = node([])
     const lost = node([leaf])
     const pinned = node([lost])
@@ -162,7 +162,7 @@ describe('a collection', () => {
       }
     }))
     assert.deepEqual(await collect(garbage.collect(t.signal)), [])
-    assert.equal((await collect(garbage.collect(t.signal))).length, 1, 'the owner does not want it')
+    assert.equal((await collect(garbage.collect(t.signal))).length, 1, 'the embedder does not want it')
   })
 
   it('ends with an error rather than keep any number of waiting nodes in memory on a full disk', async () => {

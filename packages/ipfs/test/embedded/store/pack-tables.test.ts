@@ -54,7 +54,7 @@ describe('a pack with a table', { timeout: 120_000 }, () => {
   afterEach(() => test[Symbol.asyncDispose]())
 
   it('gives a lost index its locations and leaves, without a read of the blocks', async () => {
-    // A search would leave this block out.
+    // A scan would leave this block out.
     await test.flip(1, small)
     assert.equal(await rebuild(), all.length)
     assert.ok(test.blocks.leaves.isLeaf(CID.parse(leaf.cid)))
@@ -70,7 +70,7 @@ describe('a pack with a table', { timeout: 120_000 }, () => {
     assert.equal(test.has(small), false)
   })
 
-  it('is searched if any byte of the table is changed or cut off', async () => {
+  it('is scanned if any byte of the table is changed or cut off', async () => {
     const random = randomOf(1)
     const path = test.blocks.packs.path(1)
     const intact = await readFile(path)

@@ -9,7 +9,7 @@ import fc from 'fast-check'
 import { checksumOf } from '../../../src/embedded/store/checksum.ts'
 import { PAGE_BYTES, PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
 import { encodeHeader, HEADER_BYTES, readBlock } from '../../../src/embedded/store/pack-format.ts'
-import { searchPack } from '../../../src/embedded/store/pack-search.ts'
+import { scanPack } from '../../../src/embedded/store/pack-scan.ts'
 import { PackWriter } from '../../../src/embedded/store/pack-writer.ts'
 import { SEGMENT_BYTES, SegmentPool } from '../../../src/embedded/store/segment-pool.ts'
 import { block as blockOf, multihashOf } from '../../blocks.ts'
@@ -47,7 +47,7 @@ async function assertReadable(recordSizes: readonly number[], before?: Uint8Arra
       assert.ok(block.equals(readBlock(file, { ...place, pack: 1, offset: start + place.offset })!))
     }
     assert.equal(statSync(path).size, writer.bytes)
-    const found = [...searchPack({ pack: 1, file, start: 0, end: writer.bytes, isKnown: () => false })].map((record) =>
+    const found = [...scanPack({ pack: 1, file, start: 0, end: writer.bytes, isKnown: () => false })].map((record) =>
       record === 'damage' ? assert.fail('the pack is intact') : record.bytes
     )
     assert.equal(found.length, blocks.length)

@@ -18,7 +18,7 @@ describe('the limit of the repository', () => {
     assert.equal(limit(10 * GIB, 2 * GIB, undefined), 10 * GIB)
   })
 
-  it('leaves space on the disk for the data of the owner', () => {
+  it('leaves space on the disk for the data of the embedder', () => {
     assert.equal(limit(10 * GIB, 2 * GIB, { freeBytes: GIB, totalBytes: 20 * GIB }), 3 * GIB - 256 * MIB)
     assert.equal(limit(0, 2 * GIB, { freeBytes: GIB, totalBytes: 20 * GIB }), 3 * GIB - 256 * MIB)
     assert.equal(limit(10 * GIB, 0, { freeBytes: 200 * MIB, totalBytes: 200 * MIB }), 150 * MIB)

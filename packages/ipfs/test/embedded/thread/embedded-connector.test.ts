@@ -66,7 +66,7 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     await assertComplete(connector, wanted)
   })
 
-  it('stops asking the owner when a collection is cancelled, and deletes nothing', async () => {
+  it('stops asking the embedder when a collection is cancelled, and deletes nothing', async () => {
     const { connector } = await create()
     const dag = randomDag(2)
     ;(await connector.putBlocks(streamOf(dag.blocks))).release()

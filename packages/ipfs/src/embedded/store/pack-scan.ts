@@ -1,7 +1,7 @@
 /**
  * Finds the intact blocks in a pack without the help of the index. Called by `pack-adoption.ts` and `pack-listing.ts`.
  *
- * A damaged header does not say where the next record begins. The search then tries each following byte, so that the blocks behind it are not lost. Content
+ * A damaged header does not say where the next record begins. The scan then tries each following byte, so that the blocks behind it are not lost. Content
  * can look like a record, so a block counts only if it matches its hash.
  */
 
@@ -23,7 +23,7 @@ export interface PackRecord {
   readonly bytes: Uint8Array | undefined
 }
 
-export interface SearchInit {
+export interface ScanInit {
   readonly pack: number
   /** Open for reading. */
   readonly file: number
@@ -41,7 +41,7 @@ export function cidOfKey(key: string): CID | undefined {
 }
 
 /** Yields `damage` at the first byte that belongs to no record, and again from time to time, so that the caller can pause. */
-export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> {
+export function* scanPack(init: ScanInit): Generator<PackRecord | 'damage'> {
   const { pack, file, end, isKnown, io = directIo } = init
   const window = Buffer.alloc(WINDOW_BYTES)
   let windowStart = Number.NEGATIVE_INFINITY
@@ -76,7 +76,7 @@ export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> 
   for (let { start } = init; start < end; ) {
     const record = recordAt(start)
     if (record !== undefined) yield record
-    // Behind damage, the search may be inside of a block, whose content must not make it jump.
+    // Behind damage, the scan may be inside of a block, whose content must not make it jump.
     const place = record?.place ?? (skippedBytes === 0 ? fillerAt(start) : undefined)
     if (place === undefined && skippedBytes++ % WINDOW_BYTES === 0) yield 'damage'
     start = place === undefined ? start + 1 : place.offset + place.bytes

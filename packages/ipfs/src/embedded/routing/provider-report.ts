@@ -1,4 +1,4 @@
-/** What became of each provider of a pin, as a text for the error of that pin. Used by `search.ts`. */
+/** What became of each provider of a pin, as a text for the error of that pin. Used by `provider-fetch.ts`. */
 
 import { BadAnswerError } from '../transport/guarded-http.ts'
 
@@ -46,7 +46,7 @@ export function reasonOf(error: unknown): string {
   )
 }
 
-export class SearchReport {
+export class ProviderReport {
   readonly #providers = new Map<string, string>()
   readonly #routers = new Map<string, string>()
 

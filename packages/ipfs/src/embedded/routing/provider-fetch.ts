@@ -1,6 +1,7 @@
 /**
- * The search of one pin in the public network, for the blocks that the sources lack. It requests them by bitswap (`bitswap-client.ts`), from the gateways among the
- * origins, and from the gateway that has sent the latest block. When `lookup-pace.ts` says so, it looks up providers and tries each one.
+ * Fetches the blocks of one pin or read from the public network, if the sources lack them. It requests each block by
+ * bitswap (`exchange/bitswap-client.ts`), from the gateways among the origins, and from the gateway that has sent the
+ * latest block. When `lookup-pace.ts` says so, it looks up providers and tries each one.
  */
 
 import type { PeerInfo } from '@libp2p/interface'
@@ -12,8 +13,8 @@ import { type BitswapClient, Session } from '../exchange/bitswap-client.ts'
 import type { Trust } from '../transport/address-guard.ts'
 import { type WebAddress, webAddress } from '../transport/web-address.ts'
 import { type Lookup, LookupPace } from './lookup-pace.ts'
+import { ProviderReport, reasonOf } from './provider-report.ts'
 import type { Providers } from './providers.ts'
-import { reasonOf, SearchReport } from './search-report.ts'
 
 const TICK_MS = 125
 /** When the gateways are asked again for a block. */
@@ -23,12 +24,12 @@ const LONGEST_PAUSE_MS = 60_000
 const GATEWAY_SILENCE_MS = 5000
 /** All connected nodes are asked for a block if its lookup has not brought it within this time. */
 const ASK_ALL_MS = 4000
-/** For the providers of one search, and for each of its gateways. Two searches whose providers hang do not take all the slots of `Providers`. */
+/** For the providers of one fetch, and for each of its gateways. Two fetches whose providers hang do not take all the slots of `Providers`. */
 const CONCURRENT_ATTEMPTS = 12
 const GATEWAYS_OF_A_PROVIDER = 3
 const REPORT_INTERVAL_MS = 100
 
-export interface SearchInit {
+export interface ProviderFetchInit {
   readonly providers: Pick<Providers, 'find' | 'connect' | 'getBlock'>
   readonly bitswap: Pick<BitswapClient, 'want' | 'addProvider' | 'askAll' | 'outlookOf'>
   /** Without one, the first block that is asked for counts as the root. */
@@ -38,7 +39,7 @@ export interface SearchInit {
   readonly originTrust?: Trust
   /** Gets the blocks of gateways. The bytes match the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
-  /** Gets the text of `SearchReport` soon after it has changed. */
+  /** Gets the text of `ProviderReport` soon after it has changed. */
   readonly onReport?: ((text: string) => void) | undefined
 }
 
@@ -64,9 +65,9 @@ interface Want {
   askAllAtMs: number
 }
 
-export class Search {
-  readonly #init: SearchInit
-  readonly #report = new SearchReport()
+export class ProviderFetch {
+  readonly #init: ProviderFetchInit
+  readonly #report = new ProviderReport()
   readonly #slots = new Semaphore(CONCURRENT_ATTEMPTS)
   readonly #session = new Session()
   readonly #pace = new LookupPace(performance.now())
@@ -81,7 +82,7 @@ export class Search {
   #active: { readonly timer: NodeJS.Timeout; readonly ended: AbortController } | undefined
   #reporting: NodeJS.Timeout | undefined
 
-  constructor(init: SearchInit) {
+  constructor(init: ProviderFetchInit) {
     this.#init = init
     this.#root = init.root
     this.#originGateways = init.origins.flatMap((origin) => {
@@ -96,7 +97,7 @@ export class Search {
     await Promise.all(nodes.map((origin) => this.#connect(nameOf(origin), origin, signal)))
   }
 
-  /** Searches until the signal aborts. Never rejects. */
+  /** Requests a block until the signal aborts. Never rejects. */
   ask(cid: CID, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return Promise.resolve()
     const nowMs = performance.now()
@@ -122,7 +123,7 @@ export class Search {
     return new Promise((resolve) => {
       signal.addEventListener('abort', () => {
         this.#wants.delete(want)
-        // The block has arrived, or the whole search is ending.
+        // The block has arrived, or the whole fetch is ending.
         this.#pace.onBlock(performance.now(), want.lookedUpAtMs > 0 && !this.#isRoot(want))
         resolve()
       })
