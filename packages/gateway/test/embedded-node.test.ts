@@ -32,7 +32,7 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
     await connector.stop()
     await rm(folder, { recursive: true })
   })
-  connector.embedded!.setOwner({ missingPins: async function* () {}, onPinsLost: () => undefined })
+  connector.embedded!.setEmbedder({ missingPins: async function* () {}, onPinsLost: () => undefined })
   await Promise.all([connector.start(), gateway.start()])
 
   const content = randomBytes(16_000_000)

@@ -13,7 +13,7 @@ export interface PinProgress {
   /** Those of `blocks` that were on the disk already, and were not read. Undefined if the node does not tell. */
   readonly unreadBlocks?: number
   /** The providers that a public embedded node has found, and what became of each, in words. */
-  readonly search?: string
+  readonly providerReport?: string
   /** The embedded node is rebuilding its index, and waits whether it finds a block on its disk. */
   readonly isWaiting?: boolean
 }
@@ -201,11 +201,11 @@ export type HeldPins = (after: CidString | undefined, signal: AbortSignal) => As
 
 export interface PinMeasuring extends BackgroundWorker {
   /** Call this when the embedder may have got pins that the node had already. */
-  searchAgain(): void
+  rescan(): void
 }
 
-/** Knows which pins an IPFS node should have. */
-export interface PinOwner {
+/** The program that embeds the IPFS node. It knows which pins the node should have. */
+export interface Embedder {
   /**
    * Compares the wanted pins with those of the node, before the node deletes blocks.
    *
@@ -355,7 +355,7 @@ export interface EmbeddedFeatures {
    */
   run(): object | undefined
   /** The node collects no garbage before this is called. */
-  setOwner(owner: PinOwner): void
+  setEmbedder(embedder: Embedder): void
   /** As of a few seconds ago. Undefined if the node announces nothing. */
   announceStatus(): AnnounceStatus | undefined
   /** Undefined for a private node. */
@@ -391,7 +391,7 @@ export interface SwarmRoles {
   /** Nodes that may read blocks without being trusted. They need not be among the addresses. */
   readonly readers: readonly PeerIdString[]
   /** The readers that get denied blocks too, as trusted nodes do. @default none */
-  readonly keepers?: readonly PeerIdString[]
+  readonly unfilteredReaders?: readonly PeerIdString[]
   /** Whether every trusted node is among the addresses. */
   readonly isComplete: boolean
 }

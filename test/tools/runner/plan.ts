@@ -35,7 +35,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/backup/test/shortened-files.test.ts': ['long'],
   'packages/backup/test/targets/encrypted-target.test.ts': ['long'],
   'packages/backup/test/verify/verify-backups.test.ts': ['long'],
-  'packages/ipfs/test/embedded/routing/search.test.ts': ['long'],
+  'packages/ipfs/test/embedded/routing/provider-fetch.test.ts': ['long'],
   'packages/ipfs/test/embedded/store/disks.test.ts': ['long'],
   'packages/gossip/test/gossip.test.ts': ['long'],
   'packages/raft/test/core/checkpoint.test.ts': ['long'],

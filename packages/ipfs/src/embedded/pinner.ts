@@ -84,7 +84,12 @@ export class Pinner {
       using supply = this.#parts
         .network()
         .supplyOf(
-          { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
+          {
+            root: cid,
+            origins,
+            isStoredBefore: isRepair || isAtRemote,
+            onReport: (providerReport) => report({ providerReport })
+          },
           signal
         )
       const fetch = rebuild.before(

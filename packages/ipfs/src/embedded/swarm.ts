@@ -76,9 +76,9 @@ export class Swarm {
     return this.isTrusted(peer) || this.#readers.has(peer)
   }
 
-  /** True for the nodes that get denied blocks: the trusted nodes and the keepers. */
+  /** True for the nodes that get denied blocks: the trusted nodes and the unfiltered readers. */
   getsDeniedBlocks(peer: string): boolean {
-    return this.isTrusted(peer) || this.#roles.keepers?.includes(peer) === true
+    return this.isTrusted(peer) || this.#roles.unfilteredReaders?.includes(peer) === true
   }
 
   /** True for the sources, the readers and the bootstrap nodes. */

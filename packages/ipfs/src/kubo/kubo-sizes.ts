@@ -49,7 +49,7 @@ export class KuboSizes implements PinSizes {
         await this.#close()
         if (!isDamage(error)) throw error
         await rm(folder, { recursive: true, force: true })
-        worker.searchAgain()
+        worker.rescan()
         throw error
       }
     }
@@ -66,7 +66,7 @@ export class KuboSizes implements PinSizes {
     this.#worker = worker
     return {
       start: () => worker.start(),
-      searchAgain: () => worker.searchAgain(),
+      rescan: () => worker.rescan(),
       status: () => worker.status(),
       stop: async () => {
         await worker.stop()

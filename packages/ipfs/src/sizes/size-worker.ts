@@ -82,7 +82,7 @@ export class SizeWorker extends LoopWorker {
   async #work(signal: AbortSignal): Promise<void> {
     this.activity.begin('pins measured')
     while (this.#hasWork) {
-      if (this.#scan === undefined && this.#hasOverflowed) this.searchAgain()
+      if (this.#scan === undefined && this.#hasOverflowed) this.rescan()
       await this.#findMissing(signal)
       await this.#measureQueued(signal)
     }
@@ -90,12 +90,12 @@ export class SizeWorker extends LoopWorker {
     if (this.#skipped === 0 || signal.aborted) return
     this.#retrySkipped ??= setTimeout(() => {
       this.#retrySkipped = undefined
-      this.searchAgain()
+      this.rescan()
     }, RETRY_SKIPPED_MS)
   }
 
   /** Looks for missing sizes among all pins. */
-  searchAgain(): void {
+  rescan(): void {
     this.#scan = {}
     this.#hasOverflowed = false
     this.#skipped = 0

@@ -33,7 +33,7 @@ export async function embeddedNode(
     logger: init.logger ?? quiet,
     limits: init.limits ?? {}
   })
-  connector.embedded!.setOwner({ missingPins: async function* () {}, onPinsLost: () => undefined })
+  connector.embedded!.setEmbedder({ missingPins: async function* () {}, onPinsLost: () => undefined })
   await connector.start()
   const remove = async () => {
     await connector.stop()

@@ -8,7 +8,7 @@
  * 1. **The index agrees with the packs** (`store-check.ts`).
  * 2. **The origin of all packs is known** (`pack-origin.ts`), or the operator has accepted it. After a loss of its pins, the node must also have served
  *    only one cluster, because a pinset says nothing about the blocks of another.
- * 3. **The embedder has named every pin that it wants and the node lacks** (`PinOwner`). Quorate's `wanted-pins.ts` does so only with a pinset that a leader
+ * 3. **The embedder has named every pin that it wants and the node lacks** (`Embedder`). Quorate's `wanted-pins.ts` does so only with a pinset that a leader
  *    has confirmed, and no import pending. It includes kept removed pins, and copies that their new holders have not confirmed.
  * 4. **No disk is missing, or the node has all its pins, and none lacks a block.** A block on that disk may link to blocks on the others.
  * 5. **Every block with links was read, of each pin that was or may have been complete here.** Otherwise the blocks below it are not known. After a loss

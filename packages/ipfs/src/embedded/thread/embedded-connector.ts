@@ -68,7 +68,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     stop: () => thread.stop(),
     run: () => thread.run(),
     announceStatus: () => thread.announceStatus,
-    setOwner(embedder) {
+    setEmbedder(embedder) {
       thread.embedder = embedder
     },
     pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, signal, onProgress }) =>

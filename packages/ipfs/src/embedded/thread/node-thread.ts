@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { type AbortOptions, Backoff, errorMessage, type Logger, pause } from '@quorate/base'
-import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
+import type { AnnounceStatus, DiskInit, Embedder, SwarmOptions } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import type { DenyListData } from '../../deny/deny-list.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
@@ -46,7 +46,7 @@ interface Running {
 
 export class NodeThread {
   readonly packs: PackReader
-  embedder: PinOwner | undefined
+  embedder: Embedder | undefined
   announceStatus: AnnounceStatus | undefined
   #init: EmbeddedNodeInit
   readonly #logger: Logger

@@ -104,15 +104,15 @@ const denying = (...blocks: { readonly cid: string }[]): DenyList =>
   DenyList.of(blocks.map(({ cid }) => ({ cid, erasedIndex: 0 })))
 
 describe('a denied block', { timeout: 60_000 }, () => {
-  it('goes by bitswap to trusted nodes and keepers, but not to a reader, also if it was waiting', async (t) => {
+  it('goes by bitswap to trusted nodes and unfiltered readers, but not to another reader, also if it was waiting', async (t) => {
     const [large, late, last] = [randomBlock(5000), randomBlock(), randomBlock()]
     const node = await start(t, [large])
     const others = [await connectOther(t, node), await connectOther(t, node), await connectOther(t, node)] as const
-    const [reader, keeper, trusted] = others
+    const [reader, unfiltered, trusted] = others
     await node.network.connectSwarm([trusted.address], never, {
       ...complete,
-      readers: [reader.id, keeper.id],
-      keepers: [keeper.id]
+      readers: [reader.id, unfiltered.id],
+      unfilteredReaders: [unfiltered.id]
     })
     // The answer to the second request shows that the first one is waiting.
     for (const other of others) await other.want(late.cid).then(() => other.want(last.cid, 'have'))
@@ -121,7 +121,7 @@ describe('a denied block', { timeout: 60_000 }, () => {
     for (const other of others) await other.want(large.cid, 'have')
     await node.uploads.put(streamOf([late]), 2, never)
     await until(() => others.every((other) => other.wasAskedFor(large.cid)))
-    await until(() => keeper.got(late) && trusted.got(late) && reader.wasAskedFor(late.cid))
+    await until(() => unfiltered.got(late) && trusted.got(late) && reader.wasAskedFor(late.cid))
     const isOffered = ({ heard }: typeof reader): boolean => {
       for (const frames = new ByteReader(heard()); frames.remaining > 0; )
         if (decodePresences(frames.bytes()).some(({ has }) => has)) return true
@@ -133,22 +133,22 @@ describe('a denied block', { timeout: 60_000 }, () => {
   it('is missing for a reader of the block protocol, also among the blocks that are sent ahead', async (t) => {
     const inner = dagNode([randomBlock()])
     const root = dagNode([inner])
-    const [node, reader, keeper] = await Promise.all([start(t, [inner, root]), start(t), start(t)])
+    const [node, reader, unfiltered] = await Promise.all([start(t, [inner, root]), start(t), start(t)])
     const idOf = (one: EmbeddedNode): string => one.id().id!
     const [id, { addresses }] = [idOf(node), node.id()]
     node.setDenyList(denying(inner))
     await node.network.connectSwarm([], never, {
       ...complete,
-      readers: [idOf(reader), idOf(keeper)],
-      keepers: [idOf(keeper)]
+      readers: [idOf(reader), idOf(unfiltered)],
+      unfilteredReaders: [idOf(unfiltered)]
     })
-    for (const other of [reader, keeper])
+    for (const other of [reader, unfiltered])
       await other.network.connectSwarm(addresses, never, { ...complete, remotes: [id] })
-    for (const other of [reader, keeper]) await other.loader.getBlock(root.cid, false, never)
+    for (const other of [reader, unfiltered]) await other.loader.getBlock(root.cid, false, never)
     await assert.rejects(reader.loader.getBlock(inner.cid, false, AbortSignal.timeout(300)), { name: 'TimeoutError' })
     assert.deepEqual(await reader.loader.findNear([inner.cid]), [])
     assert.deepEqual(await Array.fromAsync(reader.network.readFrom(id, [CID.parse(inner.cid)], never)), [])
-    await keeper.loader.getBlock(inner.cid, false, never)
+    await unfiltered.loader.getBlock(inner.cid, false, never)
     node.setDenyList(DenyList.empty)
     await reader.loader.getBlock(inner.cid, false, never)
   })

@@ -36,9 +36,9 @@ async function failedFetch(
     mode: 'direct',
     origins,
     signal: AbortSignal.any([done.signal, AbortSignal.timeout(30_000)]),
-    onProgress: ({ search = '' }) => {
-      last = search
-      if (patterns.every((pattern) => pattern.test(search))) done.abort()
+    onProgress: ({ providerReport = '' }) => {
+      last = providerReport
+      if (patterns.every((pattern) => pattern.test(providerReport))) done.abort()
     }
   })
   await assert.rejects(pin)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
-import type { PinOwner } from '../../../src/connector.ts'
+import type { Embedder } from '../../../src/connector.ts'
 import { collect, multihashOf, node, randomBlock, streamOf } from '../../blocks.ts'
 import { embeddedNode } from '../embedded-node.ts'
 
@@ -10,7 +10,7 @@ const { connector, remove } = await embeddedNode()
 const embedded = connector.embedded!
 after(remove)
 
-const own = (missingPins: PinOwner['missingPins']): void => embedded.setOwner({ missingPins, onPinsLost() {} })
+const own = (missingPins: Embedder['missingPins']): void => embedded.setEmbedder({ missingPins, onPinsLost() {} })
 const listed = async (): Promise<string[]> => (await collect(embedded.listBlocks!())).map(({ cid }) => cid)
 
 it('keeps the blocks of pins, wanted pins and uploads, and those that were not named', async () => {

@@ -79,7 +79,7 @@ describe('a wipe', () => {
     for (const { cid, bytes } of [shared, loose])
       assert.equal(Buffer.compare(await connector.getBlock(cid, { isLocal: true }), bytes), 0)
     await assert.rejects(run([[Uint8Array.of(0x12, 0x20, 1)]]), /block 122001: it is no multihash/)
-    connector.embedded!.setOwner({ missingPins: () => assert.fail('no leader'), onPinsLost() {} })
+    connector.embedded!.setEmbedder({ missingPins: () => assert.fail('no leader'), onPinsLost() {} })
     await assert.rejects(run(), /no leader/)
   })
 

@@ -52,7 +52,7 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     // More than the stream between the threads holds at a time.
     const page = Array.from({ length: 1000 }, () => ({ cid: randomBlock().cid, mode: 'direct' }) as const)
     let fails = true
-    connector.embedded!.setOwner({
+    connector.embedded!.setEmbedder({
       async *missingPins() {
         for (let count = 0; count < 40; count++) yield page
         if (fails) throw new Error('the pinset was replaced')
@@ -72,7 +72,7 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     ;(await connector.putBlocks(streamOf(dag.blocks))).release()
     const cancelled = new AbortController()
     const ended = Promise.withResolvers<void>()
-    connector.embedded!.setOwner({
+    connector.embedded!.setEmbedder({
       async *missingPins(_lacking, signal) {
         yield []
         cancelled.abort(new Error('cancelled'))

@@ -184,7 +184,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
       const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
       if (measuring) {
         parts.use(workers.run(measuring))
-        parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.searchAgain()))
+        parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.rescan()))
       }
       await swarm.start(() => exchange.refresh('ping'))
       await exchange.start()
@@ -236,7 +236,7 @@ function createHolder(
   // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
     keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
-  connector.embedded?.setOwner({
+  connector.embedded?.setEmbedder({
     missingPins: createWantedPins({
       id,
       clusterId,

@@ -214,7 +214,7 @@ export class SwarmKeeper {
       relays: servers,
       remotes: [...this.#remoteNodes(), ...storing],
       readers: [...this.readers(), ...storing],
-      ...(storing.size > 0 && { keepers: [...storing] }),
+      ...(storing.size > 0 && { unfilteredReaders: [...storing] }),
       isComplete: this.#isComplete
     }
   }

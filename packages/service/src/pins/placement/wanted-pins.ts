@@ -5,7 +5,7 @@
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import { noteCluster, type PinOwner, type PinRoot } from '@quorate/ipfs'
+import { type Embedder, noteCluster, type PinRoot } from '@quorate/ipfs'
 import type { Kept, PinsetReader } from '@quorate/ports'
 import { isStaged } from '../../state/imported-pins.ts'
 import { concerns } from '../tracker/decide.ts'
@@ -29,11 +29,11 @@ export interface WantedPinsComponents {
 
 export { noteCluster }
 
-type Lacking = Parameters<PinOwner['missingPins']>[0]
+type Lacking = Parameters<Embedder['missingPins']>[0]
 
 const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
 
-export function createWantedPins(components: WantedPinsComponents): PinOwner['missingPins'] {
+export function createWantedPins(components: WantedPinsComponents): Embedder['missingPins'] {
   const { id, holdsPins, pinset, reasonToKeep } = components
   async function* pages(lacking: Lacking, signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
     const isWanted = async (pin: Pin): Promise<boolean> =>

@@ -77,7 +77,7 @@ export class Run {
   readonly #config: TrackerConfig
   readonly #controller = new AbortController()
   /** What the IPFS node says about the providers. */
-  #search: string | undefined
+  #providerReport: string | undefined
   #unreadBlocks: number | undefined
   readonly #allowedCount: number
 
@@ -153,15 +153,15 @@ export class Run {
 
   #reason(failure: unknown): string {
     const { ended, blocks } = this
-    const search = this.#search
+    const report = this.#providerReport
     if (this.operation.kind === 'unpin' && ended === 'timeout')
       return `the IPFS node did not unpin it within ${formatSeconds(this.#config.unpinTimeoutMs)}`
     if (ended === undefined)
       return this.#components.advise((errorMessage(failure) || String(failure)).slice(0, MAX_REASON_LENGTH))
     const found =
       blocks === 0
-        ? (search ?? 'no provider found')
-        : `${blocks} blocks were fetched before${search === undefined ? '' : `; ${search}`}`
+        ? (report ?? 'no provider found')
+        : `${blocks} blocks were fetched before${report === undefined ? '' : `; ${report}`}`
     return `no progress for ${formatSeconds(this.idleMs)}: ${found}${ended === 'stalled' ? ', and other pins waited' : ''}`
   }
 
@@ -179,7 +179,7 @@ export class Run {
   }
 
   #progressed(progress: PinProgress): void {
-    this.#search = progress.search ?? this.#search
+    this.#providerReport = progress.providerReport ?? this.#providerReport
     this.isWaiting = progress.isWaiting
     this.#unreadBlocks = progress.unreadBlocks
     if (progress.blocks <= this.blocks && progress.bytes <= this.bytes) return

@@ -174,7 +174,7 @@ export class FakeIpfs implements IpfsConnector {
       findNear: async () => [],
       readStored: async () => undefined,
       run: () => this.currentRun,
-      setOwner: () => undefined,
+      setEmbedder: () => undefined,
       announceStatus: () => undefined,
       workers: async () => [],
       ...features
