@@ -18,9 +18,7 @@ export function changedKeys(before: ServiceConfig, after: ServiceConfig): readon
   const own = Object.keys({ ...before, ...after })
     .filter((key) => !notSettings.has(key))
     .flatMap((key) => differences(key, before[key as keyof ServiceConfig], after[key as keyof ServiceConfig]))
-  return [...own, ...changedConsulKeys(before, after), ...changedConsulKeys(after, before)].filter(
-    (key, at, all) => all.indexOf(key) === at
-  )
+  return [...new Set([...own, ...changedConsulKeys(before, after), ...changedConsulKeys(after, before)])]
 }
 
 /** Consul's keys that stand for options are read once, so a change does not show in the other values. */

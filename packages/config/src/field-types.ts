@@ -309,12 +309,9 @@ export function textMap(
 }
 
 /** User names and passwords. Undefined: no authentication. An empty object is invalid. */
-export function credentials(
-  meaning: string,
-  options: FieldOptions = {}
-): Field<Readonly<Record<string, string>> | undefined> {
+export function credentials(meaning: string): Field<Readonly<Record<string, string>> | undefined> {
   return field(null, meaning, {
-    options: { ...options, secret: true },
+    options: { secret: true },
     schema: z
       .record(z.string(), z.string())
       .refine((users) => Object.keys(users).length > 0)
@@ -336,12 +333,9 @@ export function roles(meaning: string): Field<Readonly<Record<string, AccessRole
 }
 
 /** Lists of texts by name, for additional HTTP response headers. Cannot be set by an environment variable. */
-export function textListMap(
-  meaning: string,
-  options: FieldOptions = {}
-): Field<Readonly<Record<string, readonly string[]>>> {
+export function textListMap(meaning: string): Field<Readonly<Record<string, readonly string[]>>> {
   return field({}, meaning, {
-    options: { ...options, fileOnly: true },
+    options: { fileOnly: true },
     schema: z.record(z.string(), z.array(z.string()).readonly()).readonly(),
     allowed: 'lists of texts by name, {"name": ["text"]}'
   })

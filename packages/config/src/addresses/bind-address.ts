@@ -144,17 +144,24 @@ export function chooseAddresses(
  * @throws {RangeError} if one is not an IP address
  */
 export function listenForClients(api: ServiceConfig['api'], text: string | undefined): ServiceConfig['api'] {
-  if (text === undefined) return api
-  const hosts = clientHosts(text)
+  return text === undefined ? api : apisOnHosts(api, clientHosts(text))
+}
+
+/** Replaces the host of each address by each of `hosts`. Unix sockets stay as they are. */
+export function onHosts(addresses: readonly string[], hosts: readonly string[]): readonly string[] {
   const moveOne = (address: string): string[] =>
     address.startsWith('/unix/')
       ? [address]
       : hosts.map((host) => address.replace(/^\/[^/]+\/[^/]+/, `/ip${isIP(host)}/${host}`))
-  const move = (addresses: readonly string[]): readonly string[] => [...new Set(addresses.flatMap(moveOne))]
+  return [...new Set(addresses.flatMap(moveOne))]
+}
+
+/** Makes all APIs and the DNS server listen on `hosts`, with their configured ports. */
+export function apisOnHosts(api: ServiceConfig['api'], hosts: readonly string[]): ServiceConfig['api'] {
   const moveHttp = <T extends { readonly httpListenMultiaddress: readonly string[] }>(section: T | undefined) =>
-    section && { ...section, httpListenMultiaddress: move(section.httpListenMultiaddress) }
+    section && { ...section, httpListenMultiaddress: onHosts(section.httpListenMultiaddress, hosts) }
   const moveOther = <T extends { readonly listenMultiaddress: readonly string[] }>(section: T | undefined) =>
-    section && { ...section, listenMultiaddress: move(section.listenMultiaddress) }
+    section && { ...section, listenMultiaddress: onHosts(section.listenMultiaddress, hosts) }
   return {
     restapi: moveHttp(api.restapi),
     pinsvcapi: moveHttp(api.pinsvcapi),

@@ -9,6 +9,10 @@ export const holdersIn = (members: Members): readonly Member[] => members.list()
 
 export const holderIds = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
 
+/** Whether the peer is a member that only stores. */
+export const onlyStores = (members: Members, peer: PeerIdString): boolean =>
+  members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+
 /** The peers that should hold a pin. One without allocations is on every peer, also if it asks for fewer copies: another claim may need them all. */
 export function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
   const isOnAll = isEverywhere(pin) || (pin.allocations.length === 0 && pin.type !== 'meta-pin')

@@ -6,11 +6,11 @@
  * cluster. If two lists differ so much that both could have a majority, both sides refuse to start.
  */
 
-import type { ClusterConfig } from '@quorate/raft'
 import { clusterIdOfPeerset } from '../../node/data-folder/group-file.ts'
 import { hasQuorum } from '../consensus/quorum-report.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import { firstConfig } from './context.ts'
 
 /** What a peer answers: its list, if it is starting too, or its cluster. */
 export type Answer =
@@ -93,10 +93,8 @@ function mayStartBeside(
   return started || (voters.length > 1 && hasMajority(voters, new Set(voters.filter((id) => !agreeing.has(id)))))
 }
 
-export const configOf = (voters: readonly string[]): ClusterConfig => ({ voters, outgoing: [], learners: [] })
-
 export const hasMajority = (voters: readonly string[], present: ReadonlySet<string>): boolean =>
-  hasQuorum(configOf(voters), present)
+  hasQuorum(firstConfig(voters), present)
 
 /** For the operator of this peer. @param address - of the peer that is the blocker */
 export function describeBlocker({ peer, verdict }: Blocker, voters: readonly string[], address: string): string {

@@ -13,11 +13,11 @@ import { StartError } from '@quorate/config/errors'
 import { describeQuorum } from '../consensus/quorum-report.ts'
 import type { Network } from '../network/network.ts'
 import { rpcMethods } from '../rpc/methods.ts'
+import { firstConfig } from './context.ts'
 import {
   type Answer,
   type Blocker,
   type Candidate,
-  configOf,
   describeBlocker,
   describeDifference,
   findBlocker,
@@ -113,7 +113,7 @@ async function awaitVerdicts(
   for (let reportAtMs = GRACE_MS; ; await pauseOrThrow(LOOK_INTERVAL_MS, signal)) {
     const waitedMs = performance.now() - startedMs
     const agreeing = new Set([self, ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')])
-    const quorum = (): string => describeQuorum(configOf(voters), agreeing)
+    const quorum = (): string => describeQuorum(firstConfig(voters), agreeing)
     if (verdicts.size === others.size || waitedMs > GRACE_MS) {
       const blocker = findBlocker(verdicts, voters, agreeing)
       if (blocker !== undefined || ((!isAlone || isMigrated) && hasMajority(voters, agreeing))) return blocker

@@ -8,8 +8,9 @@
  */
 
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
-import type { PrivateKey, PublicKey } from '@libp2p/interface'
+import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
+import { orUndefined } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type Grant, MAX_PROOF_BYTES } from '@quorate/raft'
 
@@ -48,7 +49,7 @@ export class Grants {
   *read(peer: PeerIdString, proof: Uint8Array): Iterable<Grant> {
     let subject = peer
     for (const { key, index, signature } of split(proof)) {
-      const issuerKey = readKey(key)
+      const issuerKey = orUndefined(() => publicKeyFromProtobuf(key))
       // Keys of all types that a peer can have are checked at once; a promise would be no proof.
       if (issuerKey?.verify(signedText(this.#clusterId, subject, index), signature) !== true) return
       const issuer = peerIdFromPublicKey(issuerKey).toString()
@@ -83,13 +84,5 @@ function* split(proof: Uint8Array): Iterable<GrantBytes> {
       bytes: view.subarray(from, end)
     }
     from = end
-  }
-}
-
-function readKey(bytes: Uint8Array): PublicKey | undefined {
-  try {
-    return publicKeyFromProtobuf(bytes)
-  } catch {
-    return undefined
   }
 }

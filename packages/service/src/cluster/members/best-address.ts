@@ -1,9 +1,7 @@
 /** Chooses the address by which `members`, DNS and Consul's API name each node. Every node gets the same result. Called by `pool.ts`. */
 
 import { isPrivateIp } from '@libp2p/utils'
-import { isLoopbackAddress } from '@quorate/wire/hosts'
-
-const hostOf = (address: string): string => address.split('/')[2] ?? ''
+import { hostOf, isLoopbackAddress } from '@quorate/wire/hosts'
 
 /**
  * A node lists its best address first (`wire/src/hosts/own-addresses.ts`). Nodes up to release 0.2.0 list loopback too, and keep no order.

@@ -13,7 +13,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { Backoff, errorMessage, Lock, type Logger, machineAddresses, pause, Tasks } from '@quorate/base'
 import { peerIdOf } from '@quorate/config'
-import { isLoopbackAddress } from '@quorate/wire/hosts'
+import { hostOf, isLoopbackAddress } from '@quorate/wire/hosts'
 import type { ClusterHost } from './host.ts'
 
 const KEEPER_FIRST_MS = 500
@@ -52,8 +52,7 @@ export function preferNames(addresses: readonly string[]): readonly string[] {
 /** Adds loopback for a peer on this machine, so that the peers on a laptop find each other in the next network too. */
 function withLoopback(addresses: readonly string[]): readonly string[] {
   const own = new Set(machineAddresses().map(({ address }) => address))
-  if (!addresses.every((address) => own.has(address.split('/')[2] ?? '')) || addresses.some(isLoopbackAddress))
-    return addresses
+  if (!addresses.every((address) => own.has(hostOf(address))) || addresses.some(isLoopbackAddress)) return addresses
   const local = addresses
     .filter((one) => one.startsWith('/ip4/'))
     .map((one) => one.replace(/^\/ip4\/[^/]+/, '/ip4/127.0.0.1'))

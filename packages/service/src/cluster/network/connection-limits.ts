@@ -49,9 +49,7 @@ class Stage {
       oldestOfLargest(this.#groups.values())?.abort(new Error('too many connections have not completed the handshake'))
     }
     const host = hostOf(connection)
-    const group = this.#groups.get(host)
-    if (group === undefined) this.#groups.set(host, new Set([connection]))
-    else group.add(connection)
+    this.#groups.set(host, (this.#groups.get(host) ?? new Set()).add(connection))
     this.#count++
     connection.addEventListener('close', () => this.leave(connection))
   }

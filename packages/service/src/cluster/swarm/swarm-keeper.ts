@@ -222,10 +222,12 @@ export class SwarmKeeper {
   #connectSoon(): void {
     if (this.#stopping.signal.aborted) return
     const dueMs = Math.max(this.#connectedMs + SETTLE_MS, this.#startedMs + this.#firstDelayMs)
-    const waitMs = Math.max(0, dueMs - performance.now())
+    this.#connectAfter(Math.max(0, dueMs - performance.now()))
+  }
+
+  #connectAfter(waitMs: number): void {
     clearTimeout(this.#connecting)
-    this.#connecting = setTimeout(() => void this.#connect(), waitMs)
-    this.#connecting.unref()
+    this.#connecting = setTimeout(() => void this.#connect(), waitMs).unref()
   }
 
   async #connect(): Promise<void> {
@@ -239,9 +241,7 @@ export class SwarmKeeper {
       if (!this.#stopping.signal.aborted) {
         this.#parts.logger.debug({ error: String(error) }, 'cannot connect the IPFS nodes of the members yet')
         // An address change may have set the timer meanwhile, so it is replaced.
-        clearTimeout(this.#connecting)
-        this.#connecting = setTimeout(() => void this.#connect(), ASK_INTERVAL_MS)
-        this.#connecting.unref()
+        this.#connectAfter(ASK_INTERVAL_MS)
       }
     }
   }

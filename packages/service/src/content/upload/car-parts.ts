@@ -82,7 +82,8 @@ export class CarBlocks {
   }
 }
 
-function blockOf(value: unknown): IpfsBlock {
+/** Encodes a value as a DAG-CBOR block. */
+export function blockOf(value: unknown): IpfsBlock {
   const bytes = encode(value)
   const digest = Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes))
   return { cid: CID.createV1(DAG_CBOR, digest).toString(), bytes }

@@ -19,7 +19,7 @@ import type { CopyStatus, KeptLookUp, Members, Pins, PinTracker } from '@quorate
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { holderIds, holdersOf, leastCopies } from '../../pins/holders.ts'
+import { holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
 import type { CopyCalls, Question } from '../../pins/placement/checked-copy.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
@@ -233,7 +233,7 @@ export class Copies {
     const statusOf = copyStatusOf(question.cid, this.#self, this.#components)
     const damaged = new Map<PeerIdString, string>()
     const repairs = peers.map(async (peer) => {
-      const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+      const isStoring = onlyStores(members, peer)
       const awaitOwn = (signal: AbortSignal) => awaitCopy(peer, statusOf, signal)
       const cause = await repairCopy({ calls, peer, isStoring, question, awaitCopy: awaitOwn }, call)
       if (cause !== undefined) damaged.set(peer, cause)

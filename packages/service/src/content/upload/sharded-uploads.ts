@@ -13,7 +13,6 @@
  * the difference.
  */
 
-import { encode } from '@ipld/dag-cbor'
 import {
   type AddedOutput,
   type AddOptions,
@@ -24,21 +23,12 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import {
-  blockKey,
-  DAG_CBOR,
-  DeniedBlockError,
-  hashFunctionOf,
-  inlineBytes,
-  parseCid,
-  RAW,
-  SHA2_256
-} from '@quorate/ipfs/dag'
+import { blockKey, DeniedBlockError, inlineBytes, parseCid, RAW } from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { clusterClock, type Pins, type PinsetRequest, type Refusal } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
 import { SHARD_OF } from '../../state/marks.ts'
+import { blockOf } from './car-parts.ts'
 import { type Copies, worse } from './copies.ts'
 import { UploadedDag } from './uploaded-dag.ts'
 
@@ -227,9 +217,7 @@ class Upload {
     for (let number = 0; ; number++) {
       // The name of the peer, because only this peer knows which shards its uploads use.
       // The shard before, as text and not as a link, so that all roots that share this shard share that one too.
-      const bytes = encode({ blocks, number, peer: self, previous: this.#shards.at(-1) ?? '' })
-      const digest = Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes))
-      const cid = CID.createV1(DAG_CBOR, digest).toString()
+      const { cid, bytes } = blockOf({ blocks, number, peer: self, previous: this.#shards.at(-1) ?? '' })
       if (taken.has(cid)) continue
       taken.add(cid)
       const pin = await this.#parts.pins.get(cid)

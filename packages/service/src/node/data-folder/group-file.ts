@@ -39,7 +39,7 @@ const groupSchema = z.object({
 })
 const membershipSchema = z.object({ clusterId: z.string().min(1).max(128), state: z.enum(['member', 'removed']) })
 
-const proposalSchema = z.object({
+export const proposalSchema = z.object({
   clusterId: z.string().regex(/^[0-9a-f]{32}$/),
   round: z.number().int().positive(),
   voters: z.array(z.string().min(1).max(128)).min(1).max(64)
@@ -50,7 +50,6 @@ const promiseSchema = z.object({ round: z.number().int().nonnegative(), accepted
 export type Proposal = z.infer<typeof proposalSchema>
 /** The highest round that this server knows, and the proposal that it has accepted. */
 export type BootstrapPromise = z.infer<typeof promiseSchema>
-export { proposalSchema }
 
 /** Which cluster the consensus data is of, and the random incarnation ID of that data. */
 export type Group = z.infer<typeof groupSchema>

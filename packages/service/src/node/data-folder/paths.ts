@@ -33,40 +33,26 @@ export function namedFolder(option: string | undefined, env: Environment): strin
 }
 
 /** The absolute paths in the configuration folder, except those that the configuration can change (`raft/`, `peerstore`). */
-export interface FolderLayout {
-  readonly config: string
-  readonly identity: string
-  readonly lock: string
-  /** Pinset, indexes, sessions, applied index: one LevelDB. */
-  readonly state: string
-  /** Pins of `state import` that the cluster does not have yet. */
-  readonly imports: string
-  /** Services and checks that clients of Consul's API registered. */
-  readonly services: string
-  /** Operations that are not finished yet: one LevelDB. */
-  readonly tracker: string
-  /** Address book and DHT records of the cluster network: one LevelDB. */
-  readonly libp2p: string
-  /** Blocks and pins of the embedded IPFS node. */
-  readonly ipfs: string
-  /** The sizes of the pins in a Kubo daemon: one LevelDB, which is only a cache. */
-  readonly sizes: string
-  /** The last good version of each denylist file. */
-  readonly denylistCopies: string
-}
-
-export function folderLayout(folder: string): FolderLayout {
+export function folderLayout(folder: string) {
   return {
     config: join(folder, 'service.json'),
     identity: join(folder, 'identity.json'),
+    /** The last good version of each denylist file. */
     denylistCopies: join(folder, 'denylist-copies'),
     lock: join(folder, 'cluster.lock'),
+    /** Pinset, indexes, sessions, applied index: one LevelDB. */
     state: join(folder, 'state'),
+    /** Pins of `state import` that the cluster does not have yet. */
     imports: join(folder, 'import'),
+    /** Services and checks that clients of Consul's API registered. */
     services: join(folder, 'services.json'),
+    /** Operations that are not finished yet: one LevelDB. */
     tracker: join(folder, 'tracker'),
+    /** Address book and DHT records of the cluster network: one LevelDB. */
     libp2p: join(folder, 'libp2p'),
+    /** Blocks and pins of the embedded IPFS node. */
     ipfs: join(folder, 'ipfs'),
+    /** The sizes of the pins in a Kubo daemon: one LevelDB, which is only a cache. */
     sizes: join(folder, 'sizes')
   }
 }

@@ -12,7 +12,7 @@
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { balancedOrder, type Candidate } from './balanced-order.ts'
+import { balancedOrder, type Candidate, compareNumbers } from './balanced-order.ts'
 
 /** Limit of peers in an error message. */
 const MAX_NAMED_PEERS = 20
@@ -187,12 +187,6 @@ function neighbours({ metrics }: Candidate, copies: readonly Candidate[]): reado
     near = near.filter((copy) => copy.metrics[position]?.value === metric.value)
     return [near.length]
   })
-}
-
-/** Compares the first numbers that differ. What the shorter list does not have counts as 0. */
-function compareNumbers(a: readonly number[], b: readonly number[]): number {
-  const differs = a.findIndex((number, position) => number !== (b[position] ?? 0))
-  return differs < 0 ? 0 : a[differs]! - (b[differs] ?? 0)
 }
 
 /**

@@ -49,7 +49,8 @@ export function balancedOrder(candidates: readonly Candidate[], level = 0): read
   }))
   weighed.sort(
     (a, b) =>
-      compareWeights(a.weights, b.weights) ||
+      // More weight comes first.
+      compareNumbers(b.weights, a.weights) ||
       // Breaks ties, so that the result does not depend on the order of the input.
       compareText(a.value, b.value) ||
       compareText(a.firstPeer, b.firstPeer)
@@ -57,21 +58,13 @@ export function balancedOrder(candidates: readonly Candidate[], level = 0): read
   return inTurn(weighed.map(({ peers }) => balancedOrder(peers, level + 1)))
 }
 
+/** Candidates with the same value of a partitionable metric share a bucket. Every other candidate has its own. */
 function bucketsOf(candidates: readonly Candidate[], level: number): readonly (readonly Candidate[])[] {
-  const buckets: Candidate[][] = []
-  const byValue = new Map<string, Candidate[]>()
-  for (const candidate of candidates) {
+  const buckets = Map.groupBy(candidates, (candidate) => {
     const metric = candidate.metrics[level]
-    const sharing = metric?.partitionable === true ? byValue.get(metric.value) : undefined
-    if (sharing !== undefined) {
-      sharing.push(candidate)
-      continue
-    }
-    const bucket = [candidate]
-    buckets.push(bucket)
-    if (metric?.partitionable === true) byValue.set(metric.value, bucket)
-  }
-  return buckets
+    return metric?.partitionable === true ? metric.value : candidate
+  })
+  return [...buckets.values()]
 }
 
 /** The total weight of a bucket by this metric and by the next ones. */
@@ -89,10 +82,10 @@ function weightsOf(peers: readonly Candidate[], level: number): readonly number[
   return weights
 }
 
-/** Puts more weight first. */
-function compareWeights(a: readonly number[], b: readonly number[]): number {
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return b[at]! - a[at]!
-  return 0
+/** Compares two lists by the first numbers that differ. A number that the shorter list lacks counts as 0. */
+export function compareNumbers(a: readonly number[], b: readonly number[]): number {
+  const differs = a.findIndex((number, position) => number !== (b[position] ?? 0))
+  return differs < 0 ? 0 : a[differs]! - (b[differs] ?? 0)
 }
 
 export const zoneOf = (metrics: Candidate['metrics']): string =>

@@ -3,8 +3,7 @@
  * Used by `copies-confirmed.ts`, `hand-over.ts` and `content/upload/repair-copies.ts`.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
@@ -22,8 +21,7 @@ export type Question = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: numb
 export type Answer = CheckAnswer | { readonly state: 'old'; readonly detail: string }
 
 /** A peer refuses a method that it does not know, like one that the caller may not use. */
-const isRefusal = (error: unknown): boolean =>
-  ['forbidden', 'unknown-method'].includes((error as { code?: string } | undefined)?.code ?? '')
+const isRefusal = (error: unknown): boolean => errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method'
 
 /** Rejects only with the reason of the signal. */
 export async function askCheck(

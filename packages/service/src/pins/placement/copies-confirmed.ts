@@ -8,6 +8,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import type { Kept, KeptLookUp } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 import type { HandOverComponents } from './hand-over.ts'
@@ -86,9 +87,8 @@ export async function reasonToAwaitCheck(
   const holders = others
     .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
     .map((member) => member.id)
-  const isStoring = members.list().some((member) => member.id === id && member.storing !== undefined)
   // The word of one storing member replaces that of another.
-  if (isStoring && holders.length === 0) return undefined
+  if (onlyStores(members, id) && holders.length === 0) return undefined
   const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs }, { signal })
   return open && `this copy is kept until another peer has checked its own. ${open.reason}`
 }

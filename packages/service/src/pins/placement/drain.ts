@@ -7,7 +7,7 @@
 import { type AbortOptions, pauseOrThrow, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
-import { holdersIn } from '../holders.ts'
+import { holdersIn, onlyStores } from '../holders.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 
 const INTERVAL_MS = 500
@@ -58,7 +58,8 @@ export async function* watchDrain(
     const last = { allocated, kept: Math.max(kept, copying + failed), stuck: ended ? failed : 0 }
     if (ended && handOver !== undefined)
       return yield* finish(
-        { handOver, keptCopies },
+        handOver,
+        keptCopies,
         last,
         { moved, unchecked: allocated + everywhere + moved.size, removed },
         options
@@ -86,7 +87,7 @@ async function countPins(
 function successorsOf(peer: PeerIdString, members: Members): ReadonlySet<PeerIdString> {
   // A member that is drained too may leave before the others have copied its pins.
   // The word of a storing member does not replace the copy of a full one.
-  const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+  const isStoring = onlyStores(members, peer)
   const others = holdersIn(members).filter(
     ({ id, draining, storing }) => id !== peer && !draining && (isStoring || storing === undefined)
   )
@@ -98,10 +99,8 @@ const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
 
 /** Reports the progress of `handOver`. @param last - the result of the moves */
 async function* finish(
-  {
-    handOver,
-    keptCopies
-  }: Pick<DrainComponents, 'keptCopies'> & { handOver: NonNullable<DrainComponents['handOver']> },
+  handOver: NonNullable<DrainComponents['handOver']>,
+  keptCopies: DrainComponents['keptCopies'],
   last: DrainProgress,
   { moved, unchecked, removed }: { moved: ReadonlySet<CidString>; unchecked: number; removed: number },
   options: AbortOptions

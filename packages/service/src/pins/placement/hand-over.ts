@@ -10,7 +10,7 @@ import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/bas
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
-import { holdersIn } from '../holders.ts'
+import { holdersIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type Unconfirmed } from './checked-copy.ts'
 
@@ -123,7 +123,7 @@ export class HandOver {
   async #confirm(pin: Pin, isHeld: () => Promise<boolean>, options: AbortOptions): Promise<boolean> {
     const { members, logger } = this.#parts
     const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
-    const isStoring = members.list().some(({ id, storing }) => id === this.#peer && storing !== undefined)
+    const isStoring = onlyStores(members, this.#peer)
     for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const holders = this.#staying().filter((id) => concerns(pin, id))
       // The word of one storing member replaces that of another.

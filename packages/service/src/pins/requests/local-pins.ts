@@ -3,7 +3,7 @@
  * commits the claim through consensus. Reads use the local state of the server.
  */
 
-import { type AbortOptions, errorCode } from '@quorate/base'
+import { type AbortOptions, asError, errorCode } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -51,6 +51,7 @@ import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
+import type { AllocationRequest } from '../allocation/candidates.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
 import {
   hasSameFactors,
@@ -64,13 +65,7 @@ import {
 import { replacementsIn, whyKept } from './why.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */
-export type AllocatePin = (request: {
-  readonly pin: Pin
-  readonly existing: Pin | undefined
-  readonly userAllocations: readonly PeerIdString[]
-  /** The minimum of the pin, if `pin` has a lower one to get whatever is available. */
-  readonly wantedMin?: number
-}) => readonly PeerIdString[]
+export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[]
 
 export interface LocalPinsComponents {
   readonly consensus: Pick<
@@ -242,7 +237,7 @@ export class LocalPins implements Pins {
         pins.set(cid, withClaim(existing, { holder, pin }))
         return undefined
       } catch (error) {
-        return error instanceof Error ? error : new Error(String(error))
+        return asError(error)
       }
     })
     const own = ownCall({ ...call, by: 'upload' })

@@ -46,9 +46,7 @@ export function preparePin(
   const min = options.replicationFactorMin === 0 ? defaults.replicationFactorMin : options.replicationFactorMin
   const max = options.replicationFactorMax === 0 ? defaults.replicationFactorMax : options.replicationFactorMax
   checkFactors(min, max)
-  if (options.expireAtMs !== undefined && options.expireAtMs <= nowMs) {
-    throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
-  }
+  checkExpiry(options, nowMs)
   const type = part?.type ?? 'pin'
   if (existing !== undefined) checkRepin(options, existing, type)
   return {
@@ -84,9 +82,7 @@ export function prepareUpdate(
 ): Pin {
   if (source.type !== 'pin')
     throw new InvalidPinError(`this pin type cannot be updated: ${source.cid} is a ${source.type}`)
-  if (options.expireAtMs !== undefined && options.expireAtMs <= nowMs) {
-    throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
-  }
+  checkExpiry(options, nowMs)
   const depth = options.mode === 'direct' ? { mode: options.mode, maxDepth: DIRECT_DEPTH } : source
   if (existing !== undefined) checkRepin(depth, existing, source.type)
   const copied = own === undefined ? source : merge([source, own])
@@ -177,3 +173,8 @@ function checkRepin(options: Pick<PinOptions, 'mode'>, existing: Pin, type: PinT
 
 /** Whether every peer holds the pin. */
 export const isEverywhere = (pin: Pick<Pin, 'replicationFactorMin'>): boolean => pin.replicationFactorMin === -1
+
+function checkExpiry({ expireAtMs }: PinOptions, nowMs: number): void {
+  if (expireAtMs !== undefined && expireAtMs <= nowMs)
+    throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(expireAtMs).toISOString()}`)
+}

@@ -29,7 +29,6 @@ import { CopySurvey } from './copy-survey.ts'
 import {
   FAILED_TIMEOUT_MS,
   globalOf,
-  globalOfInfo,
   type MergeOptions,
   markedAs,
   mergeListings,
@@ -269,7 +268,8 @@ export class ClusterStatus {
       const info = await ask.here()
       const root = info.status === 'sharded' ? await this.#parts.pins.get(cid) : undefined
       const gap = root?.type === 'meta-pin' ? await this.#gapFinder(true, call)(root) : undefined
-      return globalOfInfo(info, { [this.#init.id]: withGap(shortOf(info), gap) })
+      const peerMap = { [this.#init.id]: withGap(shortOf(info, info.timestampMs), gap) }
+      return globalOf(info.cid, { ...info, timestampMs: info.createdMs }, peerMap, now)
     }
     const pin = await this.#parts.pins.get(cid)
     const signal = call.signal ?? AbortSignal.timeout(2 * STATUS_TIMEOUT_MS)
@@ -280,9 +280,10 @@ export class ClusterStatus {
         return synthesize(label, 'remote', '', now, nextOfSettled('remote'))
       }
       try {
-        if (label.id === this.#init.id) return shortOf(await ask.here())
         const timeoutMs = failed.has(label.id) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
-        return shortOf(await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal }))
+        const there = () => ask.there(label.id, { signal, timeoutMs })
+        const info = await (label.id === this.#init.id ? ask.here() : askAgain(there, timeoutMs, { signal }))
+        return shortOf(info, info.timestampMs)
       } catch (error) {
         // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
         if (pin === undefined && errorCode(error) === 'pin-not-found')

@@ -10,7 +10,6 @@ import type {
   GlobalPinInfo,
   PeerIdString,
   Pin,
-  PinInfo,
   PinInfoShort,
   StatusCounts,
   StoringCopies,
@@ -19,9 +18,10 @@ import type {
 import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { decodePin } from '../../state/pin-codec.ts'
 import { concerns, settledStatus } from '../tracker/decide.ts'
-import { mergePages } from '../tracker/merge.ts'
+import { mergePages, noPages } from '../tracker/merge.ts'
 import { nextOfSettled } from '../tracker/next-step.ts'
 import type { Gap } from './shard-chain.ts'
+import { shortOf } from './status-pages.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */
 export const STATUS_TIMEOUT_MS = 5_000
@@ -71,7 +71,7 @@ export const withGap = (copy: PinInfoShort, gap: Gap | undefined): PinInfoShort 
 /** Creates the status of a CID from its pin, which may be missing, and the status of each peer. */
 export function globalOf(
   cid: CidString,
-  pin: Pin | undefined,
+  pin: Pick<Pin, 'name' | 'allocations' | 'origins' | 'timestampMs' | 'metadata'> | undefined,
   peerMap: Record<PeerIdString, PinInfoShort>,
   nowMs: number
 ): GlobalPinInfo {
@@ -85,17 +85,6 @@ export function globalOf(
     peerMap
   }
 }
-
-/** Creates the status of a CID from the report of one peer. */
-export const globalOfInfo = (info: PinInfo, peerMap: Record<PeerIdString, PinInfoShort>): GlobalPinInfo => ({
-  cid: info.cid,
-  name: info.name,
-  allocations: info.allocations,
-  origins: info.origins,
-  createdMs: info.createdMs,
-  metadata: info.metadata,
-  peerMap
-})
 
 export function sumCounts(counts: readonly StatusCounts[]): StatusCounts {
   const sum: Partial<Record<TrackerStatus, number>> = {}
@@ -131,19 +120,6 @@ export interface MergeOptions {
   /** Show a peer as `remote` if it does not list a pin that other peers hold. Clients list only the pins that they hold. */
   readonly withRemote?: boolean
 }
-
-/** Names each field, because copying an object with `...` takes three times as long. */
-const copyAt = ({ copy, timestampMs }: UnsettledCopy): PinInfoShort => ({
-  peername: copy.peername,
-  ipfsPeerId: copy.ipfsPeerId,
-  ipfsPeerAddresses: copy.ipfsPeerAddresses,
-  status: copy.status,
-  timestampMs,
-  error: copy.error,
-  next: copy.next,
-  attemptCount: copy.attemptCount,
-  priorityPin: copy.priorityPin
-})
 
 /** The copy of a pin that `peer` leaves out of its list. */
 function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel): PinInfoShort {
@@ -182,7 +158,7 @@ class PeerList {
     isStored: boolean,
     gap: Gap | undefined
   ): PinInfoShort | undefined {
-    if (listed !== undefined) return withGap(copyAt(listed), gap)
+    if (listed !== undefined) return withGap(shortOf(listed.copy, listed.timestampMs), gap)
     if (this.failure !== undefined) return undefined
     const label = (isStored ? this.#others : undefined) ?? (gap && this.label)
     return label && withGap(settledCopy(pin, this.label.id, label), gap)
@@ -212,7 +188,7 @@ export async function* mergeListings(
   listings: readonly Listing[],
   options: MergeOptions
 ): AsyncGenerator<readonly GlobalPinInfo[]> {
-  const { pinset = noPins(), roots = noPins() } = options
+  const { pinset = noPages<PinRecord>(), roots = noPages<PinRecord>() } = options
   const lists = listings.map(({ label }) => new PeerList(label))
   const haveAllFailed = (): boolean => lists.every(({ failure }) => failure !== undefined)
   const copies = lists.map((list, at) => list.untilFailure(listings[at]!.pages))
@@ -271,5 +247,3 @@ function combineCopies(
   }
   return isListed ? globalOf(pin.cid, pin, peerMap, pin.timestampMs) : undefined
 }
-
-async function* noPins(): AsyncGenerator<readonly PinRecord[]> {}

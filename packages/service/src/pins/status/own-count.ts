@@ -2,8 +2,9 @@
 
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { StatusCounts } from '@quorate/client/api'
-import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
+import type { IpfsConnector } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
+import { answersWithin } from '../tracker/ipfs-watch.ts'
 import { sumCounts } from './global-status.ts'
 import type { ShardedRoots } from './sharded-roots.ts'
 
@@ -27,11 +28,7 @@ export async function ownCount(
 ): Promise<StatusCounts> {
   const settling = AbortSignal.timeout(SETTLE_MS)
   const broken = roots?.brokenCount({ signal: settling })
-  using deadline = ipfsDeadline('id', IPFS_TIMEOUT_MS, call.signal)
-  const answers = await connector.id({ signal: deadline.signal }).then(
-    () => true,
-    () => false
-  )
+  const answers = await answersWithin(connector, IPFS_TIMEOUT_MS, call.signal)
   while (answers && tracker.count().cluster_error !== undefined && !settling.aborted)
     await pauseOrThrow(PAUSE_MS, call.signal)
   const brokenCount = (await broken) ?? 0

@@ -11,12 +11,13 @@ import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pin-code
 
 const NO_RECORD = new Uint8Array(0)
 
-export const shortOf = (info: PinInfo): PinInfoShort => ({
+/** Copies the fields of a status. It names each field, because copying with `...` takes three times as long. */
+export const shortOf = (info: ListedCopy['copy'], timestampMs: number): PinInfoShort => ({
   peername: info.peername,
   ipfsPeerId: info.ipfsPeerId,
   ipfsPeerAddresses: info.ipfsPeerAddresses,
   status: info.status,
-  timestampMs: info.timestampMs,
+  timestampMs,
   error: info.error,
   next: info.next,
   attemptCount: info.attemptCount,
@@ -28,7 +29,7 @@ export function listedCopyOf(info: PinInfo): ListedCopy {
   const { cid, name, allocations, origins, createdMs, metadata, timestampMs } = info
   const pin = { ...defaultPinOptions, cid, name, allocations, origins, metadata, timestampMs: createdMs }
   const record = encodePin({ ...pin, type: 'pin', maxDepth: -1, reference: undefined })
-  return { id: idOfCid(cidToBytes(cid)), record, copy: shortOf(info), timestampMs }
+  return { id: idOfCid(cidToBytes(cid)), record, copy: shortOf(info, timestampMs), timestampMs }
 }
 
 /**

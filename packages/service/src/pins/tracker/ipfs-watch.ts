@@ -2,7 +2,7 @@
 
 import type { Logger } from '@quorate/base'
 import { backoffMs, errorMessage } from '@quorate/base'
-import type { IpfsConnector } from '@quorate/ipfs'
+import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { pauseOn, type TrackerClock } from '../../node/clock.ts'
 
 /** A node that does not answer a simple question in this time hangs. */
@@ -74,4 +74,17 @@ export class IpfsWatch {
 /** Compares the name, because errors from another thread or process lose their class. */
 export function isUnavailable(error: unknown): boolean {
   return error instanceof Error && error.name === 'IpfsUnavailableError'
+}
+
+/** Whether the IPFS node answers a request for its ID within the time limit. */
+export async function answersWithin(
+  node: Pick<IpfsConnector, 'id'>,
+  ms: number,
+  signal?: AbortSignal
+): Promise<boolean> {
+  using deadline = ipfsDeadline('id', ms, signal)
+  return await node.id({ signal: deadline.signal }).then(
+    () => true,
+    () => false
+  )
 }

@@ -51,3 +51,6 @@ export async function* mergePages<const Lists extends readonly AsyncIterable<rea
     await Promise.allSettled(heads.map(({ iterator }) => iterator.return?.()))
   }
 }
+
+/** An empty list, for a source that is not needed. */
+export async function* noPages<T extends Item>(): AsyncGenerator<readonly T[]> {}

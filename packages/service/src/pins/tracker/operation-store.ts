@@ -17,7 +17,7 @@
  */
 
 import { readFile } from 'node:fs/promises'
-import { BoundedMap, Lock } from '@quorate/base'
+import { BoundedMap, Lock, orUndefined } from '@quorate/base'
 import type { Kept, PageOptions } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
 import { beginBatch, makeDurable, ShortReads, scanPages } from '../../state/level-store.ts'
@@ -433,10 +433,4 @@ function formatDue(dueAtMs: number): string {
 }
 
 /** Undefined if another release wrote it. The comparison at the start queues the operation again. */
-function readOperation(bytes: Uint8Array): Operation | undefined {
-  try {
-    return decodeOperation(bytes)
-  } catch {
-    return undefined
-  }
-}
+const readOperation = (bytes: Uint8Array): Operation | undefined => orUndefined(() => decodeOperation(bytes))

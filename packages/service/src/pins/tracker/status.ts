@@ -13,8 +13,9 @@ import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, Un
 import { awaitsParts } from '../../state/marks.ts'
 import { decodePin, encodePin, readPinHead } from '../../state/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
+import { answersWithin } from './ipfs-watch.ts'
 import type { AskedPin, IpfsPins, Listings } from './listing.ts'
-import { mergePages } from './merge.ts'
+import { mergePages, noPages } from './merge.ts'
 import { nextOfOperation, nextOfSettled } from './next-step.ts'
 import { hasPriority, type Operation, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, type OperationStore } from './operation-store.ts'
@@ -107,7 +108,7 @@ export class StatusReader {
     const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
     const ipfs = askedOfIpfs.some(isWanted) ? this.#openIpfs(signal) : undefined
     const label = this.#labelled()
-    const pins = withoutOperation.some(isWanted) ? pinset.pages(options) : noPins()
+    const pins = withoutOperation.some(isWanted) ? pinset.pages(options) : noPages<PinRecord>()
     try {
       for await (const page of mergePages([pins, store.operations(options)])) {
         const rows = page.map(([stored, pending]) => this.#row(stored, pending?.operation))
@@ -216,21 +217,14 @@ export class StatusReader {
     signal: AbortSignal | undefined
   ): Promise<(pins: readonly Pick<AskedPin, 'id' | 'mode'>[]) => Promise<readonly IpfsPinState[]>> {
     signal?.throwIfAborted()
-    const { store, isCompared } = this.#components
-    const isKnown = error instanceof IpfsTimeoutError && isCompared() && (await this.#ipfsAnswers(signal))
+    const { store, connector, isCompared } = this.#components
+    const isKnown =
+      error instanceof IpfsTimeoutError && isCompared() && (await answersWithin(connector, IPFS_SIGN_MS, signal))
     return async (pins) => {
       const entries = isKnown ? await store.entries(pins.map(({ id }) => id)) : []
       if (!isKnown || entries.some(({ held }) => !held)) throw error
       return pins.map(({ mode }, at) => (entries[at]!.operation === undefined ? mode : 'absent'))
     }
-  }
-
-  async #ipfsAnswers(signal: AbortSignal | undefined): Promise<boolean> {
-    using deadline = ipfsDeadline('id', IPFS_SIGN_MS, signal)
-    return await this.#components.connector.id({ signal: deadline.signal }).then(
-      () => true,
-      () => false
-    )
   }
 
   #fromOperation(id: string, operation: Operation): CopyStatus {
@@ -340,8 +334,6 @@ export function pinInfoOf(peer: PeerIdString, { record, copy, timestampMs }: Lis
   const { cid, name, allocations, origins, timestampMs: createdMs, metadata } = decodePin(record).pin
   return { cid, name, peer, allocations, origins, createdMs, metadata, ...copy, timestampMs }
 }
-
-async function* noPins(): AsyncGenerator<readonly PinRecord[]> {}
 
 const stateOf = (status: TrackerStatus, error = ''): CopyStatus['state'] => ({
   status,

@@ -93,34 +93,9 @@ export interface TrackerComponents {
 /** The status of this peer's copy of a pin has changed. */
 export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
 
-export interface LocalPinTracker extends PinTracker {
-  /** Calls `listener` with each copy that gets another status from now on. It must not throw. @returns stops the calls */
-  follow(listener: (copy: CopyChange) => void): () => void
-  /** Compares the pinset with the IPFS node now. */
-  compare(): void
-  /** The removed pins whose content the IPFS node keeps, and those whose removal is pending, many at a time. */
-  keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]>
-  /** Reads this peer's copy, and repairs it if it is damaged. Answers within a few seconds. @param isStoring - the caller only stores */
-  check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer>
-  /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
-  holds(cid: CidString): Promise<boolean>
-  /** Queues the unpins of removed content whose entries were purged from the trash. */
-  releaseKept(): Promise<void>
-  /** Queues the pins that have failed because of an erased block. Call it when such a block may have been allowed again. */
-  retryErased(signal: AbortSignal): Promise<void>
-  /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
-  queuedPinCount(): number
-  /** The number of pins that failed on this peer and wait for a retry. */
-  failedPinCount(): number
-  /** The running pins that get no blocks. They have not failed yet. */
-  stalledPins(): readonly StalledPin[]
-  /** For tests: resolves when all work is done that needs neither a timer nor an answer of the IPFS node. */
-  settled(): Promise<void>
-}
-
 /** Creates a tracker. `start` opens its files. */
 export function createTracker(components: TrackerComponents, config: TrackerConfig): LocalPinTracker {
-  return new DurableTracker(components, config)
+  return new LocalPinTracker(components, config)
 }
 
 /** The parts that exist between `start` and `stop`. */
@@ -134,7 +109,8 @@ interface Parts {
   readonly comparisons: Comparisons
 }
 
-class DurableTracker implements LocalPinTracker {
+/** Makes the pins of the IPFS node follow the pinset. `start` opens its files. */
+export class LocalPinTracker implements PinTracker {
   readonly #components: TrackerComponents
   readonly #config: TrackerConfig
   readonly #clock: TrackerClock
@@ -260,6 +236,7 @@ class DurableTracker implements LocalPinTracker {
     await parts.store.close()
   }
 
+  /** Calls `listener` with each copy that gets another status from now on. It must not throw. @returns stops the calls */
   follow(listener: (copy: CopyChange) => void): () => void {
     this.#followers.add(listener)
     return () => void this.#followers.delete(listener)
@@ -279,11 +256,13 @@ class DurableTracker implements LocalPinTracker {
     }
   }
 
+  /** Compares the pinset with the IPFS node now. */
   compare(): void {
     this.#parts?.comparisons.compare()
   }
 
-  async *keptPins(signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
+  /** The removed pins whose content the IPFS node keeps, and those whose removal is pending, many at a time. */
+  async *keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]> {
     const { store, comparisons } = this.#started()
     // A comparison finds the pins that were removed while this peer was down.
     await comparisons.running
@@ -295,31 +274,38 @@ class DurableTracker implements LocalPinTracker {
       yield page.map(({ id, mode }) => ({ cid: cidFromBytes(Buffer.from(id, 'hex')), mode }))
   }
 
+  /** Reads this peer's copy, and repairs it if it is damaged. Answers within a few seconds. @param isStoring - the caller only stores */
   async check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer> {
     return await this.#started().checks.check(request, isStoring, options)
   }
 
+  /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
   async holds(cid: CidString): Promise<boolean> {
     const [entry] = await this.#started().store.entries([idOf(cid)])
     return entry?.held === true
   }
 
+  /** Queues the unpins of removed content whose entries were purged from the trash. */
   async releaseKept(): Promise<void> {
     await this.#started().kept.releaseAll()
   }
 
+  /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
   queuedPinCount(): number {
     return this.#parts?.store.pinCount ?? 0
   }
 
+  /** The number of pins that failed on this peer and wait for a retry. */
   failedPinCount(): number {
     return this.#parts?.store.failedPinCount ?? 0
   }
 
+  /** The running pins that get no blocks. They have not failed yet. */
   stalledPins(): readonly StalledPin[] {
     return this.#parts?.runner.stalled() ?? []
   }
 
+  /** For tests: resolves when all work is done that needs neither a timer nor an answer of the IPFS node. */
   async settled(): Promise<void> {
     const { runner, comparisons, availability } = this.#started()
     // Several turns of the event loop, because there may be an idle turn between two steps.
@@ -446,6 +432,7 @@ class DurableTracker implements LocalPinTracker {
     }
   }
 
+  /** Queues the pins that have failed because of an erased block. Call it when such a block may have been allowed again. */
   async retryErased(signal: AbortSignal): Promise<void> {
     const { store, runner } = this.#started()
     this.#allowedCount++

@@ -6,6 +6,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { Member, Members } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { holdersIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { CHECK_MS, checkContent } from './check-content.ts'
 
@@ -56,7 +57,7 @@ export class KeptContent {
       }
     }
     return async (pins) => {
-      const members = this.#holders()
+      const members = holdersIn(this.#parts.members)
       const answers = await Promise.all(members.map((member) => ask(member, pins)))
       return pins.map((pin, at): FoundContent => {
         const states = members.map(({ id, storing }, position) => {
@@ -79,7 +80,7 @@ export class KeptContent {
   /** A peer that misses this releases the content at its next start, or when the time of `cluster.keep_removed` has passed. */
   async releaseEverywhere(call: AbortOptions): Promise<void> {
     const { id, rpc, releaseHere, logger } = this.#parts
-    const others = this.#holders().filter((member) => member.id !== id && member.status === 'alive')
+    const others = holdersIn(this.#parts.members).filter((member) => member.id !== id && member.status === 'alive')
     await Promise.all([
       releaseHere(),
       ...others.map(({ id: peer }) =>
@@ -93,9 +94,5 @@ export class KeptContent {
           )
       )
     ])
-  }
-
-  #holders(): readonly Member[] {
-    return this.#parts.members.list().filter(({ holdsPins }) => holdsPins)
   }
 }
