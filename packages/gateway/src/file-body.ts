@@ -1,4 +1,4 @@
-/** Sends the pieces of a file, and returns the memory of each when the system has its bytes. Called by `gateway.ts`. */
+/** Sends the pieces of a file, and returns the memory of each when the system has its bytes. Called by `content-answer.ts`. */
 
 import type { ServerResponse } from 'node:http'
 import { Socket } from 'node:net'

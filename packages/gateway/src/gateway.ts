@@ -19,14 +19,14 @@ import {
 import { ByteCache, blockKey, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
 import type { AccessTokens, ClusterPeer, Names } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { AddressResolver } from './address-resolver.ts'
 import { answerSignal } from './answer-signal.ts'
+import { BlockLocator } from './block-locator.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
 import { sendRecord } from './downloads.ts'
 import { errorResponse } from './errors.ts'
 import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
-import { Locator } from './locate.ts'
-import { NearBlocks } from './near-blocks.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
 import { SmallAnswers } from './small-answers.ts'
@@ -97,10 +97,10 @@ function register(
   const turns = new Turns(ANSWERS_PER_TURN)
   let waitingCount = 0
   const hosts = new Hosts(section)
-  const locator = new Locator(parts.names, stopping, parts.denyList)
-  const near = new NearBlocks(parts.peer.blocks, stopping)
+  const resolver = new AddressResolver(parts.names, stopping, parts.denyList)
+  const locator = new BlockLocator(parts.peer.blocks, stopping)
   const cors = publicHeaders(section)
-  registerRouting(app, context, parts, near, section)
+  registerRouting(app, context, parts, locator, section)
 
   async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const address = readAddress(request.raw)
@@ -109,8 +109,8 @@ function register(
     const share = readBudget.open(reply.raw)
     const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
     const signal = answerSignal(reply.raw, share.controller, outer)
-    const located = locator.locate(request, hosts.read(request.headers.host), address, signal)
-    const wanted = located instanceof Promise ? await located : located
+    const resolved = resolver.resolve(request, hosts.read(request.headers.host), address, signal)
+    const wanted = resolved instanceof Promise ? await resolved : resolved
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
     if ('recordOf' in wanted) {
       refuseName(parts.denyList?.get(), wanted.recordOf)
@@ -147,7 +147,7 @@ function register(
     signal.throwIfAborted()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(source, wanted.root, signal)))
       return reply.code(412).send()
-    const held = await heldBlocks(source, near, wanted.root, signal)
+    const held = await heldBlocks(source, locator, wanted.root, signal)
     const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
     const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
     return content.send(() => isStored(parts, wanted.root, signal))

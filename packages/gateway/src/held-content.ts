@@ -1,4 +1,7 @@
-/** Decides whether the gateway may serve a root. It runs for each request, before any cache of content is used. Called by `gateway.ts`. */
+/**
+ * Decides whether the gateway may serve a root, and where the blocks below the root may come from. `gateway.ts` calls
+ * it for each request, before any cache of content is used.
+ */
 
 import { once } from 'node:events'
 import { Deadline } from '@quorate/base'
@@ -8,7 +11,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
 import type { Pins } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import type { NearBlocks } from './near-blocks.ts'
+import type { BlockLocator } from './block-locator.ts'
 
 /** Content inside its CID needs no server, so it waits only this long to learn whether it is pinned. */
 const PINSET_TIMEOUT_MS = 2000
@@ -20,31 +23,32 @@ export interface HeldContentComponents {
   readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
 }
 
-type BlockSource = HeldContentComponents['connector']
+type Connector = HeldContentComponents['connector']
 
 /**
- * Returns the source of the blocks below a root. Only for a pin may they come from outside of the cluster.
+ * Returns the connector that reads the blocks below a root. If the root is pinned, the IPFS node may fetch them from
+ * anywhere. Otherwise they come only from members, because one stray block must not make a peer fetch all it links to.
  *
- * @param near - finds the blocks that only other members have
+ * @param locator - finds the blocks that only other members have
  * @throws {ApiError} if the root is neither pinned nor on a member
  */
 export async function heldBlocks(
   parts: HeldContentComponents,
-  near: NearBlocks,
+  locator: BlockLocator,
   root: CID,
   signal: AbortSignal
-): Promise<BlockSource> {
+): Promise<Connector> {
   const { connector } = parts
   const isInline = inlineBytes(root) !== undefined
   // The embedded node usually answers this from memory.
   if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
-    return fromMembers(parts, near, root, signal)
+    return fromMembers(parts, locator, root, signal)
   const asksServer = parts.asksServer?.() === true
   if (!asksServer && (await isPinned(parts, root))) return connector
-  if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, near, root, signal)
+  if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, locator, root, signal)
   if (asksServer && (await isPinned(parts, root))) return connector
-  const first = isInline ? undefined : await search(near, root, signal)
-  if (first instanceof Uint8Array) return fromMembers(parts, near, root, signal, first)
+  const first = isInline ? undefined : await locate(locator, root, signal)
+  if (first instanceof Uint8Array) return fromMembers(parts, locator, root, signal, first)
   // Another peer may have acknowledged the pin before this one has applied it.
   await parts.pins.refresh('default', { signal })
   if (await isPinned(parts, root)) return connector
@@ -52,8 +56,9 @@ export async function heldBlocks(
 }
 
 /**
- * Whether somebody with the right to pin has put a root of `heldBlocks` into the cluster. Anybody can make a CID that contains its content, so such a
- * CID counts only if it is pinned. It does not count while the pinset cannot be read.
+ * Whether a root that `heldBlocks` has accepted was put into the cluster by somebody with the right to pin. Anybody can
+ * make a CID that contains its content, so such a CID counts only if it is pinned. While the pinset cannot be read, it
+ * does not count.
  */
 export async function isStored(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<boolean> {
   const bytes = inlineBytes(root)
@@ -72,24 +77,29 @@ export async function isStored(parts: HeldContentComponents, root: CID, signal: 
 }
 
 /** How often the members are asked for one block of a download, if they do not answer in time. */
-const SEARCHES = 4
+const LOCATE_ATTEMPTS = 4
 
-/** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */
+/**
+ * Reads each block from this node or another member. It looks at the pinset only when this node lacks a block, and lets
+ * the node fetch the remaining blocks if the root turns out to be pinned.
+ *
+ * @param first - the block of the root, if it was read already
+ */
 function fromMembers(
   parts: HeldContentComponents,
-  near: NearBlocks,
+  locator: BlockLocator,
   root: CID,
   signal: AbortSignal,
   first?: Uint8Array
-): BlockSource {
+): Connector {
   const { connector } = parts
   let isRootPinned = false
-  /** Once another member has sent a block, `near` is asked first. It also finds the blocks of this node. */
-  let isNear = first !== undefined
+  /** Once another member has sent a block, `locator` is asked first. It also finds the blocks of this node. */
+  let prefersMembers = first !== undefined
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
     const cid = CID.parse(text)
     if (first !== undefined && cid.equals(root)) return first
-    const sent = isNear && !isRootPinned ? await search(near, cid, signal) : undefined
+    const sent = prefersMembers && !isRootPinned ? await locate(locator, cid, signal) : undefined
     if (sent instanceof Uint8Array) return sent
     if (!isRootPinned) {
       try {
@@ -100,22 +110,22 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    let bytes = sent ?? (await search(near, cid, signal))
+    let bytes = sent ?? (await locate(locator, cid, signal))
     // A download that is under way should survive a short stall of the member that has sent its blocks.
-    for (let count = 1; isNear && count < SEARCHES && codeOf(bytes) === 'ipfs-timeout'; count++)
-      bytes = await search(near, cid, signal)
+    for (let count = 1; prefersMembers && count < LOCATE_ATTEMPTS && codeOf(bytes) === 'ipfs-timeout'; count++)
+      bytes = await locate(locator, cid, signal)
     if (bytes instanceof Error) throw bytes
-    isNear = true
+    prefersMembers = true
     return bytes
   }
   const { embedded } = connector
   return embedded === undefined ? { getBlock } : { getBlock, embedded }
 }
 
-/** @returns the block, or the error for the case that its root is not a pin either */
-async function search(near: NearBlocks, cid: CID, signal: AbortSignal): Promise<Uint8Array | Error> {
+/** @returns the block, or the error that the request fails with unless its root turns out to be pinned */
+async function locate(locator: BlockLocator, cid: CID, signal: AbortSignal): Promise<Uint8Array | Error> {
   try {
-    return (await near.get(cid, signal)) ?? notHeld(cid)
+    return (await locator.get(cid, signal)) ?? notHeld(cid)
   } catch (error) {
     if (codeOf(error) !== 'ipfs-timeout') throw error
     return error as Error
@@ -128,7 +138,10 @@ const notHeld = (cid: CID): ApiError =>
     `the cluster does not hold ${cid}. This gateway serves only content that is pinned in the cluster`
   )
 
-/** Whether the first block is here. If it is in the CID, anybody can have made it, so all of the content has to be there. */
+/**
+ * Whether this node has the block of the root. If that block is inside the CID, anybody can have made it, so it counts
+ * only if all blocks below it are inside the CID too.
+ */
 export async function isOnThisNode(
   { connector }: HeldContentComponents,
   root: CID,

@@ -1,5 +1,5 @@
 /**
- * Tells what the host name of a request means, and makes the host names of content. Called by `request.ts` and `locate.ts`.
+ * Tells what the host name of a request means, and makes the host names of content. Called by `request.ts` and `address-resolver.ts`.
  *
  * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
  */

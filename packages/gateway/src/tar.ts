@@ -8,6 +8,7 @@ import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { contentOf, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { UnixFSDirectoryEntry, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import { loadUnixfs } from './walk.ts'
 
 const BLOCK_BYTES = 512
 /** No system unpacks a longer path. */
@@ -24,7 +25,7 @@ export async function* tarFile(
   blocks: ReadableBlocks,
   signal: AbortSignal
 ): AsyncGenerator<Uint8Array> {
-  const { exporter } = await import('@quorate/ipfs/unixfs')
+  const { exporter } = await loadUnixfs()
   const { tarHeader } = await import('./tar-header.ts')
   const { allowance = unlimited } = blocks
   /** The directories from the root to the current entry. */

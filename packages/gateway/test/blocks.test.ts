@@ -2,13 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
 import { encode } from '@ipld/dag-cbor'
 import { blockKey, DAG_CBOR, DAG_JSON, RAW } from '@quorate/ipfs/dag'
 import type { BlockReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
-import { NearBlocks } from '../src/near-blocks.ts'
+import { BlockLocator } from '../src/block-locator.ts'
 import { readCar, serveFiles } from './gateway-server.ts'
 
 const { get, root, cids, blocks, pinned, onMembers, stop } = await serveFiles([
@@ -84,14 +83,9 @@ describe('blocks in the gateway', () => {
     const [inner, fresh] = [gateway.cids.get('top/inner/a')!, gateway.cids.get('top/new/b')!]
     for (const cid of [inner, fresh]) gateway.unanswered.add(blockKey(cid))
     gateway.committed.add(fresh.toString())
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    const asked = Promise.all(
+    const [content, providers, pin] = await Promise.all(
       [`/ipfs/${inner}`, `/routing/v1/providers/${inner}`, `/ipfs/${fresh}`].map((path) => gateway.get(path))
     )
-    while (gateway.rounds.length < 3) await setImmediate()
-    t.mock.timers.tick(5000)
-    t.mock.timers.reset()
-    const [content, providers, pin] = await asked
     gateway.unanswered.clear()
     assert.deepEqual([content!.status, content!.headers['cache-control'], providers!.status], [504, 'no-store', 504])
     assert.match(String(content!.body), /a member has not answered/)
@@ -107,9 +101,9 @@ describe('blocks in the gateway', () => {
       rounds++
       for (const cid of asked) yield { cid, bytes: undefined }
     }
-    const near = new NearBlocks({ read }, signal)
+    const locator = new BlockLocator({ read }, signal)
     const unknown = await Promise.all(Array.from({ length: 1100 }, (_, at) => cidOf(RAW, Buffer.from(String(at)))))
-    const results = await Promise.allSettled(unknown.map((cid) => near.get(cid, signal)))
+    const results = await Promise.allSettled(unknown.map((cid) => locator.get(cid, signal)))
     assert.equal(rounds, 4 + 1024 / 32)
     assert.equal(results.filter(({ status }) => status === 'rejected').length, 1100 - 1024 - 4)
   })

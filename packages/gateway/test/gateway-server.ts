@@ -66,10 +66,10 @@ export async function serveFiles(
       },
       peer: {
         blocks: {
-          async *read(_purpose, asked, signal) {
+          async *read(_purpose, asked) {
             rounds.push(asked.length)
-            if (asked.some((cid) => unanswered.has(blockKey(cid)))) await once(signal, 'abort')
-            signal.throwIfAborted()
+            if (asked.some((cid) => unanswered.has(blockKey(cid))))
+              throw new ApiError('ipfs-timeout', 'a member has not answered within 5 seconds')
             for (const cid of asked) yield { cid, bytes: onMembers.get(blockKey(cid)) }
           }
         }

@@ -10,7 +10,8 @@ import { pathEnd } from './dag-paths.ts'
 import { flag, type Values } from './options.ts'
 import { pinOf } from './pin-commands.ts'
 import { blocksOf } from './reading.ts'
-import { BLOCK_PUT, BLOCK_TOO_LARGE, cidOf, only, storeBlock, uploadedFiles } from './storing.ts'
+import { BLOCK_PUT, BLOCK_TOO_LARGE, cidOf, only, storeBlock } from './storing.ts'
+import { uploadedFiles } from './uploaded-files.ts'
 
 /** The values of `format` that are not the names of their codecs. */
 const FORMATS = new Map([
@@ -44,7 +45,10 @@ export function blockCommands(parts: CommandParts): Commands {
       ...BLOCK_PUT,
       async *run(call) {
         const cidFor = cidMaker(call.options)
-        for await (const bytes of uploadedFiles(call, { bytes: MAX_BLOCK_BYTES, refusal: BLOCK_TOO_LARGE })) {
+        for await (const bytes of uploadedFiles(call, {
+          bytes: MAX_BLOCK_BYTES,
+          refusal: () => new BadRequestError(BLOCK_TOO_LARGE)
+        })) {
           const cid = cidFor(bytes)
           await storeBlock(parts, { cid, bytes }, call.options.pin, call.signal)
           yield { Key: cid.toString(), Size: bytes.length }

@@ -9,9 +9,9 @@ import { type ContentRange, contentOf, type OpenFile, statOf, type UnixFsStat } 
 import { bases } from 'multiformats/basics'
 import type { CID } from 'multiformats/cid'
 import { type BytesAnswer, type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
-import { walkHeld } from './held-blocks.ts'
 import { flag, integer, noEffect, quoted } from './options.ts'
 import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
+import { walkMembers } from './walk-members.ts'
 
 const CAT_OPTIONS = { 'offset|o': integer(0), 'length|l': integer(), 'progress|p': noEffect }
 const GET_OPTIONS = {
@@ -91,7 +91,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
         const stat = statOf(cid, await blocksOf(connector, call).read(cid))
         const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
         if (call.options['with-local'])
-          for await (const { size } of walkHeld(peer, [cid], call, { readsAll: true })) {
+          for await (const { size } of walkMembers(peer, [cid], call, { readsAll: true })) {
             if (size === undefined) locality.Local = undefined
             else locality.SizeLocal += size
           }

@@ -20,11 +20,15 @@ import { DAG_IMPORT, importDag } from './dag-import.ts'
 import { pathEnd, valueAt } from './dag-paths.ts'
 import { flag, noEffect, text } from './options.ts'
 import { blocksOf } from './reading.ts'
-import { cidOf, DAG_PUT, only, storeBlock, uploadedFiles } from './storing.ts'
+import { cidOf, DAG_PUT, only, storeBlock } from './storing.ts'
+import { uploadedFiles } from './uploaded-files.ts'
 
 const GET_OPTIONS = { 'output-codec': text('dag-json') }
 const STAT_OPTIONS = { 'progress|p': flag(true) }
-const DOCUMENT_LIMIT = { bytes: MAX_DOCUMENT_BYTES, refusal: `a document has at most ${MAX_DOCUMENT_BYTES} bytes` }
+const DOCUMENT_LIMIT = {
+  bytes: MAX_DOCUMENT_BYTES,
+  refusal: () => new BadRequestError(`a document has at most ${MAX_DOCUMENT_BYTES} bytes`)
+}
 /** Each line of progress lists all roots. */
 const MAX_STAT_ROOTS = 10_000
 

@@ -6,9 +6,10 @@ import { mayUseName, senderOf } from '@quorate/http'
 import { idIn, MAX_MESSAGE_BYTES, type OwnName, type OwnNames, publicKeyIn, verifyMessage } from '@quorate/ports'
 import { base64url } from 'multiformats/bases/base64'
 import { type Commands, command, type ProxyCall } from './commands.ts'
-import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless, uploadedFile } from './key-lookup.ts'
+import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless } from './key-lookup.ts'
 import { flag, integer, noEffect, quoted, text } from './options.ts'
 import { baseNamed } from './read-call.ts'
+import { uploadedFile } from './uploaded-files.ts'
 
 /** How long a list waits for `self` to be created. It must also work without a quorum. */
 const CREATE_TIMEOUT_MS = 5_000

@@ -6,8 +6,8 @@
  */
 
 import { errorCode } from '@quorate/base'
-import { ApiError, BadRequestError } from '@quorate/client/api'
-import { readUpload, senderOf } from '@quorate/http'
+import { ApiError } from '@quorate/client/api'
+import { senderOf } from '@quorate/http'
 import { nameOfId, type OwnName, type OwnNames } from '@quorate/ports'
 import { base36 } from 'multiformats/bases/base36'
 import type { RawCall } from './commands.ts'
@@ -71,19 +71,4 @@ export async function keyNamed(
     throw new ApiError('role-missing', 'the cluster has no key "self" yet. An admin creates it with "ipfs key ls"')
   // Of concurrent requests, the log lets one create the label.
   return (await names.create(SELF, { signal }).catch(unless('name-exists'))) ?? (await names.get(SELF, { signal }))
-}
-
-/** The first file of the body. @param name - Kubo's name for it */
-export async function uploadedFile({ request, signal }: RawCall, name: string, maxBytes: number): Promise<Uint8Array> {
-  for await (const { content } of readUpload(request, signal)) {
-    const parts: Uint8Array[] = []
-    let bytes = 0
-    for await (const part of content) {
-      bytes += part.length
-      if (bytes > maxBytes) throw new BadRequestError(`file argument '${name}' may have at most ${maxBytes} bytes`)
-      parts.push(part)
-    }
-    return Buffer.concat(parts)
-  }
-  throw new BadRequestError(`file argument '${name}' is required`)
 }

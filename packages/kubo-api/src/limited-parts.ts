@@ -2,10 +2,10 @@
 
 import { type AbortOptions, Backoff } from '@quorate/base'
 import { type CidString, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
-import { NearBlocks } from '@quorate/gateway'
+import { BlockLocator } from '@quorate/gateway'
 import { peerFor, type Sender } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { parseCid, resolvePath } from '@quorate/ipfs/dag'
+import { localBlock, parseCid, resolvePath } from '@quorate/ipfs/dag'
 import { type ClusterPeer, forwardTo, type Names, type OwnerClaims, type OwnNames, type PinsApi } from '@quorate/ports'
 import type { CommandParts } from './commands.ts'
 import { absentBlock } from './reading.ts'
@@ -24,7 +24,7 @@ export const isLimited = (sender: Sender | undefined): sender is Sender =>
 
 export function limitedParts<All extends Parts>(parts: All, stopping: AbortSignal): (sender: Sender) => All {
   const { peer } = parts
-  const connector = fromMembers(parts, new NearBlocks(peer.blocks, stopping), stopping)
+  const connector = fromMembers(parts, new BlockLocator(peer.blocks, stopping), stopping)
   return (sender) => {
     const { owner } = sender
     if (owner === undefined) return parts.hasKubo ? { ...parts, connector, hasKubo: false } : parts
@@ -45,17 +45,17 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
 }
 
 /** A node keeps each block that it fetches, and no quota would count it. So this reads only what the members have, and stores nothing. */
-function fromMembers({ connector, names, hasKubo }: Parts, near: NearBlocks, stopping: AbortSignal): IpfsConnector {
+function fromMembers(
+  { connector, names, hasKubo }: Parts,
+  locator: BlockLocator,
+  stopping: AbortSignal
+): IpfsConnector {
   async function getBlock(
     cid: CidString,
     { signal = stopping, ...options }: Parameters<IpfsConnector['getBlock']>[1] = {}
   ): Promise<Uint8Array> {
-    try {
-      return await connector.getBlock(cid, { ...options, signal, isLocal: true })
-    } catch (error) {
-      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
-    }
-    const bytes = await near.get(parseCid(cid), signal)
+    const bytes =
+      (await localBlock(connector, cid, { ...options, signal })) ?? (await locator.get(parseCid(cid), signal))
     if (bytes === undefined) throw absentBlock(cid)
     return bytes
   }

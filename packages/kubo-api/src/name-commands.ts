@@ -11,7 +11,7 @@ import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
 import { ipfsPath } from './reading.ts'
 
-/** The embedded node would search for missing content until the caller gives up. */
+/** The embedded node would keep trying to fetch missing content until the caller gives up. */
 const RESOLVE_TIMEOUT_MS = 20_000
 /** No lookup takes so long, and timers cannot wait for more than 24 days. */
 const LONGEST_TIMEOUT_MS = 86_400_000

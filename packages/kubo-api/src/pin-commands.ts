@@ -6,9 +6,9 @@ import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { type ClusterPeer, refuseProtected } from '@quorate/ports'
 import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
-import { walkHeld } from './held-blocks.ts'
 import { flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
+import { walkMembers } from './walk-members.ts'
 
 /** Other peers fetch the content, so there is no progress to report. */
 const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect }
@@ -18,7 +18,7 @@ const PIN_UPDATE_OPTIONS = { unpin: flag(true) }
 export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
   /** With `--offline`, the pin must not make the cluster fetch anything. */
   const requireHeld = async (cids: readonly CidString[], call: ProxyCall): Promise<void> => {
-    for await (const { cid, size } of walkHeld(peer, cids.map(parseCid), call, { readsAll: true }))
+    for await (const { cid, size } of walkMembers(peer, cids.map(parseCid), call, { readsAll: true }))
       if (size === undefined) throw absentBlock(cid)
   }
   return {

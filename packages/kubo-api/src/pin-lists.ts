@@ -7,24 +7,24 @@ import { type Allowance, NodeSet, parseCid, unlimited } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall, type RawCall } from './commands.ts'
-import { SEEN_BYTES, walkHeld } from './held-blocks.ts'
 import { flag, noEffect, text } from './options.ts'
 import { cidsAt, isWhole, pinOf } from './pin-commands.ts'
 import { absentBlock } from './reading.ts'
+import { SEEN_BYTES, walkMembers } from './walk-members.ts'
 
 const TYPES = ['direct', 'indirect', 'recursive', 'all']
 /**
- * Limits of the search for indirect pins if a request asks for all types, because such requests must also work with millions of pins.
+ * Limits of the scan for indirect pins if a request asks for all types, because such requests must also work with millions of pins.
  * The blocks are fewer than a request may read without sending anything (`read-budget.ts`).
  */
-const MAX_SEARCHED_BLOCKS = 30_000
-const MAX_SEARCH_MS = 5_000
+const MAX_SCANNED_BLOCKS = 30_000
+const MAX_SCAN_MS = 5_000
 const MAX_BAD_NODES = 1_000
 /** The memory of a CID as text in a list. */
 const LISTED_BYTES = 128
 
-/** What a walk needs. `onBlock` is called for each pin and each block, and may end the walk by an error. */
-type Search = Pick<RawCall, 'signal' | 'allowance' | 'guard'> & { readonly onBlock?: () => void }
+/** What a scan of the pins needs. `onBlock` is called for each pin and each block, and may end the scan by an error. */
+type Scan = Pick<RawCall, 'signal' | 'allowance' | 'guard'> & { readonly onBlock?: () => void }
 
 interface Listed {
   readonly cid: CidString
@@ -92,22 +92,22 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
 
 const listedOf = ({ cid, mode, name }: Pin): Listed => ({ cid, type: mode, name })
 
-async function* recursiveRoots(peer: ClusterPeer, { signal, onBlock }: Search): AsyncGenerator<CID> {
+async function* recursiveRoots(peer: ClusterPeer, { signal, onBlock }: Scan): AsyncGenerator<CID> {
   for await (const pin of peer.pins.allocations('default', { signal })) {
     onBlock?.()
     if (isWhole(pin) && pin.mode === 'recursive') yield parseCid(pin.cid)
   }
 }
 
-/** @returns why the search has ended early; undefined if it is complete */
-async function searchBriefly(call: ProxyCall, search: (limited: Search) => Promise<void>): Promise<string | undefined> {
-  using deadline = new Deadline(MAX_SEARCH_MS, call.signal)
+/** @returns why the scan has ended early; undefined if it is complete */
+async function scanBriefly(call: ProxyCall, scan: (limited: Scan) => Promise<void>): Promise<string | undefined> {
+  using deadline = new Deadline(MAX_SCAN_MS, call.signal)
   let count = 0
   const onBlock = (): void => {
-    if (++count > MAX_SEARCHED_BLOCKS) throw new Error(`there are more than ${MAX_SEARCHED_BLOCKS} pins and blocks`)
+    if (++count > MAX_SCANNED_BLOCKS) throw new Error(`there are more than ${MAX_SCANNED_BLOCKS} pins and blocks`)
   }
   try {
-    await search({ ...call, signal: deadline.signal, onBlock })
+    await scan({ ...call, signal: deadline.signal, onBlock })
     return undefined
   } catch (error) {
     call.signal.throwIfAborted()
@@ -130,8 +130,8 @@ async function* listAll(
   if (type === 'indirect') yield* indirectPins(peer, call)
   if (type !== 'all') return
   const found: Listed[] = []
-  const reason = await searchBriefly(call, async (search) => {
-    for await (const pin of indirectPins(peer, search)) {
+  const reason = await scanBriefly(call, async (scan) => {
+    for await (const pin of indirectPins(peer, scan)) {
       found.push(pin)
       call.allowance?.hold(LISTED_BYTES)
     }
@@ -140,14 +140,14 @@ async function* listAll(
 }
 
 /** The blocks below the recursive pins that have no pin of their own. */
-async function* indirectPins(peer: ClusterPeer, search: Search): AsyncGenerator<Listed> {
-  const { signal, allowance = unlimited, onBlock } = search
+async function* indirectPins(peer: ClusterPeer, scan: Scan): AsyncGenerator<Listed> {
+  const { signal, allowance = unlimited, onBlock } = scan
   const pinned = new NodeSet()
   for await (const pin of peer.pins.allocations('default', { signal })) {
     onBlock?.()
     if (isWhole(pin) && pinned.add(parseCid(pin.cid))) allowance.hold(SEEN_BYTES)
   }
-  for await (const { cid, root } of walkHeld(peer, recursiveRoots(peer, { signal }), search)) {
+  for await (const { cid, root } of walkMembers(peer, recursiveRoots(peer, { signal }), scan)) {
     if (root === undefined) continue
     onBlock?.()
     if (!pinned.has(cid)) yield { cid: cid.toString(), type: 'indirect' }
@@ -172,11 +172,11 @@ async function listNamed(
     else if (type === 'all' || (type === 'indirect' && pin?.mode !== 'recursive')) wanted.push(cid)
     else throw missing(cid)
   }
-  const search = async (limits: Search): Promise<void> => {
+  const scan = async (limits: Scan): Promise<void> => {
     for await (const [cid, root] of rootsAbove(peer, wanted, limits))
       listed.set(cid, { cid, type: `indirect through ${call.cidText(root)}` })
   }
-  const reason = wanted.length === 0 ? undefined : await (type === 'all' ? searchBriefly(call, search) : search(call))
+  const reason = wanted.length === 0 ? undefined : await (type === 'all' ? scanBriefly(call, scan) : scan(call))
   const absent = wanted.find((cid) => !listed.has(cid))
   if (absent === undefined) return [...new Set(cids)].map((cid) => listed.get(cid)!)
   throw missing(absent, reason ? ` itself. Use type=indirect to search all pins for it, because ${reason}` : '')
@@ -186,17 +186,17 @@ async function listNamed(
 async function* rootsAbove(
   peer: ClusterPeer,
   cids: readonly CidString[],
-  search: Search
+  scan: Scan
 ): AsyncGenerator<[CidString, CID]> {
   const keyOf = (cid: CID): string => cid.toV1().toString()
   const open = Map.groupBy(cids, (cid) => keyOf(parseCid(cid)))
-  // Most programs ask this of new content. If no member has the block, the pins need not be searched.
-  for await (const { cid, bytes } of peer.blocks.read('walk', cids.map(parseCid), search.signal))
+  // Most programs ask this of new content. If no member has the block, the pins need not be scanned.
+  for await (const { cid, bytes } of peer.blocks.read('walk', cids.map(parseCid), scan.signal))
     if (bytes === undefined) open.delete(keyOf(cid))
   if (open.size === 0) return
-  for await (const { cid, root } of walkHeld(peer, recursiveRoots(peer, search), search)) {
+  for await (const { cid, root } of walkMembers(peer, recursiveRoots(peer, scan), scan)) {
     if (root === undefined) continue
-    search.onBlock?.()
+    scan.onBlock?.()
     for (const found of open.get(keyOf(cid)) ?? []) yield [found, root]
     if (open.delete(keyOf(cid)) && open.size === 0) return
   }
@@ -213,7 +213,7 @@ async function badNodesOf(peer: ClusterPeer, root: CID, call: ProxyCall): Promis
   }
   const bad: object[] = []
   try {
-    for await (const { cid, size } of walkHeld(peer, [root], { signal, allowance }, { readsAll: true })) {
+    for await (const { cid, size } of walkMembers(peer, [root], { signal, allowance }, { readsAll: true })) {
       if (size === undefined) bad.push({ Cid: call.cidText(cid), Err: absentBlock(cid).message })
       if (bad.length === MAX_BAD_NODES) break
     }

@@ -7,11 +7,12 @@
 import type { IncomingMessage } from 'node:http'
 import { nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { ApiError, BadRequestError } from '@quorate/client/api'
-import { isMultipart, readUpload } from '@quorate/http'
+import { isMultipart } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
 import { bases } from 'multiformats/basics'
 import type { CidWriter, Declared, ProxyCall, RawCall } from './commands.ts'
 import { duration, flag, noEffect, quoted, readOptions, text } from './options.ts'
+import { uploadedFiles } from './uploaded-files.ts'
 
 /** The options that Kubo has for every command. */
 export const GLOBAL_OPTIONS = {
@@ -72,17 +73,10 @@ async function checkedArguments({ args: names = [], readsStdin }: Declared, raw:
 }
 
 /** `ipfs` sends its standard input as the first file. */
-async function linesOfBody({ request, signal }: RawCall): Promise<string[]> {
-  for await (const { content } of readUpload(request, signal)) {
-    const parts: Uint8Array[] = []
-    let bytes = 0
-    for await (const part of content) {
-      bytes += part.length
-      if (bytes > MAX_BODY_BYTES)
-        throw new ApiError('too-large', `the arguments in the body have more than ${MAX_BODY_BYTES} bytes`)
-      parts.push(part)
-    }
-    return nameOfBytes(Buffer.concat(parts))
+async function linesOfBody(call: RawCall): Promise<string[]> {
+  const refusal = () => new ApiError('too-large', `the arguments in the body have more than ${MAX_BODY_BYTES} bytes`)
+  for await (const file of uploadedFiles(call, { bytes: MAX_BODY_BYTES, refusal })) {
+    return nameOfBytes(file)
       .split(/\r?\n/)
       .filter((line) => line !== '')
   }

@@ -5,7 +5,7 @@ import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/c
 import { loadUnixfs } from '@quorate/gateway'
 import { readingAlong } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
+import { localBlock, type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
@@ -24,8 +24,11 @@ export function ipfsPath(path: string): string {
 export const absentBlock = (cid: CID | string): IpfsRequestError =>
   new IpfsRequestError(`block was not found locally (offline): ipld: could not find ${cid}`, 'not-found')
 
-/** So long a block may be on its way, as from an upload or an origin, before a private node looks whether anybody has it. */
-const PATIENCE_MS = 1_000
+/**
+ * A block may still be on its way, for example from an upload or an origin. After each such interval, a private node
+ * checks whether any node that it can reach has the block.
+ */
+const REACH_CHECK_MS = 1_000
 
 /**
  * With `--offline`, it reads only blocks that this node or another member has. Otherwise it waits for a block until `--timeout`, or without that, as
@@ -34,12 +37,9 @@ const PATIENCE_MS = 1_000
 export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlocks {
   const { signal, allowance } = call
   const { embedded } = connector
-  const getNear = async (cid: string): Promise<Uint8Array> => {
-    try {
-      return await connector.getBlock(cid, { signal, isLocal: true })
-    } catch (error) {
-      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
-    }
+  const getOffline = async (cid: string): Promise<Uint8Array> => {
+    const bytes = await localBlock(connector, cid, { signal })
+    if (bytes !== undefined) return bytes
     if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
     return await connector.getBlock(cid, { signal })
   }
@@ -55,7 +55,7 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
         (isOut) => isOut && ended.abort(absentBlock(cid)),
         () => undefined
       )
-    }, PATIENCE_MS)
+    }, REACH_CHECK_MS)
     try {
       return await connector.getBlock(cid, waiting)
     } finally {
@@ -63,7 +63,7 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
       signal.removeEventListener('abort', onAbort)
     }
   }
-  const getBlock = call.isOffline ? getNear : timeoutOf(call.query) === 0 ? getInReach : undefined
+  const getBlock = call.isOffline ? getOffline : timeoutOf(call.query) === 0 ? getInReach : undefined
   return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance, call.guard)
 }
 

@@ -6,9 +6,9 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { MAX_RECORD_BYTES, type Names } from '@quorate/ports'
 import { type Commands, command } from './commands.ts'
-import { uploadedFile } from './key-lookup.ts'
 import { networkOf, refuseOffline } from './network-commands.ts'
 import { flag, integer, quoted, refused } from './options.ts'
+import { uploadedFile } from './uploaded-files.ts'
 
 /** The types of the query events of go-libp2p. */
 const PROVIDER = 4

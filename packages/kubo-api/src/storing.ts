@@ -1,11 +1,10 @@
 /** What the commands that store single blocks share. With Kubo as the connector, `kubo-commands.ts` uses the same declarations. */
 
 import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
-import { readUpload } from '@quorate/http'
-import { type Allowance, type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES, unlimited } from '@quorate/ipfs/dag'
+import { type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { CommandParts, RawCall } from './commands.ts'
+import type { CommandParts } from './commands.ts'
 import { flag, integer, text } from './options.ts'
 
 const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
@@ -75,26 +74,6 @@ export async function storeBlock(
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
   } finally {
     stored.release()
-  }
-}
-
-/** The content of each file in the body. @param allowance - counts a file while it arrives */
-export async function* uploadedFiles(
-  { request, signal }: RawCall,
-  limit: { readonly bytes: number; readonly refusal: string },
-  allowance: Allowance = unlimited
-): AsyncGenerator<Uint8Array> {
-  for await (const { content } of readUpload(request, signal)) {
-    const parts: Uint8Array[] = []
-    let length = 0
-    for await (const part of content) {
-      length += part.length
-      if (length > limit.bytes) throw new BadRequestError(limit.refusal)
-      allowance.hold(part.length)
-      parts.push(part)
-    }
-    allowance.hold(-length)
-    yield Buffer.concat(parts.splice(0))
   }
 }
 

@@ -16,13 +16,13 @@ import type { CID } from 'multiformats/cid'
 export type ReadPurpose = 'download' | 'walk' | 'backup' | 'restore' | 'takedown' | 'names'
 
 /** The answer for one CID. `bytes` is undefined if no member has the block. */
-export interface ReadBlock {
+export interface BlockAnswer {
   readonly cid: CID
   readonly bytes: Uint8Array | undefined
 }
 
 /** `BlockReader.read` for one purpose. */
-export type ReadBlocks = (cids: readonly CID[], signal: AbortSignal) => AsyncIterable<ReadBlock>
+export type ReadBlocks = (cids: readonly CID[], signal: AbortSignal) => AsyncIterable<BlockAnswer>
 
 /** Implemented by `service/src/content/blocks/cluster-blocks.ts`. */
 export interface BlockReader {
@@ -30,8 +30,8 @@ export interface BlockReader {
    * Answers each CID once, in any order. It asks only members, and stores nothing. It does not apply the deny list, so
    * a caller that sends blocks to a client must do that.
    *
-   * @throws {ApiError} `too-many-streams` if too many reads for this purpose are running; `forbidden` on a member that
-   *   only stores
+   * @throws {ApiError} `too-many-streams` if too many reads for this purpose are running; `ipfs-timeout` if a
+   *   download has had no answer for five seconds; `forbidden` on a member that only stores
    */
-  read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncIterable<ReadBlock>
+  read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncIterable<BlockAnswer>
 }

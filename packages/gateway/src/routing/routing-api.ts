@@ -1,6 +1,6 @@
 /**
  * Delegated routing on the listener of the gateway: tells clients without a DHT, such as browsers, where the content of the cluster is, and gives and
- * takes IPNS records. It does not search for other content or peers. Registered by `gateway/gateway.ts`.
+ * takes IPNS records. It does not look up other content or peers. Registered by `gateway.ts`.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
@@ -30,8 +30,8 @@ import { type DenyListSource, ReadGuard } from '@quorate/ipfs/dag'
 import type { Names, PublicNode } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { CID } from 'multiformats/cid'
+import type { BlockLocator } from '../block-locator.ts'
 import { formsOf, type HeldContentComponents, heldBlocks, isOnThisNode } from '../held-content.ts'
-import type { NearBlocks } from '../near-blocks.ts'
 import { filterRecords } from './filters.ts'
 import { gatewayRecords, isNearby, nodeRecord, type PeerRecord } from './peer-records.ts'
 
@@ -56,12 +56,12 @@ export function registerRouting(
   app: FastifyInstance,
   { stopping }: EndpointContext,
   parts: RoutingComponents,
-  near: NearBlocks,
+  locator: BlockLocator,
   section: Pick<HttpApiSection, 'anonymousRole'>
 ): void {
   const signalOf = (reply: FastifyReply): AbortSignal => requestSignal(reply, stopping, parts)
   app.get(`${PREFIX}/providers/:key`, async (request, reply) => {
-    const records = await providersOf(parts, near, CID.parse(keyOf(request, parseCid)), request, signalOf(reply))
+    const records = await providersOf(parts, locator, CID.parse(keyOf(request, parseCid)), request, signalOf(reply))
     return sendRecords(request, reply, 'Providers', records)
   })
   app.get(`${PREFIX}/peers/:key`, (request, reply) => {
@@ -120,14 +120,14 @@ function admitPut(
 /** Empty for content that the gateway does not serve. */
 async function providersOf(
   parts: RoutingComponents,
-  near: NearBlocks,
+  locator: BlockLocator,
   cid: CID,
   { raw }: FastifyRequest,
   signal: AbortSignal
 ): Promise<PeerRecord[]> {
   if (new ReadGuard(parts.denyList).denies(cid)) return []
   try {
-    await heldBlocks(parts, near, cid, signal)
+    await heldBlocks(parts, locator, cid, signal)
   } catch (error) {
     if (codeOf(error) === 'content-not-found') return []
     throw error
@@ -136,10 +136,10 @@ async function providersOf(
   if (nodes.length === 0) return gatewayRecords(raw)
   const allocations = await allocationsOf(parts, cid)
   const isHere = allocations === undefined && (await isOnThisNode(parts, cid, signal))
-  const holders = nodes.filter(({ member, isOwn }) =>
+  const providers = nodes.filter(({ member, isOwn }) =>
     allocations === undefined ? isOwn && isHere : allocations.length === 0 || allocations.includes(member)
   )
-  return [...gatewayRecords(raw), ...holders.map((node) => nodeRecord(node, raw))]
+  return [...gatewayRecords(raw), ...providers.map((node) => nodeRecord(node, raw))]
 }
 
 /** Undefined if the CID is not a pin, and empty if every member holds it. */

@@ -1,34 +1,54 @@
-/** Lets `ipfs-unixfs-exporter` read the blocks of an IPFS node. Used by the gateway and the IPFS proxy. */
+/**
+ * Reads the blocks of one request from the IPFS node. Every download of the gateway and of Kubo's API, and most of the
+ * REST API, pass through here, so this is where denied blocks are refused and the request's budget is charged.
+ */
 
 import type { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../connector.ts'
 import type { ReadGuard } from '../deny/read-guard.ts'
-import { type Allowance, BLOCK_WORK, unlimited } from './allowance.ts'
+import { IpfsRequestError } from '../errors.ts'
+import { BLOCK_WORK, unlimited } from './allowance.ts'
 import { LARGE_BLOCK_BYTES } from './block-buffers.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { cidText } from './cid-text.ts'
 import { DAG_PB, inlineBytes, RAW } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
-import type { UnixFsNode } from './unixfs-node.ts'
+import type { BlockSource, UnixFsNode } from './unixfs-node.ts'
 
 /** The work of decoding a byte of a block that may have links. */
 const DECODING_WORK = 4
-/** The number of blocks that skip `readStored` after a large block was not on disk. They are probably missing too, and each lookup is a call to the IPFS thread. */
+/**
+ * The number of blocks that skip `readStored` after a large block was not on disk. They are probably missing too, and
+ * each attempt is a call to the IPFS thread.
+ */
 const SKIPS_AFTER_MISS = 32
 
 /** Decoded directories and indexes of files. */
 export type NodeCache = ByteCache<UnixFsNode>
 
-export interface ReadableBlocks {
-  read(cid: CID): Promise<Uint8Array>
-  /** As the library wants it. */
-  get(cid: CID): AsyncGenerator<Uint8Array>
-  readonly cache?: NodeCache | undefined
-  readonly allowance?: Allowance | undefined
-  readonly guard?: ReadGuard | undefined
+/** The blocks of one request, in the form that `unixfs-exporter.ts` reads. */
+export interface ReadableBlocks extends BlockSource {
+  readonly read: (cid: CID) => Promise<Uint8Array>
 }
 
-/** @param guard - refuses denied blocks, also those in the cache */
+/** Returns a block if this node has it, and undefined otherwise. The node fetches nothing. */
+export async function localBlock(
+  connector: Pick<IpfsConnector, 'getBlock'>,
+  ...[cid, options]: Parameters<IpfsConnector['getBlock']>
+): Promise<Uint8Array | undefined> {
+  try {
+    return await connector.getBlock(cid, { ...options, isLocal: true })
+  } catch (error) {
+    if (error instanceof IpfsRequestError && error.code === 'not-found') return undefined
+    throw error
+  }
+}
+
+/**
+ * @param cache - decoded directories and indexes of files, which all requests share
+ * @param allowance - the request's share of the memory and the processor
+ * @param guard - refuses denied blocks, also those in the cache
+ */
 export function readableBlocks(
   connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
   signal: AbortSignal,

@@ -15,6 +15,7 @@ import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } f
 import {
   DeniedBlockError,
   type DenyListSource,
+  localBlock,
   ReadGuard,
   readableBlocks,
   readFile,
@@ -73,13 +74,11 @@ function withoutFetching(
   signal: AbortSignal
 ): Pick<IpfsConnector, 'getBlock'> {
   return {
-    getBlock: (cid) =>
-      connector.getBlock(cid, { signal, isLocal: true }).catch(async (error: unknown) => {
-        if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
-        const bytes = await elsewhere(cid, signal)
-        if (bytes !== undefined) return bytes
-        throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
-      })
+    async getBlock(cid) {
+      const bytes = (await localBlock(connector, cid, { signal })) ?? (await elsewhere(cid, signal))
+      if (bytes !== undefined) return bytes
+      throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
+    }
   }
 }
 

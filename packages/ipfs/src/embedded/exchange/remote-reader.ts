@@ -9,8 +9,11 @@ import { IpfsRequestError } from '../../errors.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, isAlone, MAX_CIDS } from './block-frames.ts'
 
-/** Leaves most of the calls that a node allows to pins and uploads. */
-const CONCURRENT_CALLS = 4
+/**
+ * A node allows 16 calls, of which pins need six and uploads four. The embedder lets downloads use four of these five,
+ * and all other readers four as well, so that neither group can occupy them all.
+ */
+const CONCURRENT_CALLS = 5
 const SILENCE_MS = 10_000
 /** A longer list goes over libp2p, which has flow control for each call. A direct connection would send all of it to a reader that has stopped. */
 const MAX_DIRECT_CIDS = 32

@@ -1,187 +1,227 @@
 /**
- * Reads blocks from whichever member has them. Each member is asked for what its IPFS node has on disk, so nothing is fetched or stored, and no
- * stranger learns a CID. A block is missing when every member has said that it lacks it, or has been away for some time.
+ * The block reader of a peer. It reads from the peer's own IPFS node first, and then locates the remaining blocks among
+ * the other members. Each member sends only what its IPFS node has on disk, so nothing is fetched or stored, and no
+ * node outside of the cluster learns a CID. A block is missing when every member has either said that it lacks the
+ * block or has been failing for 30 seconds. `read-policies.ts` has the limits for each kind of caller.
  */
 
-import { errorMessage, type Logger, threadTurns } from '@quorate/base'
+import { Deadline, errorMessage, type Logger, Semaphore } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError, isKuboRefusal } from '@quorate/ipfs'
 import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
-import type { BlockReader, Member, Members, ReadBlock, ReadPurpose } from '@quorate/ports'
+import type { BlockAnswer, BlockReader, Member, Members, ReadPurpose } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
-import { type Found, firstStep, Question, type Wanted } from './block-question.ts'
+import { type Found, LocalBlocks, type LocalNode } from './local-blocks.ts'
+import { firstEvent, MemberRequest, type Wanted } from './member-request.ts'
 import { type ReadPolicy, readPolicies } from './read-policies.ts'
 
-/** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
+/** How long a failing member is asked again, which is enough for a restart. See `docs/reference/http-api.md`. */
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250
-/** After this time without a block, `WIDENING` times as many members are asked at once. It adapts to the pace of the members that send. */
-const MIN_PATIENCE_MS = 400
-const MAX_PATIENCE_MS = 2000
+/**
+ * After this time without a block, `WIDENING` times as many members are asked at once. The delay grows from the minimum
+ * to the maximum if the member that sends blocks is slow.
+ */
+const MIN_WIDENING_DELAY_MS = 400
+const MAX_WIDENING_DELAY_MS = 2000
 const WIDENING = 4
+/** How long a member is asked through the cluster network after its IPFS node has not answered. */
 const INDIRECT_MS = 10_000
-/** The size of a block is unknown before it is read, so this limits the memory of a request to 32 MiB. */
-const CONCURRENT_READS = 16
-const LOOKUPS_AT_ONCE = 256
+/**
+ * How many reads may use the connections of the embedded node at a time, once for downloads and once for all other
+ * purposes. The node allows five (`remote-reader.ts`), so neither group can make the other wait for all of them.
+ */
+const DIRECT_READS = 4
+/** How many blocks the requests of all other members together may load ahead of time. */
+const MEMBERS_READ_AHEAD = 64
 
 export interface ClusterBlocksComponents {
   readonly members: Members
-  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock'>
+  readonly connector: LocalNode
   readonly rpc: PeerRpc
   /** The ID of a member's IPFS node; undefined if unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly logger: Logger
 }
 
-/** The failures of a member since its last answer, by `performance.now()`. */
+/** The failures of a member since its last answer. The times are those of `performance.now()`. */
 interface Absence {
   readonly sinceMs: number
-  /** When a request has last needed the member. */
+  /** When a read has last needed the member. */
   neededAtMs: number
-  isGivenUp: boolean
+  /** The callers that have given up on the member. Each of them has logged that once. */
+  readonly givenUpBy: Set<string>
 }
 
+/** A policy, and the resources that the reads for its purpose share. */
+interface Lane extends ReadPolicy {
+  readonly local: LocalBlocks
+  readonly directReads: Semaphore
+  readCount: number
+}
+
+/** Creating it also registers the RPC method through which other members read the blocks of this peer. */
 export class ClusterBlocks implements BlockReader {
   readonly #parts: ClusterBlocksComponents
   readonly #self: PeerIdString
   readonly #absenceMs: number
-  readonly #readCounts = new Map<ReadPurpose, number>()
-  /** Shared by all requests, so that a backup waits only once for each member. */
+  readonly #lanes = new Map<string, Lane>()
+  /** Shared by all reads, so that a backup with its many reads waits only once for each member. */
   readonly #absences = new Map<PeerIdString, Absence>()
-  /** Until then, a member is asked through the cluster network, because its IPFS node has not answered. */
+  /** Until this time, a member is asked through the cluster network, because its IPFS node has not answered. */
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that has sent the last block. It probably has the next ones too. */
-  #lastSender: PeerIdString | undefined
-  /** The members that have kept a request waiting. They may hang, so each is asked after the other live members until it answers. */
+  #lastSource: PeerIdString | undefined
+  /** The members that have kept a read waiting. They may hang, so they are asked last until they answer again. */
   readonly #slow = new Set<PeerIdString>()
 
   constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
     this.#parts = components
     this.#self = self
     this.#absenceMs = absenceMs
-    components.rpc.handleStream(rpcMethods.ipfs.blocks, ({ cids }, { signal }) =>
-      this.#readHere(
-        cids.map((bytes) => CID.decode(bytes)),
-        true,
-        signal
-      )
-    )
+    const [forDownloads, forOthers] = [new Semaphore(DIRECT_READS), new Semaphore(DIRECT_READS)]
+    for (const [purpose, policy] of Object.entries(readPolicies)) {
+      const local = new LocalBlocks(components.connector, policy.readAhead)
+      const directReads = purpose === 'download' ? forDownloads : forOthers
+      this.#lanes.set(purpose, { ...policy, local, directReads, readCount: 0 })
+    }
+    const forMembers = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD)
+    components.rpc.handleStream(rpcMethods.ipfs.blocks, (request, { signal }) => {
+      const cids = request.cids.map((bytes) => CID.decode(bytes))
+      return forMembers.read(cids, true, signal)
+    })
   }
 
-  async *read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<ReadBlock> {
+  async *read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     // Such a member may not ask the others, so it would report their blocks as missing.
     if (this.#parts.members.list().some(({ id, storing }) => id === this.#self && storing !== undefined))
       throw new ApiError('forbidden', 'this member only stores, and cannot read the whole cluster. Ask another member')
-    const policy = readPolicies[purpose]
-    const count = this.#readCounts.get(purpose) ?? 0
-    if (count >= policy.maxReads)
-      throw new ApiError('too-many-streams', `this peer is busy with ${count} requests for blocks. Try again later`)
-    this.#readCounts.set(purpose, count + 1)
+    const lane = this.#lanes.get(purpose)!
+    const { maxReads, stallTimeoutMs = Number.POSITIVE_INFINITY } = lane
+    if (lane.readCount >= maxReads)
+      throw new ApiError('too-many-streams', `this peer is busy with ${maxReads} requests for blocks. Try again later`)
+    const stalled = () =>
+      new ApiError('ipfs-timeout', `a member has not answered within ${stallTimeoutMs / 1000} seconds`)
+    using deadline = new Deadline(stallTimeoutMs, signal, stalled)
+    lane.readCount++
     try {
-      yield* this.#read(cids, policy, signal)
+      for (let from = 0; from < cids.length; from += MAX_CIDS)
+        for await (const answer of this.#readPage(cids.slice(from, from + MAX_CIDS), lane, deadline.signal)) {
+          yield answer
+          deadline.resume()
+        }
     } finally {
-      this.#readCounts.set(purpose, this.#readCounts.get(purpose)! - 1)
+      lane.readCount--
     }
   }
 
-  async *#read(cids: readonly CID[], policy: ReadPolicy, signal: AbortSignal): AsyncGenerator<ReadBlock> {
-    for (let from = 0; from < cids.length; from += MAX_CIDS) {
-      const wanted = new Set<Wanted>()
-      for (const cid of cids.slice(from, from + MAX_CIDS)) {
-        const bytes = inlineBytes(cid)
-        if (bytes === undefined) wanted.add({ cid })
-        else yield { cid, bytes }
-      }
-      try {
-        yield* take(wanted, (asked) => this.#readHere(asked, false, signal))
-      } catch {
-        // This peer is asked again below, and awaited like any other.
-        signal.throwIfAborted()
-      }
-      yield* this.#takeFromMembers(wanted, policy, signal)
-      for (const { cid } of wanted) yield { cid, bytes: undefined }
+  /** Reads as many CIDs as fit into one request to a member. */
+  async *#readPage(cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
+    const asked: Wanted[] = []
+    for (const cid of cids) {
+      const bytes = inlineBytes(cid)
+      if (bytes === undefined) asked.push({ cid })
+      else yield { cid, bytes }
     }
+    const wanted = new Set(asked)
+    const stored = asked.map(({ cid }) => cid)
+    try {
+      for await (const [at, bytes] of lane.local.read(stored, false, signal)) {
+        wanted.delete(asked[at]!)
+        yield { cid: stored[at]!, bytes }
+      }
+    } catch {
+      // This peer is asked again below, and awaited like any other member.
+      signal.throwIfAborted()
+    }
+    yield* this.#locate(wanted, lane, signal)
+    for (const { cid } of wanted) yield { cid, bytes: undefined }
   }
 
   /**
-   * Asks one member after the other, and then again those that have failed and are awaited. While no block arrives, more and more members are asked at
-   * the same time, so those that hang cannot hide the others. The first one that sends a block continues alone.
+   * Yields the blocks that the members have, and removes them from `wanted`. It asks one member after the other, and
+   * then again those that have failed and are still awaited. While no block arrives, more and more members are asked at
+   * the same time, so members that hang cannot hide the others. The first member that sends a block continues alone.
    */
-  async *#takeFromMembers(wanted: Set<Wanted>, policy: ReadPolicy, signal: AbortSignal): AsyncGenerator<ReadBlock> {
+  async *#locate(wanted: Set<Wanted>, lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const queue = this.#order()
-      .filter(({ id, status }) => policy.waitsForDownMembers || id === this.#self || status === 'alive')
+      .filter(({ id, status }) => lane.waitsForDownMembers || id === this.#self || status === 'alive')
       .map(({ id }) => ({ id, notBeforeMs: 0 }))
-    const running = new Set<Question>()
+    const running = new Set<MemberRequest>()
     let width = 1
-    let patienceMs = MIN_PATIENCE_MS
-    let dueMs = performance.now() + patienceMs
+    let delayMs = MIN_WIDENING_DELAY_MS
+    let dueMs = performance.now() + delayMs
     try {
       for (;;) {
         while (wanted.size > 0 && running.size < width && queue.length > 0) {
           const { id, notBeforeMs } = queue.shift()!
           const member = this.#parts.members.list().find((listed) => listed.id === id)
           if (member !== undefined)
-            running.add(new Question(member, wanted, notBeforeMs, (cids, own) => this.#ask(member, cids, own)))
+            running.add(
+              new MemberRequest(member, wanted, notBeforeMs, (cids, own) => this.#ask(member, cids, lane, own))
+            )
         }
         if (running.size === 0) return
-        const step = await firstStep(running, dueMs, signal)
-        if (step === undefined) {
+        const event = await firstEvent(running, dueMs, signal)
+        if (event === undefined) {
           if (wanted.size === 0) return
           for (const { member } of running) this.#slow.add(member.id)
           width *= WIDENING
-          dueMs = performance.now() + patienceMs
+          dueMs = performance.now() + delayMs
           continue
         }
-        const { question } = step
-        const { member } = question
-        if (step.kind !== 'block') {
-          running.delete(question)
+        const { request } = event
+        const { member } = request
+        if (event.kind !== 'block') {
+          running.delete(request)
           this.#slow.delete(member.id)
-          if (step.kind === 'end') this.#absences.delete(member.id)
-          else if (this.#isAwaited(member, step.error, policy) && policy.waitsForDownMembers)
+          if (event.kind === 'end') this.#absences.delete(member.id)
+          else if (this.#isAwaited(member, event.error, lane) && lane.waitsForDownMembers)
             queue.push({ id: member.id, notBeforeMs: performance.now() + RETRY_MS })
           continue
         }
-        if (wanted.delete(step.block)) {
+        if (wanted.delete(event.block)) {
           this.#absences.delete(member.id)
           this.#slow.delete(member.id)
-          if (member.id !== this.#self) this.#lastSender = member.id
+          if (member.id !== this.#self) this.#lastSource = member.id
           for (const other of running) {
-            if (other === question) continue
+            if (other === request) continue
             other.cancel()
             running.delete(other)
             queue.push({ id: other.member.id, notBeforeMs: 0 })
           }
           width = 1
           // On a slow link, the others would otherwise be asked for each block.
-          patienceMs = Math.min(MAX_PATIENCE_MS, Math.max(patienceMs, 2 * step.tookMs))
-          yield { cid: step.block.cid, bytes: step.bytes }
-          dueMs = performance.now() + patienceMs
+          delayMs = Math.min(MAX_WIDENING_DELAY_MS, Math.max(delayMs, 2 * event.tookMs))
+          yield { cid: event.block.cid, bytes: event.bytes }
+          dueMs = performance.now() + delayMs
         }
-        question.advance()
+        request.advance()
       }
     } finally {
-      for (const question of running) {
-        question.cancel()
+      for (const request of running) {
+        request.cancel()
         // A call to a member that is down may outlast every request. Its absence would then never be noted.
-        if (signal.aborted && question.member.status !== 'alive')
-          this.#isAwaited(question.member, new Error(`it has ${question.member.status}`), policy)
+        if (signal.aborted && request.member.status !== 'alive')
+          this.#isAwaited(request.member, new Error(`it has ${request.member.status}`), lane)
       }
     }
   }
 
-  /** Members that have failed come last. The embedded node was asked already, and may have overlooked only a few blocks. */
+  /**
+   * The order in which members are asked. Members that have failed come last. This peer comes first if it uses Kubo. An
+   * embedded node was asked already and may have overlooked only a few blocks, so it comes after the healthy members.
+   */
   #order(): readonly Member[] {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
     const rank = ({ id, status }: Member): number => {
       if (id === this.#self) return ownRank
       if (this.#absences.has(id) || status !== 'alive') return 4
       if (this.#slow.has(id)) return 3
-      return id === this.#lastSender ? 1 : 2
+      return id === this.#lastSource ? 1 : 2
     }
     const members = this.#parts.members.list()
     for (const byPeer of [this.#absences, this.#indirectUntilMs, this.#slow])
@@ -190,13 +230,17 @@ export class ClusterBlocks implements BlockReader {
     return members.toSorted((a, b) => rank(a) - rank(b) || Number(b.holdsPins) - Number(a.holdsPins))
   }
 
-  /** Notes a failure. @throws {ApiError} if a member keeps refusing the call, because it may have the blocks */
+  /**
+   * Records a failure of a member, and returns whether the member is still worth asking again.
+   *
+   * @throws {ApiError} if a member keeps refusing the call. It may have the blocks, so they must not count as missing
+   */
   #isAwaited({ id, storing, holdsPins }: Member, error: unknown, { caller }: ReadPolicy): boolean {
     const nowMs = performance.now()
     const known = this.#absences.get(id)
-    // The member may have been back since an earlier backup.
+    // The member may have been back since an earlier read gave up on it.
     const isCurrent = known !== undefined && nowMs - known.neededAtMs < 10 * this.#absenceMs
-    const absence = isCurrent ? known : { sinceMs: nowMs, neededAtMs: nowMs, isGivenUp: false }
+    const absence = isCurrent ? known : { sinceMs: nowMs, neededAtMs: nowMs, givenUpBy: new Set<string>() }
     absence.neededAtMs = nowMs
     this.#absences.set(id, absence)
     if (!holdsPins) return false
@@ -206,20 +250,20 @@ export class ClusterBlocks implements BlockReader {
       const message = `${nameOfPeer(id)} refuses to send blocks. If it runs a release without backups, upgrade it`
       throw new ApiError('bad-request', message, { cause: error })
     }
-    if (!absence.isGivenUp) {
+    if (!absence.givenUpBy.has(caller)) {
       const fields = { peer: id, error: errorMessage(error) }
       this.#parts.logger.warn(fields, `${caller} continues without the blocks of a peer that does not send them`)
     }
-    absence.isGivenUp = true
+    absence.givenUpBy.add(caller)
     return false
   }
 
-  async *#ask(member: Member, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
-    if (member.id === this.#self) return yield* this.#readHere(cids, true, signal)
+  async *#ask(member: Member, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
+    if (member.id === this.#self) return yield* lane.local.read(cids, true, signal)
     // Each attempt would cost a timeout.
-    if (this.#absences.get(member.id)?.isGivenUp === true && member.status !== 'alive')
+    if (this.#absences.get(member.id)?.givenUpBy.size && member.status !== 'alive')
       throw new Error(`it has ${member.status}`)
-    for await (const [at, bytes] of this.#readThere(member.id, cids, signal)) {
+    for await (const [at, bytes] of this.#readThere(member.id, cids, lane, signal)) {
       const cid = cids[at]
       // A member that only stores may lie, and its answer would hide the right one.
       if (cid === undefined || bytes.length > MAX_BLOCK_BYTES || (member.storing && !matchesCid(cid, bytes)))
@@ -228,70 +272,27 @@ export class ClusterBlocks implements BlockReader {
     }
   }
 
-  /** Two embedded IPFS nodes are much faster than the cluster network, which also works with Kubo. A block may come twice. */
-  async *#readThere(peer: PeerIdString, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
+  /**
+   * Reads from another member. The connection between two embedded IPFS nodes is much faster than the cluster network,
+   * so it is tried first. The cluster network also works with Kubo. After a fallback, a block may arrive twice.
+   */
+  async *#readThere(peer: PeerIdString, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     const { connector, ipfsNodeOf, rpc } = this.#parts
     const node = (this.#indirectUntilMs.get(peer) ?? 0) <= performance.now() ? ipfsNodeOf(peer) : undefined
     const direct = node === undefined ? undefined : connector.embedded?.readFrom?.(node, cids, { signal })
-    try {
-      for await (const { at, bytes } of direct ?? []) yield [at, bytes]
-      if (direct !== undefined) return
-    } catch {
-      signal.throwIfAborted()
-      this.#indirectUntilMs.set(peer, performance.now() + INDIRECT_MS)
+    if (direct !== undefined) {
+      const release = await lane.directReads.acquire()
+      try {
+        for await (const { at, bytes } of direct) yield [at, bytes]
+        return
+      } catch {
+        signal.throwIfAborted()
+        this.#indirectUntilMs.set(peer, performance.now() + INDIRECT_MS)
+      } finally {
+        release()
+      }
     }
     const request = { cids: cids.map(({ bytes }) => bytes) }
     yield* rpc.stream(peer, rpcMethods.ipfs.blocks, request, { signal, timeoutMs: this.#absenceMs })
   }
-
-  /** @param isThorough - false: may leave out blocks of the embedded node, and takes much less time for those that it lacks */
-  async *#readHere(cids: readonly CID[], isThorough: boolean, signal: AbortSignal): AsyncGenerator<Found> {
-    const { embedded } = this.#parts.connector
-    const reads: (Promise<Uint8Array | undefined> | undefined)[] = []
-    let isStored: readonly (boolean | undefined)[] = []
-    for (let [at, next] = [0, 0]; at < cids.length; at++) {
-      for (; next < cids.length && reads.length < CONCURRENT_READS; next++) {
-        if (next % LOOKUPS_AT_ONCE === 0) {
-          await threadTurns.next()
-          signal.throwIfAborted()
-          // One message to the IPFS node finds them all, and `readStored` remembers their places.
-          isStored = await Promise.all(
-            cids.slice(next, next + LOOKUPS_AT_ONCE).map((cid) => embedded?.hasStored?.(cid))
-          )
-        }
-        const isHere = isStored[next % LOOKUPS_AT_ONCE] === true
-        const read = isHere || isThorough ? this.#readOne(cids[next]!, isHere, signal) : undefined
-        read?.catch(() => undefined)
-        reads.push(read)
-      }
-      const bytes = await reads.shift()
-      if (bytes !== undefined) yield [at, bytes]
-    }
-  }
-
-  async #readOne(cid: CID, isStored: boolean, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const { connector } = this.#parts
-    const stored = isStored ? await connector.embedded?.readStored(cid) : undefined
-    try {
-      return stored ?? (await connector.getBlock(cid.toString(), { signal, isLocal: true }))
-    } catch (error) {
-      // The node has answered, and lacks the block or has a damaged one. Kubo tells this only in words.
-      if (
-        error instanceof IpfsRequestError &&
-        (error.code === 'corrupt' || error.code === 'not-found' || isKuboRefusal(error, 'missing-or-damaged'))
-      )
-        return undefined
-      throw error
-    }
-  }
-}
-
-/** Asks for all wanted blocks. Yields each that is found once, and removes it from `wanted`. */
-async function* take(
-  wanted: Set<Wanted>,
-  ask: (cids: readonly CID[]) => AsyncIterable<Found>
-): AsyncGenerator<ReadBlock> {
-  const asked = [...wanted]
-  for await (const [at, bytes] of ask(asked.map(({ cid }) => cid)))
-    if (wanted.delete(asked[at]!)) yield { cid: asked[at]!.cid, bytes }
 }

@@ -2,8 +2,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, parseContentPath } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { resolvePath } from '@quorate/ipfs/dag'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { localBlock, resolvePath } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { Room, Rooms } from './room.ts'
 
@@ -21,11 +21,8 @@ export async function resolveCounting(
   let room: Room | undefined
   let isFetching = false
   const read = async (cid: CID): Promise<Uint8Array> => {
-    try {
-      return await connector.getBlock(String(cid), { signal, along, isLocal: true })
-    } catch (error) {
-      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
-    }
+    const stored = await localBlock(connector, String(cid), { signal, along })
+    if (stored !== undefined) return stored
     isFetching = true
     room ??= opened.use(await rooms.open(owner, { signal }))
     const bytes = await connector.getBlock(String(cid), { signal, along })

@@ -39,13 +39,13 @@ function blocksAt(
 }
 
 describe('the blocks of a cluster', () => {
-  it('are not missing while their holder is briefly away', async () => {
+  it('are not missing while their source is briefly away', async () => {
     let calls = 0
     const read = blocksAt([{ id: 'b' }], () => (++calls < 3 ? assert.fail('away') : bytes), 3_600_000)
     assert.deepEqual(await read(), [{ cid, bytes }])
   })
 
-  it('are missing when a holder stays away, which is awaited only once', async () => {
+  it('are missing when a source stays away, which is awaited only once', async () => {
     let calls = 0
     const read = blocksAt([{ id: 'b', status: 'failed' }], () => assert.fail(`away ${++calls}`), 1000)
     assert.deepEqual(await read(), [{ cid, bytes: undefined }])
@@ -54,7 +54,7 @@ describe('the blocks of a cluster', () => {
     assert.equal(calls, before)
   })
 
-  it('come from another holder if a member that only stores sends wrong bytes', async () => {
+  it('come from another source if a member that only stores sends wrong bytes', async () => {
     const members = [{ id: 'b', storing: 'counted' } as const, { id: 'c' }]
     const read = blocksAt(members, (peer) => (peer === 'b' ? Buffer.from('other') : bytes), 3_600_000)
     assert.deepEqual(await read(), [{ cid, bytes }])
@@ -69,25 +69,25 @@ describe('the blocks of a cluster', () => {
   })
 })
 
-describe('the search among members that hang', { concurrency: true, timeout: 60_000 }, () => {
+describe('locating a block among members that hang', { concurrency: true, timeout: 60_000 }, () => {
   const named = (...ids: string[]) => ids.map((id) => ({ id }))
 
   for (const place of [0, 1, 7, 20])
-    it(`finds the holder at place ${place} among 20 of them, cancels the other calls, and asks it first from then on`, async () => {
-      const ids = Array.from({ length: 20 }, (_, at) => `m${at}`).toSpliced(place, 0, 'holder')
+    it(`finds the source at place ${place} among 20 of them, cancels the other calls, and asks it first from then on`, async () => {
+      const ids = Array.from({ length: 20 }, (_, at) => `m${at}`).toSpliced(place, 0, 'source')
       const calls: { peer: string; signal: AbortSignal }[] = []
       const answer = (peer: string, signal: AbortSignal) => {
         calls.push({ peer, signal })
-        return peer === 'holder' ? bytes : hang(signal)
+        return peer === 'source' ? bytes : hang(signal)
       }
       const read = blocksAt(named(...ids), answer, 3_600_000)
       assert.deepEqual(await read(), [{ cid, bytes }])
-      assert.ok(calls.splice(0).every(({ peer, signal }) => peer === 'holder' || signal.aborted))
+      assert.ok(calls.splice(0).every(({ peer, signal }) => peer === 'source' || signal.aborted))
       assert.deepEqual(await read(), [{ cid, bytes }])
-      assert.equal(calls[0]!.peer, 'holder')
+      assert.equal(calls[0]!.peer, 'source')
     })
 
-  it('waits for a slow holder while it asks the others', async () => {
+  it('waits for a slow source while it asks the others', async () => {
     const other = Promise.withResolvers<Uint8Array>()
     const answer = (peer: string, signal: AbortSignal) => {
       if (peer === 'c') other.resolve(bytes)
@@ -96,7 +96,7 @@ describe('the search among members that hang', { concurrency: true, timeout: 60_
     assert.deepEqual(await blocksAt(named('b', 'c'), answer, 3_600_000)(), [{ cid, bytes }])
   })
 
-  it('asks a holder again that has failed', async () => {
+  it('asks a source again that has failed', async () => {
     let calls = 0
     const answer = (peer: string, signal: AbortSignal) =>
       peer === 'c' ? hang(signal) : ++calls < 3 ? assert.fail('busy') : bytes

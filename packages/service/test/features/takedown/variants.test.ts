@@ -5,11 +5,10 @@ import { addDefaultsOf, type Denial, defaultAddOptions, groupDenials } from '@qu
 import type { ImportOptions } from '@quorate/ipfs'
 import { DAG_PB, parseCid, RAW } from '@quorate/ipfs/dag'
 import { importFiles } from '@quorate/ipfs/import'
-import type { Denials } from '@quorate/ports'
+import type { Denials, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { denialOperations } from '../../../src/features/takedown/deny/operations.ts'
 import { computeVariants } from '../../../src/features/takedown/deny/variants.ts'
-import type { ReadBlocks } from '../../../src/features/takedown/erase/block-list.ts'
 import { hashOfCid } from '../../../src/state/stored-denial.ts'
 
 const DEFAULTS = [{}, { cidVersion: 1, rawLeaves: true }, addDefaultsOf('unixfs-v1-2025')] as const

@@ -1,7 +1,7 @@
 /** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
 
 import { routes } from '@quorate/client/api'
-import { INERT_HEADERS, NearBlocks } from '@quorate/gateway'
+import { BlockLocator, INERT_HEADERS } from '@quorate/gateway'
 import {
   answerBytes,
   type DeniedPathsComponents,
@@ -21,8 +21,8 @@ export function ipfsRoutes(
   rules: DeniedPathsComponents,
   stopping: AbortSignal
 ): void {
-  const near = new NearBlocks(peer.blocks, stopping)
-  const elsewhere: CatCall['elsewhere'] = (cid, signal) => near.get(parseCid(cid), signal)
+  const locator = new BlockLocator(peer.blocks, stopping)
+  const elsewhere: CatCall['elsewhere'] = (cid, signal) => locator.get(parseCid(cid), signal)
 
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
     const { maxKeys, ...scope } = query

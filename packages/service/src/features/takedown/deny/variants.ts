@@ -4,9 +4,9 @@ import { Deadline, errorMessage, Lock, orUndefined, threadTurns } from '@quorate
 import { addDefaultsOf, type CidString, defaultAddOptions, formatDuration, type Variants } from '@quorate/client/api'
 import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, parseCid, RAW, statOf } from '@quorate/ipfs/dag'
 import { reimport } from '@quorate/ipfs/import'
+import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { hashOfCid } from '../../../state/stored-denial.ts'
-import type { ReadBlocks } from '../erase/block-list.ts'
 
 const SETTINGS = [
   // `add`, the APIs and upload URLs.
@@ -27,7 +27,7 @@ export async function computeVariants(
   if (isEmptyBlock(root)) return { cids: [], error: 'it is empty, and unrelated content has the other CIDs' }
   using deadline = new Deadline(timeoutMs, outer)
   const { signal } = deadline
-  // A peer allows few reads from the members at a time, and the gateway needs them too.
+  // A peer allows only a few reads for takedowns at a time, and other takedowns need them too.
   const lock = new Lock()
   const read = async (cid: CID): Promise<Uint8Array> => {
     // Blocks may arrive without any waiting, and then neither the deadline nor other work would get a turn.

@@ -22,8 +22,6 @@ import { listLimits } from '../../../state/erase-ops.ts'
 export const MAX_LISTED_BLOCKS = 2_000_000
 const READS_AT_ONCE = 256
 
-export type { ReadBlocks }
-
 export class BlockList {
   readonly cid: CidString
   /** 0 if the block is not erased. */

@@ -20,6 +20,7 @@ import type {
   ErasureLog,
   Member,
   Members,
+  ReadBlocks,
   TakedownApi
 } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
@@ -29,7 +30,7 @@ import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
 import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
-import { BlockList, type ReadBlocks } from './block-list.ts'
+import { BlockList } from './block-list.ts'
 import type { Erasing, Progress } from './erasing.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 

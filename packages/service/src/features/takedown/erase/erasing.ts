@@ -20,7 +20,16 @@ import {
 import type { CidString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { Denials, DeniedBlock, ErasureLog, KeptLookUp, LocalSearch, Pins, Refusal } from '@quorate/ports'
+import type {
+  Denials,
+  DeniedBlock,
+  ErasureLog,
+  KeptLookUp,
+  LocalSearch,
+  Pins,
+  ReadBlocks,
+  Refusal
+} from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 import { MAX_WHY_LENGTH } from '../../../cluster/rpc/erasure-methods.ts'
@@ -29,7 +38,7 @@ import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { readChecked, writeChecked } from '../../../node/data-folder/group-file.ts'
 import type { LocalPinTracker } from '../../../pins/tracker/tracker.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
-import { BlockList, MAX_LISTED_BLOCKS, type ReadBlocks } from './block-list.ts'
+import { BlockList, MAX_LISTED_BLOCKS } from './block-list.ts'
 import { endClaims } from './erase.ts'
 
 const NOTE_FILE = 'erased.json'

@@ -1,33 +1,34 @@
-/** A request for blocks to one member, which can be awaited together with those to others. Used by `cluster-blocks.ts`. */
+/**
+ * A request for blocks to one member. `cluster-blocks.ts` may have several such requests open, and waits for whichever
+ * of them has an event first.
+ */
 
 import { pauseOrThrow } from '@quorate/base'
 import type { Member } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
+import type { Found } from './local-blocks.ts'
 
-/** A block after its position in the request. */
-export type Found = [at: number, bytes: Uint8Array]
-
-/** An object, because a request may name a block twice. */
+/** A block that has not been found yet. It is an object, because a read may name the same CID twice. */
 export interface Wanted {
   readonly cid: CID
 }
 
-type Step = { readonly question: Question } & (
+type RequestEvent = { readonly request: MemberRequest } & (
   | { readonly kind: 'block'; readonly block: Wanted; readonly bytes: Uint8Array; readonly tookMs: number }
   | { readonly kind: 'end' }
   | { readonly kind: 'failure'; readonly error: unknown }
 )
 
-/** The owner must call `cancel`, unless the question has ended or failed. */
-export class Question {
+/** Whoever creates a request must call `cancel`, unless the request has ended or failed. */
+export class MemberRequest {
   readonly member: Member
   readonly #asked: readonly Wanted[]
   readonly #controller = new AbortController()
   readonly #answers: AsyncGenerator<Found>
-  /** What the member does next. Never rejects. */
-  step: Promise<Step>
+  /** The next event of the request: a block, the end of the answer, or a failure. It never rejects. */
+  event: Promise<RequestEvent>
 
-  /** @param notBeforeMs - by `performance.now()` */
+  /** @param notBeforeMs - the request is not sent before this time, by `performance.now()` */
   constructor(
     member: Member,
     wanted: Iterable<Wanted>,
@@ -40,12 +41,12 @@ export class Question {
       this.#asked.map(({ cid }) => cid),
       this.#controller.signal
     )
-    this.step = this.#next(notBeforeMs - performance.now())
+    this.event = this.#next(notBeforeMs - performance.now())
   }
 
-  /** Call it after each step with a block. */
+  /** Waits for the next event. Call this after each event that has brought a block. */
   advance(): void {
-    this.step = this.#next(0)
+    this.event = this.#next(0)
   }
 
   cancel(): void {
@@ -53,32 +54,37 @@ export class Question {
     this.#answers.return(undefined).catch(() => undefined)
   }
 
-  async #next(waitMs: number): Promise<Step> {
+  async #next(waitMs: number): Promise<RequestEvent> {
     try {
       if (waitMs > 0) await pauseOrThrow(waitMs, this.#controller.signal)
       const beganMs = performance.now()
       const { done, value } = await this.#answers.next()
-      if (done) return { question: this, kind: 'end' }
+      if (done) return { request: this, kind: 'end' }
       const [at, bytes] = value
-      return { question: this, kind: 'block', block: this.#asked[at]!, bytes, tookMs: performance.now() - beganMs }
+      return { request: this, kind: 'block', block: this.#asked[at]!, bytes, tookMs: performance.now() - beganMs }
     } catch (error) {
-      return { question: this, kind: 'failure', error }
+      return { request: this, kind: 'failure', error }
     }
   }
 }
 
-/** @returns undefined if none of the questions takes a step until `dueMs`, by `performance.now()` @throws the reason of the signal */
-export async function firstStep(
-  questions: Iterable<Question>,
+/**
+ * Waits for the first event of any of the requests.
+ *
+ * @returns undefined if there is no event until `dueMs`, by `performance.now()`
+ * @throws the reason of the signal
+ */
+export async function firstEvent(
+  requests: Iterable<MemberRequest>,
   dueMs: number,
   signal: AbortSignal
-): Promise<Step | undefined> {
+): Promise<RequestEvent | undefined> {
   signal.throwIfAborted()
-  const { promise, resolve } = Promise.withResolvers<Step | undefined>()
+  const { promise, resolve } = Promise.withResolvers<RequestEvent | undefined>()
   const giveUp = (): void => resolve(undefined)
   const timer = setTimeout(giveUp, Math.max(0, dueMs - performance.now()))
   signal.addEventListener('abort', giveUp)
-  for (const { step } of questions) void step.then(resolve)
+  for (const { event } of requests) void event.then(resolve)
   const first = await promise
   clearTimeout(timer)
   signal.removeEventListener('abort', giveUp)

@@ -23,7 +23,7 @@ export const SEEN_BYTES = 32
 /** A chunk of a file in DAG-PB is at most so much larger than its content. A link would need more. */
 const CHUNK_OVERHEAD_BYTES = 16
 
-export interface HeldBlock {
+export interface WalkedBlock {
   readonly cid: CID
   /** The root below which it was found first; undefined for a root. */
   readonly root: CID | undefined
@@ -42,12 +42,12 @@ interface Waiting {
  *
  * @param readsAll - whether blocks without links are read too
  */
-export async function* walkHeld(
+export async function* walkMembers(
   peer: ClusterPeer,
   roots: Iterable<CID> | AsyncIterable<CID>,
   { signal, allowance = unlimited, guard }: Pick<RawCall, 'signal' | 'allowance' | 'guard'>,
   { readsAll = false } = {}
-): AsyncGenerator<HeldBlock> {
+): AsyncGenerator<WalkedBlock> {
   const seen = new NodeSet()
   const waiting: Waiting[] = []
   let heldBytes = 0
@@ -59,11 +59,11 @@ export async function* walkHeld(
     waiting.push({ packed, root, isRead })
     hold(LINK_BYTES + packed.length)
   }
-  async function* drain(): AsyncGenerator<HeldBlock> {
+  async function* drain(): AsyncGenerator<WalkedBlock> {
     while (waiting.length > 0) {
       signal.throwIfAborted()
       const asked = new Map<CID, CID | undefined>()
-      const found: HeldBlock[] = []
+      const found: WalkedBlock[] = []
       for (const { packed, root, isRead } of waiting.splice(-BLOCKS_AT_ONCE)) {
         const cid = unpackCid(packed)
         const isNew = root !== undefined && seen.add(cid)

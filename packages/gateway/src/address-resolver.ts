@@ -20,7 +20,7 @@ const RECHECK_MS = 60_000
 const MAX_HOSTS = 1024
 const SECTION = 'api.gateway'
 
-export type Located =
+export type Target =
   | ContentRequest
   | { readonly redirect: string; readonly status: 301 | 302 }
   | { readonly recordOf: string }
@@ -29,7 +29,7 @@ interface Resolved extends ResolvedName {
   readonly via: readonly NamedPath[]
 }
 
-export class Locator {
+export class AddressResolver {
   readonly #names: Pick<Names, 'resolve'>
   readonly #stopping: AbortSignal
   readonly #denyList: Pick<CurrentDenyList, 'get'> | undefined
@@ -43,7 +43,7 @@ export class Locator {
   }
 
   /** Returns a promise only if a name must be resolved. @throws {ApiError} if the address names nothing */
-  locate(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Located | Promise<Located> {
+  resolve(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Target | Promise<Target> {
     if (host.kind === 'domain' && !this.#isForPaths(host.name, address))
       return this.#byDnsLink(request, host, address, signal)
     if (host.kind !== 'subdomain') return this.#byPath(request, host, address, signal)
@@ -55,7 +55,7 @@ export class Locator {
     return this.#byName(key ?? domainOf(id), address.parts, address, true, signal)
   }
 
-  #byPath(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Located | Promise<Located> {
+  #byPath(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Target | Promise<Target> {
     const [namespace, id, ...names] = address.parts
     if ((namespace !== 'ipfs' && namespace !== 'ipns') || id === undefined || id === '')
       throw new RouteNotFoundError(`not found: ${whyNoSite(request, host, address)}`)
@@ -80,7 +80,7 @@ export class Locator {
     address: Address,
     hasOwnHost: boolean,
     signal: AbortSignal
-  ): Promise<Located> {
+  ): Promise<Target> {
     try {
       if (address.form !== 'ipns-record')
         return ofName(name, await this.#resolve(name, names, signal), names, address, hasOwnHost)
@@ -128,7 +128,7 @@ export class Locator {
     host: Host & { kind: 'domain' },
     address: Address,
     signal: AbortSignal
-  ): Promise<Located> {
+  ): Promise<Target> {
     let resolved: Resolved
     try {
       resolved = await this.#resolve(host.name, address.parts, signal)

@@ -1,0 +1,102 @@
+/**
+ * Locates single blocks among the members for downloads that must not fetch anything: those whose root is not a pin,
+ * such as an inner block of a file, and those of owners. Anybody can ask for any CID, so the CIDs of concurrent
+ * requests are collected into rounds, and the rounds are paced.
+ *
+ * The gateway, the REST API and Kubo's API each have their own locator, so that a flood of unknown CIDs on the public
+ * gateway does not fill the queues of the other two.
+ */
+
+import { errorMessage, pause } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
+import { codeOf } from '@quorate/http'
+import { markShared, matchesCid } from '@quorate/ipfs/dag'
+import type { BlockReader } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+
+/** The block reader allows 16 reads for downloads at a time, which all locators share. */
+const MAX_ROUNDS = 4
+const CIDS_PER_ROUND = 32
+const MAX_WAITING = 1024
+/** The pause after a round with an unknown CID. A member thus gets at most 40 such rounds a second from one locator. */
+const PAUSE_MS = 100
+
+/** A block for which one or more requests wait. */
+interface PendingBlock extends PromiseWithResolvers<Uint8Array | undefined> {
+  readonly cid: CID
+  /** Whether several requests wait for it. None of them may then free the memory of the block. */
+  isShared?: true
+}
+
+const timedOut = (cid: CID, cause: unknown): ApiError =>
+  new ApiError(
+    'ipfs-timeout',
+    `cannot tell whether the cluster holds ${cid}, because ${errorMessage(cause)}. Try again later`
+  )
+
+export class BlockLocator {
+  readonly #blocks: BlockReader
+  readonly #stopping: AbortSignal
+  /** By CID, the oldest first. */
+  readonly #waiting = new Map<string, PendingBlock>()
+  #roundCount = 0
+
+  constructor(blocks: BlockReader, stopping: AbortSignal) {
+    this.#blocks = blocks
+    this.#stopping = stopping
+  }
+
+  /**
+   * Returns a block from any member, after checking it against its CID.
+   *
+   * @returns undefined if no member has the block
+   * @throws {ApiError} `rate-limited` if too many requests wait; `ipfs-timeout` if a member that may have the block
+   *   has not answered
+   */
+  async get(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    signal.throwIfAborted()
+    const key = cid.toString()
+    let pending = this.#waiting.get(key)
+    if (pending === undefined) {
+      if (this.#waiting.size >= MAX_WAITING)
+        throw new ApiError('rate-limited', `cannot look for ${cid}: ${MAX_WAITING} other requests wait for the members`)
+      pending = { cid, ...Promise.withResolvers<Uint8Array | undefined>() }
+      this.#waiting.set(key, pending)
+      if (this.#roundCount < MAX_ROUNDS) void this.#work()
+    } else pending.isShared = true
+    return await pending.promise
+  }
+
+  async #work(): Promise<void> {
+    this.#roundCount++
+    while (this.#waiting.size > 0) {
+      const round = new Map(this.#waiting.entries().take(CIDS_PER_ROUND))
+      for (const key of round.keys()) this.#waiting.delete(key)
+      await this.#ask(round)
+      if (round.size > 0) await pause(PAUSE_MS, this.#stopping)
+    }
+    this.#roundCount--
+  }
+
+  /** Settles every promise of a round, and removes the blocks that were found from it. */
+  async #ask(round: Map<string, PendingBlock>): Promise<void> {
+    try {
+      this.#stopping.throwIfAborted()
+      const cids = [...round.values()].map(({ cid }) => cid)
+      for await (const { cid, bytes } of this.#blocks.read('download', cids, this.#stopping)) {
+        if (bytes === undefined || !matchesCid(cid, bytes)) continue
+        const key = cid.toString()
+        const pending = round.get(key)
+        if (pending?.isShared) markShared(bytes)
+        pending?.resolve(bytes)
+        round.delete(key)
+      }
+    } catch (error) {
+      // A member that only stores may not ask the others, so for it the blocks are missing.
+      const isAnswer = !this.#stopping.aborted && codeOf(error) === 'forbidden'
+      for (const { cid, reject } of isAnswer ? [] : round.values())
+        reject(this.#stopping.reason ?? (codeOf(error) === 'ipfs-timeout' ? timedOut(cid, error) : error))
+    }
+    for (const pending of round.values()) pending.resolve(undefined)
+  }
+}
