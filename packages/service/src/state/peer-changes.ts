@@ -1,12 +1,7 @@
 /** Defines how a command changes the record of a peer. No command gives a storing member other rights: it must be removed first. Called by `pin-batch.ts`. */
 
-import type { OpErrorCode } from './ops.ts'
+import type { Refused } from './ops.ts'
 import type { PeerRecord } from './peer-record.ts'
-
-interface Refusal {
-  readonly code: OpErrorCode
-  readonly message: string
-}
 
 /** @param index - of the command, which names the session of a client */
 export function nextPeerRecord(
@@ -14,7 +9,7 @@ export function nextPeerRecord(
   given: PeerRecord,
   before: PeerRecord | undefined,
   index: number
-): PeerRecord | Refusal {
+): PeerRecord | Refused {
   const { peerId, peername, addresses, holdsPins } = given
   if (kind === 'peer-admit') return admitted(given, before)
   if (kind === 'peer-record' && before?.storing !== undefined) return hasRole(before)
@@ -35,13 +30,13 @@ export function nextPeerRecord(
   }
 }
 
-function admitted({ peerId, storing }: PeerRecord, before: PeerRecord | undefined): PeerRecord | Refusal {
+function admitted({ peerId, storing }: PeerRecord, before: PeerRecord | undefined): PeerRecord | Refused {
   const role = storing === undefined ? {} : { storing }
   if (before?.session === undefined) return { peerId, peername: '', addresses: [], admitted: true, ...role }
   return (before.storing === undefined) === (storing === undefined) ? { ...before, ...role } : hasRole(before)
 }
 
-const hasRole = ({ peerId, storing }: PeerRecord): Refusal => ({
+const hasRole = ({ peerId, storing }: PeerRecord): Refused => ({
   code: 'PEER_HAS_ROLE',
   message: `${peerId} is ${storing === undefined ? 'a client' : 'a member that only stores'}. To give it another role, remove it first: quorate-ctl peers rm`
 })

@@ -8,7 +8,7 @@
 import { crc32 } from 'node:zlib'
 import { isLimited, type StoredToken } from '@quorate/ports'
 import { tokenLimits } from './access-token.ts'
-import type { OpErrorCode } from './ops.ts'
+import type { Refused } from './ops.ts'
 
 const PARTS = 256
 type Parts<V> = readonly ReadonlyMap<string, V>[]
@@ -119,16 +119,11 @@ export const MAX_UPLOADS_OF_OWNER = 1000
 /** How many expired upload URLs of others one command removes when the cluster has too many. */
 const SWEPT_AT_ONCE = 500
 
-interface Refusal {
-  readonly code: OpErrorCode
-  readonly message: string
-}
-
 const hasIssuer = (tokens: TokenTable, { upload }: StoredToken): boolean =>
   upload?.issuer === undefined || tokens.has(upload.issuer)
 
 /** The table with a new token or upload URL. */
-export function addToken(tokens: TokenTable, record: StoredToken): TokenTable | Refusal {
+export function addToken(tokens: TokenTable, record: StoredToken): TokenTable | Refused {
   const kind = kindOf(record)
   if (kind === 'uploads') return addUpload(tokens, record)
   if (tokens.counts[kind] < tokenLimits[kind]) return tokens.with(record)
@@ -137,7 +132,7 @@ export function addToken(tokens: TokenTable, record: StoredToken): TokenTable | 
 }
 
 /** Also removes upload URLs that have ended. The state has no clock, so it goes by the time of the new one. */
-function addUpload(before: TokenTable, record: StoredToken): TokenTable | Refusal {
+function addUpload(before: TokenTable, record: StoredToken): TokenTable | Refused {
   if (!hasIssuer(before, record)) return { code: 'TOKEN_REVOKED', message: 'unauthorized: invalid token' }
   const hasEnded = (other: StoredToken): boolean =>
     other.upload !== undefined && ((other.expireAtMs ?? 0) <= record.createdMs || !hasIssuer(before, other))
@@ -155,7 +150,7 @@ function addUpload(before: TokenTable, record: StoredToken): TokenTable | Refusa
 }
 
 /** The table without an upload URL that is used now. */
-export function spendUpload(tokens: TokenTable, id: string): TokenTable | Refusal {
+export function spendUpload(tokens: TokenTable, id: string): TokenTable | Refused {
   const record = tokens.get(id)
   if (record?.upload !== undefined && hasIssuer(tokens, record)) return tokens.without(id)
   return { code: 'TOKEN_REVOKED', message: `the upload URL ${id} was used, or its token was revoked` }
