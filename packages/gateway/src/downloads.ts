@@ -52,17 +52,19 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   const headers = {
     'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
     'Accept-Ranges': 'none',
-    'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? `${root}.car`),
-    'X-Content-Type-Options': 'nosniff',
-    'Cache-Control': to.cacheControl(),
-    ETag: etag
+    ...archiveHeaders(to, `${root}.car`, etag)
   }
-  return to.stream(
-    200,
-    headers,
-    carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, to.blocks)
-  )
+  const file = carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, to.blocks)
+  return to.stream(200, headers, file)
 }
+
+/** The headers that CAR and TAR files have in common. @param name - the file's name, unless the request gives one */
+const archiveHeaders = (to: Responder, name: string, etag: string): Record<string, string> => ({
+  'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? name),
+  'X-Content-Type-Options': 'nosniff',
+  'Cache-Control': to.cacheControl(),
+  ETag: etag
+})
 
 /** The query counts more than `Accept`. @throws {ApiError} if the request accepts no CAR file that the gateway can write */
 function wantsDuplicates({ request, wanted }: Responder): boolean {
@@ -82,13 +84,7 @@ export async function sendTar(to: Responder, cid: CID, name: string): Promise<Fa
   if (to.isCached(etag)) return to.notModified(etag)
   const { exporter } = await loadUnixfs()
   const entry = await exporter(cid, to.blocks, { signal: to.signal })
-  const headers = {
-    'Content-Type': 'application/x-tar',
-    'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? `${name}.tar`),
-    'X-Content-Type-Options': 'nosniff',
-    'Cache-Control': to.cacheControl(),
-    ETag: etag
-  }
+  const headers = { 'Content-Type': 'application/x-tar', ...archiveHeaders(to, `${name}.tar`, etag) }
   return to.stream(200, headers, tarFile(entry, name, to.blocks, to.signal))
 }
 

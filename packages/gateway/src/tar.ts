@@ -8,6 +8,7 @@ import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { contentOf, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { UnixFSDirectoryEntry, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import { quoted } from './errors.ts'
 import { loadUnixfs } from './walk.ts'
 
 const BLOCK_BYTES = 512
@@ -76,10 +77,9 @@ export async function* tarFile(
 
 /** @throws {BadRequestError} if a TAR file cannot have the entry */
 function pathOf(directory: string, name: string): string {
-  const quoted = (): string => JSON.stringify(name.slice(0, 80))
   if (directory.length + name.length >= MAX_PATH_CHARACTERS)
-    throw new BadRequestError(`the path of ${quoted()} has more than ${MAX_PATH_CHARACTERS} characters`)
-  if (!isSafe(name)) throw new BadRequestError(`a TAR file cannot have the name ${quoted()}`)
+    throw new BadRequestError(`the path of ${quoted(name)} has more than ${MAX_PATH_CHARACTERS} characters`)
+  if (!isSafe(name)) throw new BadRequestError(`a TAR file cannot have the name ${quoted(name)}`)
   return `${directory}/${name}`
 }
 

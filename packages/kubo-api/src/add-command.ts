@@ -4,15 +4,14 @@ import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/ap
 import { readUpload, withRootWarning } from '@quorate/http'
 import type { FileStat } from '@quorate/ipfs'
 import { ADD_OPTIONS, addOptionsOf } from './add-options.ts'
-import { type CommandParts, type Commands, command } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_PINNERS } from './commands.ts'
 
 /** Up to this many lines wait for the end of the upload. An error then has a status, which also the clients see that read no trailer. */
 const HELD_LINES = 1_000
 
 export const addCommands = ({ peer }: CommandParts): Commands => ({
   add: command({
-    role: 'pin',
-    ownerRole: 'pin',
+    ...FOR_PINNERS,
     args: ['?...'],
     file: 'path',
     options: ADD_OPTIONS,

@@ -2,15 +2,15 @@
 
 import { BadRequestError } from '@quorate/client/api'
 import type { BlockRemoval } from '@quorate/ipfs'
-import { DAG_PB, inlineBytes, MAX_BLOCK_BYTES, SHA2_256 } from '@quorate/ipfs/dag'
+import { DAG_PB, inlineBytes, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
-import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { pathEnd } from './dag-paths.ts'
 import { flag, type Values } from './options.ts'
 import { pinOf } from './pin-commands.ts'
 import { blocksOf } from './reading.ts'
-import { BLOCK_PUT, BLOCK_TOO_LARGE, cidOf, only, storeBlock } from './storing.ts'
+import { BLOCK_LIMIT, BLOCK_PUT, cidOf, only, storeBlock } from './storing.ts'
 import { uploadedFiles } from './uploaded-files.ts'
 
 /** The values of `format` that are not the names of their codecs. */
@@ -24,7 +24,7 @@ const RM_OPTIONS = { 'force|f': flag(false), 'quiet|q': flag(false) }
 
 export function blockCommands(parts: CommandParts): Commands {
   const { connector } = parts
-  const reading = { role: 'read', ownerRole: 'read', args: ['cid'], readsStdin: true } as const
+  const reading = { ...FOR_READERS, args: ['cid'], readsStdin: true } as const
   return {
     'block/get': command({
       ...reading,
@@ -45,10 +45,7 @@ export function blockCommands(parts: CommandParts): Commands {
       ...BLOCK_PUT,
       async *run(call) {
         const cidFor = cidMaker(call.options)
-        for await (const bytes of uploadedFiles(call, {
-          bytes: MAX_BLOCK_BYTES,
-          refusal: () => new BadRequestError(BLOCK_TOO_LARGE)
-        })) {
+        for await (const bytes of uploadedFiles(call, BLOCK_LIMIT)) {
           const cid = cidFor(bytes)
           await storeBlock(parts, { cid, bytes }, call.options.pin, call.signal)
           yield { Key: cid.toString(), Size: bytes.length }

@@ -7,7 +7,7 @@ import { base58btc } from 'multiformats/bases/base58'
 import { bases } from 'multiformats/basics'
 import { CID } from 'multiformats/cid'
 import { CODECS, codecNamed, hashOf, identityHash, nameOfCodec } from './codec-names.ts'
-import { type Commands, command, type JsonAnswer, type RawCall } from './commands.ts'
+import { type Commands, command, FOR_READERS, type JsonAnswer, type RawCall } from './commands.ts'
 import { flag, noEffect, quoted, text, type Values } from './options.ts'
 import { baseNamed } from './read-call.ts'
 import { only } from './storing.ts'
@@ -22,7 +22,7 @@ const MAX_CHARACTERS = 256
 const listOf = (entries: readonly (readonly [string, number])[]): JsonAnswer => ({
   json: only(`${JSON.stringify(entries.map(([Name, Code]) => ({ Code, Name })))}\n`)
 })
-const converting = { role: 'read', ownerRole: 'read', args: ['cid...'], readsStdin: true } as const
+const converting = { ...FOR_READERS, args: ['cid...'], readsStdin: true } as const
 
 export const cidCommands: Commands = {
   'cid/format': command({ ...converting, options: FORMAT_OPTIONS, run: (call) => formatAll(call, call.options) }),
@@ -31,20 +31,17 @@ export const cidCommands: Commands = {
     run: (call) => formatAll(call, { f: '%s', v: '1', mc: undefined, b: 'base32' })
   }),
   'cid/bases': command({
-    role: 'read',
-    ownerRole: 'read',
+    ...FOR_READERS,
     options: { prefix: noEffect, numeric: noEffect },
     run: async () => listOf(Object.values(bases).map(({ name, prefix }) => [name, prefix.codePointAt(0)!]))
   }),
   'cid/codecs': command({
-    role: 'read',
-    ownerRole: 'read',
+    ...FOR_READERS,
     options: CODECS_OPTIONS,
     run: async ({ options }) => listOf([...CODECS].filter(([, code]) => !options.supported || isDocumentCodec(code)))
   }),
   'cid/hashes': command({
-    role: 'read',
-    ownerRole: 'read',
+    ...FOR_READERS,
     options: { 'numeric|n': noEffect, 'supported|s': noEffect },
     run: async () => listOf([identityHash, ...hashFunctions].map(({ name, code }) => [name, code]))
   })

@@ -51,6 +51,10 @@ export interface Declared<Own extends Options = Options, Given = never> extends 
   readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object>
 }
 
+/** The access rules of commands that every token with the role may call, whether it is an operator's or an owner's. */
+export const FOR_READERS = { role: 'read', ownerRole: 'read' } as const
+export const FOR_PINNERS = { role: 'pin', ownerRole: 'pin' } as const
+
 /** Gives `run` the types of its options. */
 export const command = <Own extends Options>(declared: Declared<Own, Values<Own>>): Declared => declared
 

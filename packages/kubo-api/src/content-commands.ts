@@ -8,7 +8,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { type ContentRange, contentOf, type OpenFile, statOf, type UnixFsStat } from '@quorate/ipfs/dag'
 import { bases } from 'multiformats/basics'
 import type { CID } from 'multiformats/cid'
-import { type BytesAnswer, type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { type BytesAnswer, type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { flag, integer, noEffect, quoted } from './options.ts'
 import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
@@ -35,8 +35,7 @@ const FILES_READ_OPTIONS = { 'offset|o': integer(0), 'count|n': integer(), 'flus
 export function contentCommands({ peer, connector }: CommandParts): Commands {
   return {
     cat: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['ipfs-path...'],
       readsStdin: true,
       answersBytes: true,
@@ -44,8 +43,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       run: (call) => concatenate(connector, call, call.args, call.options.offset, call.options.length)
     }),
     get: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['ipfs-path'],
       readsStdin: true,
       answersBytes: true,
@@ -67,8 +65,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       }
     }),
     resolve: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['name'],
       readsStdin: true,
       options: RESOLVE_OPTIONS,
@@ -82,8 +79,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       }
     }),
     'files/stat': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['path'],
       options: FILES_STAT_OPTIONS,
       async run(call) {
@@ -112,8 +108,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       }
     }),
     'files/read': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['path'],
       answersBytes: true,
       options: FILES_READ_OPTIONS,

@@ -15,7 +15,7 @@ import {
 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
-import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { DAG_IMPORT, importDag } from './dag-import.ts'
 import { pathEnd, valueAt } from './dag-paths.ts'
 import { flag, noEffect, text } from './options.ts'
@@ -36,8 +36,7 @@ export function dagCommands(parts: CommandParts): Commands {
   const { peer, connector } = parts
   return {
     'dag/get': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       readsStdin: true,
       args: ['ref'],
       answersBytes: true,
@@ -68,8 +67,7 @@ export function dagCommands(parts: CommandParts): Commands {
       }
     }),
     'dag/resolve': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       readsStdin: true,
       args: ['ref'],
       async run(call) {
@@ -78,16 +76,14 @@ export function dagCommands(parts: CommandParts): Commands {
       }
     }),
     'dag/stat': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       readsStdin: true,
       args: ['root...'],
       options: STAT_OPTIONS,
       run: (call) => dagStat(connector, call)
     }),
     'dag/export': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       readsStdin: true,
       args: ['root'],
       answersBytes: true,

@@ -3,12 +3,11 @@
 import { defaultAddOptions } from '@quorate/client/api'
 import { readUpload } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
-import type { ProxyCall } from './commands.ts'
+import { FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { flag, noEffect, type Values } from './options.ts'
 
 export const DAG_IMPORT = {
-  role: 'pin',
-  ownerRole: 'pin',
+  ...FOR_PINNERS,
   file: 'path',
   options: {
     'pin-roots': flag(true),

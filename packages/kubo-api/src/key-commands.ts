@@ -5,7 +5,7 @@ import { ApiError, BadRequestError, keyFormatQuery, maxKeyFileBytes } from '@quo
 import { mayUseName, senderOf } from '@quorate/http'
 import { idIn, MAX_MESSAGE_BYTES, type OwnName, type OwnNames, publicKeyIn, verifyMessage } from '@quorate/ports'
 import { base64url } from 'multiformats/bases/base64'
-import { type Commands, command, type ProxyCall } from './commands.ts'
+import { type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless } from './key-lookup.ts'
 import { flag, integer, noEffect, quoted, text } from './options.ts'
 import { baseNamed } from './read-call.ts'
@@ -47,8 +47,7 @@ export function keyCommands(names: OwnNames): Commands {
   }
 
   const list = command({
-    role: 'read',
-    ownerRole: 'read',
+    ...FOR_READERS,
     forNames: true,
     options: LIST_OPTIONS,
     async run(call) {
@@ -142,8 +141,7 @@ export function keyCommands(names: OwnNames): Commands {
       }
     }),
     'key/verify': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       file: 'data',
       options: VERIFY_OPTIONS,
       async run(call) {

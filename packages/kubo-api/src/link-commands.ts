@@ -18,7 +18,7 @@ import {
   unpackCid
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_READERS, jsonOfItems, type ProxyCall } from './commands.ts'
 import { goMode, immutablePath, joined } from './content-commands.ts'
 import { flag, integer, noEffect, text } from './options.ts'
 import { blocksOf, resolve } from './reading.ts'
@@ -59,8 +59,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
   }
   return {
     ls: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['ipfs-path...'],
       readsStdin: true,
       options: LS_OPTIONS,
@@ -106,8 +105,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
       }
     }),
     'files/ls': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['path?'],
       options: FILES_LS_OPTIONS,
       async run(call) {
@@ -130,8 +128,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
       }
     }),
     refs: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['ipfs-path...'],
       readsStdin: true,
       options: REFS_OPTIONS,

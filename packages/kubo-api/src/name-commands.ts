@@ -6,7 +6,7 @@ import { allowedName, checkRecordTimes, senderOf } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DeniedBlockError } from '@quorate/ipfs/dag'
 import type { Names, OwnNames } from '@quorate/ports'
-import { type Commands, command } from './commands.ts'
+import { type Commands, command, FOR_PINNERS, FOR_READERS } from './commands.ts'
 import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
 import { ipfsPath } from './reading.ts'
@@ -44,8 +44,7 @@ export const splitName = (path: string): readonly string[] => path.replace(/^\/i
 export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnector): Commands {
   return {
     'name/publish': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       forNames: true,
       args: ['ipfs-path'],
       readsStdin: true,
@@ -68,8 +67,7 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
       }
     }),
     'name/resolve': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['name?'],
       options: RESOLVE_OPTIONS,
       async run({ args, options, isOffline, signal }) {

@@ -6,7 +6,7 @@ import { ApiError, BadRequestError, formatDuration, parsePeerId } from '@quorate
 import { senderOf, whileAdmitted } from '@quorate/http'
 import type { IpfsConnector, NetworkFeatures, NodeAddresses, NodeDescription } from '@quorate/ipfs'
 import { withoutPeerId } from '@quorate/wire/hosts'
-import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { idBase } from './key-lookup.ts'
 import { duration, flag, noEffect, quoted, refused, text } from './options.ts'
 
@@ -55,8 +55,7 @@ export function networkCommands({ peer, connector, owned }: CommandParts): Comma
   const counting = new Lock()
   return {
     id: command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['peerid?'],
       options: ID_OPTIONS,
       async run({ args: [given], options, signal }) {

@@ -19,7 +19,15 @@ import {
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { hashNamed } from './codec-names.ts'
-import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall } from './commands.ts'
+import {
+  type CommandParts,
+  type Commands,
+  command,
+  FOR_PINNERS,
+  FOR_READERS,
+  jsonOfItems,
+  type ProxyCall
+} from './commands.ts'
 import { pathEnd } from './dag-paths.ts'
 import { flag, noEffect } from './options.ts'
 import { blocksOf } from './reading.ts'
@@ -76,22 +84,19 @@ export function objectCommands(parts: CommandParts): Commands {
   }
   return {
     'object/patch/add-link': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       args: ['root', 'name', 'ref'],
       options: ADD_OPTIONS,
       run: async (call) => patch(call, await cidAt(call, 2), call.options.create)
     }),
     'object/patch/rm-link': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       args: ['root', 'name'],
       options: PATCH_OPTIONS,
       run: (call) => patch(call, undefined)
     }),
     'object/diff': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['obj_a', 'obj_b'],
       options: { 'verbose|v': noEffect },
       async run(call) {

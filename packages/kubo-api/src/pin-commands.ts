@@ -5,7 +5,7 @@ import { nameOfSender } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { type ClusterPeer, refuseProtected } from '@quorate/ports'
-import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
+import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
@@ -23,8 +23,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
   }
   return {
     'pin/add': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       args: ['ipfs-path...'],
       readsStdin: true,
       options: PIN_ADD_OPTIONS,
@@ -53,8 +52,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
       }
     }),
     'pin/rm': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       args: ['ipfs-path...'],
       readsStdin: true,
       options: PIN_RM_OPTIONS,
@@ -77,8 +75,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
       }
     }),
     'pin/update': command({
-      role: 'pin',
-      ownerRole: 'pin',
+      ...FOR_PINNERS,
       args: ['from-path', 'to-path'],
       options: PIN_UPDATE_OPTIONS,
       async run(call) {

@@ -6,7 +6,15 @@ import { IpfsRequestError } from '@quorate/ipfs'
 import { type Allowance, NodeSet, parseCid, unlimited } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall, type RawCall } from './commands.ts'
+import {
+  type CommandParts,
+  type Commands,
+  command,
+  FOR_READERS,
+  jsonOfItems,
+  type ProxyCall,
+  type RawCall
+} from './commands.ts'
 import { flag, noEffect, text } from './options.ts'
 import { cidsAt, isWhole, pinOf } from './pin-commands.ts'
 import { absentBlock } from './reading.ts'
@@ -45,8 +53,7 @@ const PIN_VERIFY_OPTIONS = { verbose: flag(false), 'quiet|q': flag(false) }
 export function pinListCommands({ peer, connector }: CommandParts): Commands {
   return {
     'pin/ls': command({
-      role: 'read',
-      ownerRole: 'read',
+      ...FOR_READERS,
       args: ['ipfs-path?...'],
       options: PIN_LS_OPTIONS,
       async run(call) {

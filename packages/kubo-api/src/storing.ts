@@ -4,14 +4,13 @@ import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
 import { type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { CommandParts } from './commands.ts'
+import { type CommandParts, FOR_PINNERS } from './commands.ts'
 import { flag, integer, text } from './options.ts'
 
 const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
 
 export const BLOCK_PUT = {
-  role: 'pin',
-  ownerRole: 'pin',
+  ...FOR_PINNERS,
   file: 'data',
   options: {
     ...STORING_OPTIONS,
@@ -23,8 +22,7 @@ export const BLOCK_PUT = {
 } as const
 
 export const DAG_PUT = {
-  role: 'pin',
-  ownerRole: 'pin',
+  ...FOR_PINNERS,
   file: 'object data',
   options: {
     ...STORING_OPTIONS,
@@ -38,12 +36,14 @@ export const DAG_PUT = {
 const MIN_DIGEST_BYTES = 20
 const MAX_INLINE_BYTES = 128
 
-export const BLOCK_TOO_LARGE =
+const BLOCK_TOO_LARGE =
   "produced block is over 2MiB: big blocks can't be exchanged with other peers, so the embedded node does not support --allow-big-block"
+
+export const BLOCK_LIMIT = { bytes: MAX_BLOCK_BYTES, refusal: () => new BadRequestError(BLOCK_TOO_LARGE) }
 
 /** @param length - of the digest; negative for all of it @throws {BadRequestError} */
 export function cidOf(bytes: Uint8Array, codec: number, hash: HashFunction, length = -1): CID {
-  if (bytes.length > MAX_BLOCK_BYTES) throw new BadRequestError(BLOCK_TOO_LARGE)
+  if (bytes.length > MAX_BLOCK_BYTES) throw BLOCK_LIMIT.refusal()
   const digest = hash.digest(bytes)
   if (hash.code === IDENTITY && bytes.length > MAX_INLINE_BYTES)
     throw new BadRequestError(
