@@ -13,7 +13,7 @@ export {
   refuseWithTargets
 } from './api/denied-paths.ts'
 export { withRootWarning, withWarning } from './api/pin-warning.ts'
-export { allowedName, checkRecordTimes, mayUseName } from './api/publish-rights.ts'
+export { allowedName, checkRecordTimes, mayUseName, refuseKeysToDatacenter } from './api/publish-rights.ts'
 export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'
 export {
   answerBytes,

@@ -1,7 +1,8 @@
 /** The parts of a peer, as the endpoints see them. */
 
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
-import type { ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
+import type { Verdict } from '@quorate/client'
+import type { CidString, ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
 import type { BackupApi } from './backups.ts'
 import type { BlockReader } from './block-reader.ts'
 import type { ContentApi } from './content.ts'
@@ -41,6 +42,8 @@ export interface ClusterPeer {
   readonly denials: DenialsApi
   readonly takedown: TakedownApi
   readonly mirrors: MirrorsApi
+  /** Whether a pin, or each of its shards, has its minimum number of copies. For an owner, that is the number it has asked for. */
+  readonly copiesOf: (cid: CidString, options: AbortOptions) => Promise<Verdict>
   /** The same peer as one owner sees it (`features/owners/view/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */

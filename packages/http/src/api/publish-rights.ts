@@ -49,3 +49,9 @@ export function checkRecordTimes(
   }
   return { isLimited: true }
 }
+
+/** Refuses a request for the keys of names if it comes from another datacenter. */
+export function refuseKeysToDatacenter(sender: Sender | undefined): void {
+  if (sender?.datacenter !== undefined)
+    throw new ApiError('forbidden', 'keys are not sent to another datacenter. Ask a peer of the one that has them')
+}

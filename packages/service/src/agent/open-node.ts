@@ -16,13 +16,15 @@ import { Pool } from '../cluster/members/pool.ts'
 import { withPeerId } from '../cluster/network/address-book.ts'
 import { type Network, openNetwork } from '../cluster/network/network.ts'
 import { RPC_PROTOCOL } from '../cluster/rpc/peer-rpc.ts'
-import { WideAreaLink } from '../features/datacenters/wide-area-link.ts'
+import { WideAreaLink } from '../features/datacenters/index.ts'
+import { featureCalls } from '../features/index.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
 import type { LogFollowers } from '../node/telemetry/log-followers.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import { LocalAgent } from './node/local-agent.ts'
 import { createReloader } from './node/reload.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
+import { readConfig } from './process/read-config.ts'
 import type { Hangups } from './process/signals.ts'
 
 /** What `run.ts` prepares once for the whole process. */
@@ -65,6 +67,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     config,
     privateKey,
     logger,
+    calls: featureCalls,
     bootstrapPeers: options.bootstrap.flatMap((address) => peerIdOf(address) ?? []),
     savePeerstore: (addresses) => peerstore.write(addresses)
   })
@@ -94,7 +97,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const wideArea = new WideAreaLink(
     { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort, trust: network.trust },
     options,
-    stopping.signal
+    (changed) => readConfig(changed, stopping.signal)
   )
   parts.defer(() => wideArea.close())
   if (role === 'server') await wideArea.open()

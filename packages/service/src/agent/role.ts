@@ -3,11 +3,11 @@
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { MembershipLoss } from '../cluster/members/membership-watch.ts'
-import type { OwnRecords } from '../features/names/resolve/name-resolver.ts'
-import type { ResolvingIpfsNode } from '../features/names/resolve/resolving-connector.ts'
+import type { OpenFeatures } from '../features/feature.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
-import type { Peer, PeerSources } from './shared/peer.ts'
+import type { ResolvingIpfsNode } from './shared/ipfs-node.ts'
+import type { OpenFeature, Peer, PeerSources } from './shared/peer.ts'
 
 /** The exit code, or the reason why the node has to start again without its current data. */
 export type Outcome = { readonly exitCode: number } | { readonly lost: string }
@@ -26,7 +26,12 @@ export interface RoleControl {
 /** A server or a client that has found its cluster. */
 export interface Role {
   /** @param parts - stops what this starts, also if a later part fails */
-  open(ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack, control: RoleControl): Promise<RoleParts>
+  open(
+    ipfs: ResolvingIpfsNode,
+    parts: AsyncDisposableStack,
+    features: OpenFeatures,
+    control: RoleControl
+  ): Promise<RoleParts>
   /**
    * Called if the role fails to start or to become ready.
    *
@@ -47,11 +52,11 @@ export interface RoleParts {
     ServedRole,
     'servicesOf' | 'refreshServices' | 'asksServer' | 'tokens' | 'ownRaft' | 'notReady' | 'refusal'
   >
-  readonly ownRecord?: OwnRecords
   /** Undefined on a client. */
   readonly raft: Raft<OpResult> | undefined
   /** The servers that this node knows. */
   readonly serverIds: () => readonly PeerIdString[]
+  readonly openFeature: OpenFeature
   /** Begins to receive changes of the pinset, which the tracker follows by now. */
   connect?(): void
   /** Resolves when the tracker may see the pinset. */

@@ -1,7 +1,6 @@
 /** The life cycle of a node, which is the same for a server and a client: four steps to start, and a shutdown in the reverse order. */
 
 import { Tasks } from '@quorate/base'
-import { addKuboNames } from '../features/move-in/leave-kubo/kubo-names.ts'
 import { becomeReady } from './become-ready.ts'
 import { joinMembers } from './join-members.ts'
 import { type Daemon, type OpenNode, openNode } from './open-node.ts'
@@ -24,15 +23,14 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
     const supervisor = new RoleSupervisor(node, role)
     try {
       // 3. Start the role.
-      const running = await startRole(node, (ipfs, parts) => role.open(ipfs, parts, supervisor))
+      const running = await startRole(node, (...opened) => role.open(...opened, supervisor))
       supervisor.adopt(running)
       // 4. Become ready.
       await becomeReady(node, running, supervisor.signal)
       if (!supervisor.signal.aborted) onReady?.()
       const tasks = new Tasks()
-      if (node.config.ipfsConnector.kind === 'embedded')
-        tasks.run((signal) => addKuboNames(node.config.folder, running.api.names, node.logger('names'), signal))
-      await using _names = { [Symbol.asyncDispose]: () => tasks.stop() }
+      for (const { whenReady } of running.features.all) if (whenReady !== undefined) tasks.run(whenReady)
+      await using _tasks = { [Symbol.asyncDispose]: () => tasks.stop() }
       await supervisor.untilEnd(running)
     } catch (error) {
       const outcome = role.onError(error, supervisor)

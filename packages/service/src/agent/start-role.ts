@@ -3,14 +3,16 @@
 import type { RunDaemonOptions } from '@quorate/config'
 import type { ClusterPeer } from '@quorate/ports'
 import type { Pool } from '../cluster/members/pool.ts'
-import { createNames, type ResolvingIpfsNode, resolvingNames } from '../features/names/resolve/resolving-connector.ts'
-import { refusingConnector } from '../features/takedown/deny/refusing-connector.ts'
+import { MIRRORS_METRIC, mirrorsIn } from '../features/datacenters/index.ts'
+import type { OpenFeatures } from '../features/feature.ts'
+import { createNames, resolvingNames } from '../features/names/index.ts'
+import { refusingConnector } from '../features/takedown/index.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
-import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
+import { type IpfsNode, type ResolvingIpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
-import { createPeer, type PeerComponents } from './shared/peer.ts'
+import { createPeer, type PeerComponents, unopenedFeatures } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 
 /** What this step needs of the open node. */
@@ -25,12 +27,13 @@ export interface RunningRole extends AsyncDisposable {
   readonly parts: RoleParts
   readonly api: ClusterPeer
   readonly ipfs: IpfsNode
+  readonly features: OpenFeatures
 }
 
 /** The parts stop in the reverse order of this function, also if one of them fails to start. */
 export async function startRole(
   node: StartRoleComponents,
-  openRole: (ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack) => Promise<RoleParts>,
+  openRole: (ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack, features: OpenFeatures) => Promise<RoleParts>,
   startIpfs = startIpfsNode
 ): Promise<RunningRole> {
   const { config, network, endpoints, logger } = node
@@ -38,14 +41,14 @@ export async function startRole(
   // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
   const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, logger('ipfs')))
   parts.use(node.disks?.follow(ipfsNode.connector))
-  let ownRecord: RoleParts['ownRecord']
-  const names = parts.use(createNames(config, ipfsNode.connector, (id) => ownRecord?.(id)))
+  const features = unopenedFeatures()
+  const names = parts.use(createNames(config, ipfsNode.connector, (id) => features.hooks.ownRecord(id)))
   const refusing = resolvingNames(refusingConnector(ipfsNode.connector, endpoints.denyList), names)
   const ipfs = { ...ipfsNode, names, refusing, connector: resolvingNames(ipfsNode.connector, names) }
-  const role = await openRole(ipfs, parts)
-  ownRecord = role.ownRecord
-  const { pins, members, monitor, leader, holdsPins, denials } = role.sources
-  const peer = createPeer(node, ipfs, role.sources)
+  const role = await openRole(ipfs, parts, features)
+  const { pins, members, monitor, leader, holdsPins } = role.sources
+  const peer = await createPeer(node, ipfs, role, features, parts)
+  const { denials } = peer.api
   parts.use(
     await serveMetrics(node, {
       raft: role.raft,
@@ -54,6 +57,7 @@ export async function startRole(
       monitor,
       report: role.sources.report,
       ...(role.raft && { owners: peer.api.owners }),
+      mirrors: () => mirrorsIn(monitor.latest(MIRRORS_METRIC).filter(({ peer }) => peer === network.id)),
       ipfsCounts: ipfs.counts,
       members: () => members.ids(),
       connected: () => network.connected()
@@ -88,5 +92,5 @@ export async function startRole(
   parts.use(await peer.start())
   await role.start(peer)
   const running = parts.move()
-  return { parts: role, api: peer.api, ipfs, [Symbol.asyncDispose]: () => running.disposeAsync() }
+  return { parts: role, api: peer.api, ipfs, features, [Symbol.asyncDispose]: () => running.disposeAsync() }
 }

@@ -3,8 +3,8 @@
 import { errorMessage } from '@quorate/base'
 import { requireConfig } from '@quorate/config'
 import { askForToken } from '../cluster/access/local-token.ts'
-import { lockUnlessRunning } from './command-config.ts'
-import type { CommandIo } from './io.ts'
+import { lockUnlessRunning } from '../node/terminal/command-config.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
 
 export async function runAdminToken(folder: string, name: string, io: CommandIo): Promise<void> {
   await requireConfig(folder)

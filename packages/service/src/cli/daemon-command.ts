@@ -6,11 +6,11 @@
 import { type ConfigFlag, type Environment, peerIdOf, type RunDaemonOptions } from '@quorate/config'
 import { configFolder } from '../node/data-folder/paths.ts'
 import { parseLogLevels } from '../node/telemetry/levels.ts'
+import { last, list, UsageError } from '../node/terminal/values.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
 import { configFlags } from './config-flags.ts'
 import type { CommandLine } from './daemon-words.ts'
 import { GivenOptions } from './given-options.ts'
-import { last, list, UsageError } from './values.ts'
 
 type Parsed = Readonly<Record<string, unknown>>
 

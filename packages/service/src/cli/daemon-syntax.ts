@@ -1,7 +1,7 @@
 /** The options of `daemon` and `agent`, and their help. Used by `main.ts` and `daemon-words.ts`. */
 
 import type { Argv, Options } from 'yargs'
-import { flagOption, textOption as text } from './values.ts'
+import { flagOption, textOption as text } from '../node/terminal/values.ts'
 
 // Without a default, because a file decides if the command line does not.
 const toggle = (describe: string) => ({ type: 'boolean', describe }) as const

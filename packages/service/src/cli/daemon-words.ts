@@ -3,9 +3,9 @@
  * six letters, and `-server=1` as false. Called by `main.ts`.
  */
 
+import { UsageError } from '../node/terminal/values.ts'
 import { nodeOptions } from './daemon-syntax.ts'
 import { type MissingOption, missingOptions } from './missing-options.ts'
-import { UsageError } from './values.ts'
 
 export interface CommandLine {
   readonly words: readonly string[]

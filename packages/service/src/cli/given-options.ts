@@ -1,7 +1,7 @@
 /** The options of a node from the command line and, below it, from Consul's keys in its files. Used by `daemon-command.ts` and the files that it calls. */
 
+import { UsageError } from '../node/terminal/values.ts'
 import type { CommandLine } from './daemon-words.ts'
-import { UsageError } from './values.ts'
 
 type Values = Readonly<Record<string, unknown>>
 

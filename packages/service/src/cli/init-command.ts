@@ -1,7 +1,7 @@
 /** `quorate-service init [source-url]`. Called by `main.ts`. `node/data-folder/init.ts` creates the folder. */
 
 import type { InitOptions } from '../node/data-folder/init.ts'
-import { type CommandIo, Questions } from './io.ts'
+import { type CommandIo, Questions } from '../node/terminal/io.ts'
 
 export interface InitArguments {
   readonly folder: string

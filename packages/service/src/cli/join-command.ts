@@ -13,7 +13,7 @@ import { initFolder } from '../node/data-folder/init.ts'
 import { writeInviteOnly } from '../node/data-folder/invite-only-file.ts'
 import { folderLayout, makePrivateFolder } from '../node/data-folder/paths.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
-import type { CommandIo } from './io.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
 
 /**
  * The command may stay in a unit file: a machine that has used the invitation starts as `daemon` does.

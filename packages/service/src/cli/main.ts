@@ -10,13 +10,13 @@ import { escapeBidi } from '@quorate/base/escape-bidi'
 import type { RunDaemonOptions } from '@quorate/config'
 import yargs, { type Argv } from 'yargs'
 import { configFolder } from '../node/data-folder/paths.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
+import { copies, flagOption, last, list, textOption, UsageError } from '../node/terminal/values.ts'
 import { packageVersion } from '../node/version.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
-import type { CommandIo } from './io.ts'
 import { migrateSourceCommands } from './migrate-source-syntax.ts'
 import { migrateCommands } from './migrate-syntax.ts'
-import { copies, flagOption, last, list, textOption, UsageError } from './values.ts'
 
 /** Runs the daemon until it ends; resolves with the exit code. */
 export type RunDaemon = (options: RunDaemonOptions) => Promise<number>

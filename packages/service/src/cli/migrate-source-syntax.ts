@@ -1,8 +1,8 @@
 /** The options of `quorate-service migrate kubo` and `migrate pinning-service`. */
 
 import type { Argv } from 'yargs'
-import type { CommandIo } from './io.ts'
-import { flagOption, textOption } from './values.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
+import { flagOption, textOption } from '../node/terminal/values.ts'
 
 const withSharedOptions = (command: Argv): Argv =>
   command
@@ -21,7 +21,7 @@ const withSharedOptions = (command: Argv): Argv =>
     )
 
 export function migrateSourceCommands(migrate: Argv, io: CommandIo, exit: (code: number) => void): Argv {
-  const load = () => import('./migrate-source-command.ts')
+  const load = async () => await (await import('../features/move-in/index.ts')).commands.copyPins()
   return migrate
     .command(
       'kubo <address>',

@@ -2,11 +2,11 @@
 
 import type { Argv } from 'yargs'
 import { configFolder, namedFolder } from '../node/data-folder/paths.ts'
-import type { CommandIo } from './io.ts'
-import { flagOption as flag, last, list, textOption as text } from './values.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
+import { flagOption as flag, last, list, textOption as text } from '../node/terminal/values.ts'
 
 export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: number) => void): Argv {
-  const load = () => import('./migrate-command.ts')
+  const load = async () => await (await import('../features/move-in/index.ts')).commands.ipfsCluster()
   return migrate
     .command(
       ['ipfs-cluster', '$0'],
@@ -66,7 +66,8 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           dryRun: parsed['dry-run'],
           yes: parsed.yes || parsed.force === true
         }
-        exit(await (await import('./leave-kubo-command.ts')).runLeaveKubo(options, io))
+        const { commands } = await import('../features/move-in/index.ts')
+        exit(await (await commands.leaveKubo()).runLeaveKubo(options, io))
       }
     )
     .command('status', 'list the peers of IPFS Cluster that have not joined yet', {}, async (parsed) => {

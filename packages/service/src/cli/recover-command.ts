@@ -6,8 +6,8 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { StartError } from '@quorate/config/errors'
 import type { FolderPosition, RecoverFolder } from '../cluster/bootstrap/recover.ts'
-import { withLockedFolder } from './command-config.ts'
-import type { CommandIo } from './io.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
+import { withLockedFolder } from './locked-folder.ts'
 
 export interface RecoverArguments {
   readonly folder: string

@@ -10,8 +10,9 @@ import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { folderLayout } from '../node/data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
-import { loadCommandConfig, lockUnlessRunning, withLockedFolder } from './command-config.ts'
-import type { CommandIo } from './io.ts'
+import { loadCommandConfig, lockUnlessRunning } from '../node/terminal/command-config.ts'
+import type { CommandIo } from '../node/terminal/io.ts'
+import { withLockedFolder } from './locked-folder.ts'
 
 /** Size of each write. */
 const CHUNK_CHARACTERS = 256 * 1024
@@ -45,7 +46,7 @@ async function exportRunning(
   withoutOwners: boolean
 ): Promise<number> {
   const { ApiError, createClient, denialsOfLine, isDenialsLine } = await import('@quorate/client')
-  const { findRunningPeer } = await import('./running-peer.ts')
+  const { findRunningPeer } = await import('../node/data-folder/running-peer.ts')
   const [user] = Object.entries(config.api.restapi?.basicAuthCredentials ?? {})
   const credentials = {
     ...(io.env.QUORATE_TOKEN === undefined ? {} : { token: io.env.QUORATE_TOKEN }),
@@ -68,7 +69,7 @@ async function exportRunning(
   const replaced = await ifKnown(Array.fromAsync(client.replacements()))
   if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
-  const { readLine } = await import('../features/backups/saved-pins.ts')
+  const { readLine } = await import('../features/backups/index.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
     const pinset = await client.backup.pinset()
     await using _open = { [Symbol.asyncDispose]: () => pinset.close() }
@@ -109,7 +110,7 @@ async function exportStopped(
   withoutOwners: boolean
 ): Promise<number> {
   const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
-  const { refuseNewerStores } = await import('../agent/migrations/stored-versions.ts')
+  const { refuseNewerStores } = await import('../state/stored-versions.ts')
   await refuseNewerStores(config)
   const { dataFolder, backupsRotate } = config.consensus.raft
   const { imports } = folderLayout(config.folder)

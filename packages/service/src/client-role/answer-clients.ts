@@ -1,36 +1,22 @@
 /**
  * The server's side of the clients: lets them join, reads and changes the pinset for them, and streams the changes that concern them. Clients have
  * neither consensus nor the pinset (`remote-pins.ts` and `follower.ts` run there). Registered by `agent/server/replicated-state.ts`.
- *
- * A client names the log index that it has seen, and the server answers once it has applied it. So a client that changes to another server never
- * reads an older state. It numbers its writes in a session that belongs to it alone, so a write that it repeats at another server is applied once.
  */
 
 import { errorCode } from '@quorate/base'
 import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
-import type { BackupState, ClusterPeer, OwnNames, Servers, Trash } from '@quorate/ports'
+import type { ClusterPeer, Servers, Trash } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { spendOnServer } from '../cluster/access/cluster-tokens.ts'
 import type { Trust } from '../cluster/access/trust.ts'
 import { namesOf } from '../cluster/consensus/member-names.ts'
 import type { Membership } from '../cluster/consensus/membership.ts'
-import { ClientSessionExpiredError, type RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
+import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import { isInviteOnlyIn, requireStoringLevel } from '../cluster/members/admissions.ts'
 import { type Admission, checkApplicant } from '../cluster/members/introductions.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
-import { answerBackupState } from '../features/backups/state/remote-state.ts'
-import { answerNames } from '../features/names/own/remote-names.ts'
-import {
-  type AnswerOwnersComponents,
-  answerOwners,
-  type ClientChecks,
-  checkedHandlers,
-  collectWarnings
-} from '../features/owners/answer-owners.ts'
-import { type AnswerDenialsComponents, answerDenials } from '../features/takedown/deny/remote-denials.ts'
-import { type AnswerErasuresComponents, answerErasures } from '../features/takedown/erase/remote-erasures.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { UPLOAD } from '../state/claims.ts'
@@ -39,79 +25,33 @@ import type { PeerRecord } from '../state/peer-record.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { answerTrash } from './answer-trash.ts'
+import { CATCH_UP_MS, type ClientChecks, checkedHandlers, collectWarnings } from './client-checks.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { StoringJoins } from './storing-joins.ts'
 
-/** A server that has not applied an index by then lags behind, and the client asks another one. */
-const CATCH_UP_MS = 3_000
-
-export interface AnswerClientsComponents
-  extends FollowComponents,
-    AnswerOwnersComponents,
-    AnswerDenialsComponents,
-    AnswerErasuresComponents {
+export interface AnswerClientsComponents extends FollowComponents {
   readonly rpc: PeerRpc
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly membership: Pick<Membership, 'refuseDuplicateIdentity'>
   readonly servers: Servers
   readonly pins: LocalPins
-  readonly backupState: BackupState
   readonly trash: Trash
   readonly pinRecords: PinsetState['records']
-  readonly ownNames: OwnNames
   /** This server, as the REST API calls it. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
   readonly trust: Pick<Trust, 'rightsOf'>
-  /** Why this server cannot answer yet; undefined when it can. */
-  readonly notReady: () => string | undefined
 }
 
 /** @param self - this server */
-export function answerClients(components: AnswerClientsComponents, self: PeerIdString): void {
-  const checks = createChecks(components, self)
+export function answerClients(components: AnswerClientsComponents, self: PeerIdString, checks: ClientChecks): void {
   answerJoins(components, self, checks)
   answerFollows(components, checks)
   answerPins(components, checks)
   answerTrash(components, checks.caughtUp)
-  answerOwners(components, checks)
-  answerDenials(components, checks)
-  answerErasures(components, checks)
   answerServers(components)
   answerTokens(components)
-  answerNames(components.rpc, whenReady(components.ownNames, components.notReady))
-  answerBackupState(components.rpc, components.backupState)
-}
-
-/** Returns a function that returns `local`, or throws `not-ready` with the reason why this server cannot answer yet. */
-export function whenReady<T>(local: T, notReady: () => string | undefined): () => T {
-  return () => {
-    const reason = notReady()
-    if (reason !== undefined) throw new ApiError('not-ready', reason)
-    return local
-  }
-}
-
-function createChecks({ raft, records, notReady }: AnswerClientsComponents, self: PeerIdString): ClientChecks {
-  const readyRaft = whenReady(raft, notReady)
-  const caughtUp: ClientChecks['caughtUp'] = async (index, signal) => {
-    if (index <= readyRaft().status().appliedIndex) return
-    try {
-      await raft.waitApplied(index, { signal: AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)]) })
-    } catch (error) {
-      signal.throwIfAborted()
-      throw new ApiError('not-ready', `peer ${self} has not applied the log up to ${index} yet`, { cause: error })
-    }
-  }
-
-  // A write in the session of another client would be taken for one that is answered already.
-  const checkSession: ClientChecks['checkSession'] = async (stamp, { peer, signal }) => {
-    await caughtUp(stamp.session, signal)
-    if (records.get(peer)?.session === stamp.session) return
-    throw new ClientSessionExpiredError(`session ${stamp.session} is not the current session of ${peer}`)
-  }
-  return { caughtUp, checkSession }
 }
 
 /** Lets clients join. */

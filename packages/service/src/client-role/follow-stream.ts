@@ -14,8 +14,6 @@ import { ipfsAddressesIn } from '../cluster/monitor/informers/ping.ts'
 import type { RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import type { CallContext } from '../cluster/rpc/peer-rpc.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../cluster/swarm/remote-metrics.ts'
-import { NameSender } from '../features/names/own/followed-names.ts'
-import { DenialSender } from '../features/takedown/deny/followed-denials.ts'
 import { concerns } from '../pins/tracker/decide.ts'
 import type { OpResult } from '../state/ops.ts'
 import { encodePin } from '../state/pin-codec.ts'
@@ -36,8 +34,8 @@ const ROW_BYTES = 64 * 1024
 /** A client accepts 256 addresses for a member, and a member has up to 64 itself. */
 const MAX_REMOTE_ADDRESSES = 192
 
-type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
-type RowMembers = NonNullable<Row['members']>
+export type FollowRow = RpcResponse<typeof rpcMethods.cluster.follow>[number]
+type RowMembers = NonNullable<FollowRow['members']>
 
 /** A member as those that only store get it: without the addresses of the wide-area pool and of other datacenters. */
 const withoutDatacenters = ({ farAddresses = [], ...member }: RowMembers[number]): RowMembers[number] => ({
@@ -46,6 +44,15 @@ const withoutDatacenters = ({ farAddresses = [], ...member }: RowMembers[number]
   ipfsAddresses: member.ipfsAddresses.filter((address) => !farAddresses.includes(address))
 })
 
+/** The state of one feature in the stream to one client. It remembers what that client has received. */
+export interface Feed {
+  /** Calls the listener when the state changes. @returns stops the calls */
+  watch(listener: () => void): () => void
+  hasNews(): boolean
+  /** Returns the feature's fields for the next row. A large change may take several rows. */
+  take(): Partial<FollowRow>
+}
+
 export interface FollowComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
   readonly consensus: Pick<RaftConsensus, 'leader'>
@@ -53,7 +60,9 @@ export interface FollowComponents {
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
   readonly tokens: PinsetState['tokens']
-  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames' | 'watchTokens' | 'denials'>
+  readonly watchTokens: PinsetState['watchTokens']
+  /** Opens the feeds of the features for one more stream. */
+  readonly openFeeds: () => readonly Feed[]
   readonly monitor: PeerMonitor
 }
 
@@ -64,7 +73,7 @@ export interface FollowComponents {
 export function createFollow(
   components: FollowComponents,
   which: 'own' | 'all'
-): (after: number | undefined, context: CallContext, takesTokenChanges?: boolean) => AsyncGenerator<Row> {
+): (after: number | undefined, context: CallContext, takesTokenChanges?: boolean) => AsyncGenerator<FollowRow> {
   const directory = createDirectory(components)
   /** One stream for each client, so that a client cannot fill the memory with queues. */
   const streams = new Map<PeerIdString, AbortController>()
@@ -86,7 +95,7 @@ export function createFollow(
 }
 
 async function* follow(
-  { raft, consensus, pins, records, tokens: readTokens, storedNames }: FollowComponents,
+  { raft, consensus, pins, records, tokens: readTokens, watchTokens, openFeeds }: FollowComponents,
   directory: () => RowMembers,
   {
     after,
@@ -94,7 +103,7 @@ async function* follow(
     takesTokenChanges
   }: { readonly after: number | undefined; readonly which: 'own' | 'all'; readonly takesTokenChanges: boolean },
   { peer, signal }: CallContext
-): AsyncGenerator<Row> {
+): AsyncGenerator<FollowRow> {
   const news = new Wakeup()
   const begun = raft.status().appliedIndex
   const queue = new ChangeQueue(which === 'all' ? undefined : peer)
@@ -104,13 +113,9 @@ async function* follow(
     if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
     if (queue.length > 0) news.wake()
   }, after)
-  const nameSender = new NameSender()
-  const hasNames = (): boolean => which === 'own' && nameSender.hasNews(storedNames.names())
-  const unwatch = storedNames.watchNames(() => news.wake())
-  const unwatchTokens = storedNames.watchTokens(() => news.wake())
-  const denialSender = new DenialSender()
-  const hasDenials = (): boolean => which === 'own' && denialSender.hasNews(storedNames.denials.all)
-  const unwatchDenials = storedNames.denials.watch(() => news.wake())
+  const feeds = which === 'own' ? openFeeds() : []
+  const wake = (): void => news.wake()
+  const unwatchers = [watchTokens(wake), ...feeds.map((feed) => feed.watch(wake))]
   let told: RowMembers | undefined
   let toldFoundingId: string | undefined
   const tokenSender = new TokenSender(takesTokenChanges)
@@ -135,20 +140,17 @@ async function* follow(
         changes,
         ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
         ...tokenSender.take(tokens()),
-        ...(hasNames() && { names: nameSender.take(storedNames.names()) }),
-        ...(hasDenials() && { denials: denialSender.take(storedNames.denials.all) })
+        ...feeds.reduce((row, feed) => (feed.hasNews() ? Object.assign(row, feed.take()) : row), {})
       }
       told = members
       toldFoundingId = foundingId
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
-      const hasTokens = tokenSender.hasNews(tokens())
-      if (queue.length === 0 && !hasNames() && !hasTokens && !hasDenials()) await news.wait(FOLLOW_INTERVAL_MS, signal)
+      const hasNews = tokenSender.hasNews(tokens()) || feeds.some((feed) => feed.hasNews())
+      if (queue.length === 0 && !hasNews) await news.wait(FOLLOW_INTERVAL_MS, signal)
     }
   } finally {
     unfollow()
-    unwatch()
-    unwatchTokens()
-    unwatchDenials()
+    for (const unwatch of unwatchers) unwatch()
   }
 }
 
@@ -182,11 +184,11 @@ class ChangeQueue {
 
   /** @returns some changes, the index of the last of them (0 without any), and that of the first that is left */
   take(): {
-    readonly changes: Row['changes']
+    readonly changes: FollowRow['changes']
     readonly lastIndex: number
     readonly nextIndex: number | undefined
   } {
-    const changes: Row['changes'] = []
+    const changes: FollowRow['changes'] = []
     let bytes = 0
     let lastIndex = 0
     for (const { change, index } of this.#waiting) {

@@ -7,13 +7,12 @@
 import { backoffMs, errorCode, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { PinsetListener } from '@quorate/ports'
-import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
-import type { NameReceiver } from '../features/names/own/followed-names.ts'
-import type { DenialReceiver } from '../features/takedown/deny/followed-denials.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { decodePin } from '../state/pin-codec.ts'
 import type { FollowedMember } from './client-members.ts'
+import type { FollowRow } from './follow-stream.ts'
 import type { TokenNews } from './followed-tokens.ts'
 import type { Seen } from './remote-pins.ts'
 import type { ServerLink } from './server-link.ts'
@@ -23,6 +22,14 @@ const SILENCE_MS = 6_000
 const PAUSE_FIRST_MS = 50
 const PAUSE_LONGEST_MS = 2_000
 const WARN_AFTER_FAILURES = 6
+
+/** Takes the state of one feature from the stream. A `Feed` is the server's side. */
+export interface FeedReceiver {
+  /** Called for every row. @param isFirst - whether the row begins a stream */
+  receive(row: FollowRow, isFirst: boolean): void
+  /** The client does not become ready while this returns false. */
+  isReceived?(): boolean
+}
 
 export interface FollowerComponents {
   readonly rpc: PeerRpc
@@ -36,8 +43,7 @@ export interface FollowerComponents {
   /** Must not reject. */
   readonly onFoundingId?: (id: string) => Promise<void>
   readonly onTokens: (news: TokenNews) => void
-  readonly names: Pick<NameReceiver, 'receive'>
-  readonly denials: Pick<DenialReceiver, 'receive' | 'isReceived'>
+  readonly receivers: () => readonly FeedReceiver[]
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
 }
@@ -96,6 +102,7 @@ export class Follower {
       takesTokenChanges: true,
       ...(this.#after !== undefined && { after: this.#after })
     }
+    const receivers = this.#parts.receivers()
     let isFirst = true
     try {
       for await (const row of rpc.stream(server, rpcMethods.cluster.follow, request, {
@@ -103,9 +110,7 @@ export class Follower {
         timeoutMs: SILENCE_MS
       })) {
         if (isFirst) logger.info({ server }, 'connected to a server')
-        // A server of an older release sends no list, and its cluster has none.
-        const denials = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
-        if (denials !== undefined) this.#parts.denials.receive(denials)
+        for (const receiver of receivers) receiver.receive(row, isFirst)
         isFirst = false
         onAnswer()
         if (row.foundingId !== undefined) await this.#parts.onFoundingId?.(row.foundingId)
@@ -114,13 +119,12 @@ export class Follower {
         if (row.members !== undefined) onMembers(row.members)
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
         if ((row.tokens ?? row.tokenChanges) !== undefined) onTokens(row)
-        if (row.names !== undefined) this.#parts.names.receive(row.names)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount
         seen.leader = row.leader
         this.#after = row.index
         seen.followedIndex = row.index
-        if (this.#parts.denials.isReceived()) this.#first.resolve()
+        if (receivers.every((receiver) => receiver.isReceived?.() !== false)) this.#first.resolve()
       }
     } catch (error) {
       if (errorCode(error) === 'forbidden') await onRefused(server, signal)
@@ -130,11 +134,7 @@ export class Follower {
 }
 
 /** Tells `listener` a change that a server has sent. @param index - of the row that has the change */
-export function publishChange(
-  listener: PinsetListener,
-  change: RpcResponse<typeof rpcMethods.cluster.follow>[number]['changes'][number],
-  index: number
-): void {
+export function publishChange(listener: PinsetListener, change: FollowRow['changes'][number], index: number): void {
   if (change.type === 'restored') {
     listener({ type: 'restored' }, index)
     return

@@ -1,7 +1,7 @@
 import type { CidString, TrashSelection } from '@quorate/client/api'
 import type { Trash } from '@quorate/ports'
-import { TRASH_IS_OFF } from '../cluster/consensus/feature-levels.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
+import { TRASH_IS_OFF } from '../state/feature-levels.ts'
 import { cidToBytes, decodePin, idOfCid } from '../state/pin-codec.ts'
 import { decodeEntry } from '../state/removed-pin.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'

@@ -13,10 +13,10 @@ import {
   olderPeers,
   type PeerIdString
 } from '@quorate/client/api'
-import { FeatureOffError } from '../cluster/consensus/feature-levels.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
+import { FeatureOffError } from '../state/feature-levels.ts'
 
 /** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
 const FIND_SERVER_MS = 10_000

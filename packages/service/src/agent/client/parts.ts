@@ -24,18 +24,7 @@ import { WriteSession } from '../../cluster/consensus/write-session.ts'
 import type { ServerAddresses } from '../../cluster/members/pool.ts'
 import { createMetricStore } from '../../cluster/monitor/metric-store.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import { remoteBackupState } from '../../features/backups/state/remote-state.ts'
-import { remoteMirrors } from '../../features/datacenters/mirrors/remote-mirrors.ts'
-import { openMigration } from '../../features/move-in/ipfs-cluster/migration.ts'
-import { NameReceiver } from '../../features/names/own/followed-names.ts'
-import { remoteNames } from '../../features/names/own/remote-names.ts'
-import { remoteSeries } from '../../features/names/versions/remote-versions.ts'
-import { remoteOwnerClaims, remoteOwners } from '../../features/owners/remote-owners.ts'
-import { keepDenials } from '../../features/takedown/deny/denials-on-disk.ts'
-import { DenialReceiver } from '../../features/takedown/deny/followed-denials.ts'
-import { remoteDenials } from '../../features/takedown/deny/remote-denials.ts'
-import { remoteErasures } from '../../features/takedown/erase/remote-erasures.ts'
-import { remoteSearch } from '../../features/takedown/search/remote-search.ts'
+import type { OpenFeatures } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
@@ -63,12 +52,11 @@ export interface ClientInit extends ClientBootstrap, Pick<OpenNode, 'config' | '
 export async function openClientParts(
   init: ClientInit,
   ipfs: IpfsNode,
-  parts: AsyncDisposableStack
+  parts: AsyncDisposableStack,
+  features: OpenFeatures
 ): Promise<RoleParts> {
   const { config, network, logger } = init
   const { rpc } = network
-  if (config.backup !== undefined)
-    logger('backup').warn('the section backup has no effect here: only servers make backups')
   const holdsPins = config.cluster.pinContent
   const { members, servers, link, onMembers } = await followMembers(init, ipfs, parts)
   const seen = new Seen()
@@ -81,23 +69,12 @@ export async function openClientParts(
     link.call('read the health of the cluster', rpcMethods.health.report, { metric }, options)
   const services = new FollowedServices(report, logger('services'))
   const leader = (): PeerIdString | undefined => seen.leader
-  const migration = await openMigration({
-    folder: config.folder,
-    rpc,
-    members,
-    leader,
-    pinset: undefined,
-    logger: logger('migration')
-  })
   let wasRemoved = false
   let hasStarted = false
   const tokens = remoteTokens(link)
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
-  const names = new NameReceiver()
-  const denials = new DenialReceiver()
   const follower = new Follower({
-    names,
-    denials,
+    receivers: () => features.all.flatMap(({ receiver }) => receiver ?? []),
     rpc,
     link,
     seen,
@@ -119,22 +96,12 @@ export async function openClientParts(
       isRemoved: () => wasRemoved,
       pins,
       trash: remoteTrash({ link, seen }),
-      owners: remoteOwners({ rpc, link, seen, pins }),
-      ownerClaims: remoteOwnerClaims({ rpc, link, seen, pins }),
-      denials: remoteDenials({ rpc, link, seen, pins }, denials),
-      serverSearch: remoteSearch(link),
-      erasures: remoteErasures({ link, seen }),
-      mirrors: remoteMirrors(link),
       ownPins: holdsPins ? pins.own() : noPins,
-      backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
-      names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
-      series: remoteSeries({ link, seen, received: names }),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
       report,
       missingCopiesCount: () => undefined,
       leader,
-      pausedFor: () => migration?.pausedFor(),
       followPins: createFollowPins(link),
       mover: managed.rebalance
     },
@@ -146,20 +113,19 @@ export async function openClientParts(
       notReady,
       refusal: notReady
     },
-    ownRecord: (id) => names.published(id),
+    openFeature: (feature, peer) =>
+      feature.onClient(peer, { rpc, link, seen, pins, writeTimeoutMs: writeTimeoutMs(config) }),
     raft: undefined,
     serverIds: servers,
     connect() {
-      parts.defer(keepDenials(denials, { folder: config.folder, clusterId: init.clusterId }, logger('cluster')))
       // A member that only stores may not ask for the clocks. It sets no deadlines, and a server decides when its copies expire.
       if (config.cluster.role !== 'storing') parts.use(watchClocks(init, members, managed))
       follower.start()
       parts.defer(() => follower.stop())
       parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
     },
-    async start(peer) {
+    async start() {
       hasStarted = true
-      if (migration !== undefined) parts.use(peer.workers.run(migration))
       await services.start()
       parts.defer(() => services.stop())
     },

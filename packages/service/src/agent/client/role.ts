@@ -27,14 +27,14 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
       .catch((error: unknown) => log.error({ error: errorMessage(error) }, 'cannot store the addresses of the servers'))
   }
   return {
-    open(ipfs, parts, control) {
+    open(ipfs, parts, features, control) {
       parts.defer(() => saving)
       const { signal } = control
       const onRemoved = (byRebuild: boolean): void => {
         isRebuilt = byRebuild
         control.finish({ type: 'removed' })
       }
-      return openClientParts({ ...node, ...bootstrap, signal, onServers, onRemoved }, ipfs, parts)
+      return openClientParts({ ...node, ...bootstrap, signal, onServers, onRemoved }, ipfs, parts, features)
     },
     onError(error, { signal }) {
       if (!signal.aborted) throw error

@@ -4,6 +4,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { type ClusterPeer, type CurrentDenyList, forwardTo, type HttpAgent, type PeersApi } from '@quorate/ports'
 import { unknownPeer } from '../../cluster/consensus/leadership.ts'
+import { featureRoutes } from '../../features/index.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
@@ -45,6 +46,7 @@ export function currentParts(
     }),
     agent: progress.node && forwardTo(agent, { datacenters: forwardTo(() => agent().datacenters) }),
     denyList,
+    featureRoutes,
     events: forwardTo(() => role().events),
     pins: forwardTo(() => role().pins),
     tokens: forwardTo(() => role().tokens),

@@ -7,8 +7,8 @@ import { exists, replaceFile } from '@quorate/base/disk'
 import { kuboAddressFile, LEFT_KUBO, leavingKuboFile, readUsedNode, type ServiceConfig } from '@quorate/config'
 import { writeMarker } from '../../node/data-folder/markers.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { refuseNewerStores } from '../../state/stored-versions.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
-import { refuseNewerStores } from './stored-versions.ts'
 
 /**
  * @throws {NewerFormatError} before anything is changed

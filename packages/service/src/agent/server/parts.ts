@@ -15,18 +15,7 @@ import { SERVICES_METRIC } from '../../cluster/monitor/informers/services.ts'
 import { createMetricStore, type MetricStore } from '../../cluster/monitor/metric-store.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import { openBackups } from '../../features/backups/scheduled/on-server.ts'
-import { Mirrors } from '../../features/datacenters/mirrors/mirrors.ts'
-import { createMirrorsApi } from '../../features/datacenters/mirrors/mirrors-api.ts'
-import { MIRRORS_METRIC, mirrorAlertIn } from '../../features/datacenters/mirrors/mirrors-metric.ts'
-import { roleOfDatacenter } from '../../features/datacenters/policy.ts'
-import { RemoteIpfsNodes } from '../../features/datacenters/remote-ipfs-nodes.ts'
-import { type Migration, openMigration } from '../../features/move-in/ipfs-cluster/migration.ts'
-import { nameRoutingOf, type ResolvingIpfsNode } from '../../features/names/resolve/resolving-connector.ts'
-import { createSeries } from '../../features/names/versions/on-server.ts'
-import type { DiscardAt } from '../../features/owners/discard.ts'
-import { createOwners } from '../../features/owners/on-server.ts'
-import { ClusterSearch } from '../../features/takedown/search/cluster-search.ts'
+import type { OpenFeatures, ServerParts } from '../../features/feature.ts'
 import { removeClientFile } from '../../node/data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../node/data-folder/group-file.ts'
 import { isMigrated } from '../../node/data-folder/migration-file.ts'
@@ -36,9 +25,9 @@ import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
-import { withoutOwners } from '../../state/claims.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
+import type { ResolvingIpfsNode } from '../shared/ipfs-node.ts'
 import { type PeerSources, repinGraceMs } from '../shared/peer.ts'
 import { createReplacements } from './replacements.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
@@ -53,7 +42,8 @@ export async function openServerParts(
   joined: JoinedServer,
   control: RoleControl,
   ipfs: ResolvingIpfsNode,
-  parts: AsyncDisposableStack
+  parts: AsyncDisposableStack,
+  features: OpenFeatures
 ): Promise<RoleParts> {
   const { config, network, logger } = node
   const { group } = joined
@@ -70,8 +60,8 @@ export async function openServerParts(
     },
     config.allocator.balanced.allocateBy
   )
-  let migration: Migration | undefined
-  const pausedFor = (): string | undefined => migration?.pausedFor()
+  const pausedFor = (): string | undefined => features.hooks.pausedFor()
+  const allocate: AllocatePin = (request) => candidates.allocate(request)
   let isRemoved = false
   const onEnd = (end: RoleEnd): void => {
     isRemoved ||= end.type === 'removed'
@@ -82,92 +72,70 @@ export async function openServerParts(
       ...(await startOf(node, joined)),
       signal: control.signal,
       onEnd,
-      nameRouting: nameRoutingOf(config, ipfs.connector),
       connector: ipfs.connector,
       pausedFor,
-      allocate: (request) => candidates.allocate(request)
+      allocate
     })
   )
   members = server.members
   watchClocks(network, server, parts)
 
   const repair = createRepair(node, server, candidates, isAlive, pausedFor)
-  migration = await openServerMigration(node, server)
-  const backups = await openBackups(node, server, {
-    clusterId: group.clusterId,
+  const alerts = new Alerts({
+    id: network.id,
+    members: server.members,
     monitor,
     isAlive,
-    signal: control.signal
+    leader: () => server.consensus.leader(),
+    electionProblem: () => server.readiness.electionProblem(),
+    recovery: server.recovery,
+    ofFeatures: () => features.all.flatMap((feature) => feature.problems?.() ?? []),
+    logger: logger('alerts')
   })
-  const alerts = createAlerts(node, server, { monitor, isAlive, backups: () => backups.worker.schedule() })
-  const { mirrors, remoteNodes } = createDatacenterParts(node, server, monitor, ipfs)
   // The tracker releases purged content by itself when it starts.
   let tracker: LocalPinTracker | undefined
-  const { trash, content } = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
-  let discardAt: DiscardAt | undefined
-  const { owners, ownerClaims, sweeper, fetchWorker } = createOwners(server, {
-    content,
-    requests: server.ownerRequests,
-    discardAt: (...call) => discardAt!(...call)
-  })
-  const series = createSeries(server, ipfs, node.endpoints.denyList, ownerClaims)
-  // The background workers of a server. `quorate-ctl workers` lists them.
-  const workers: readonly BackgroundWorker[] = [
-    repair,
-    server.expiry,
-    server.oldEntries,
-    sweeper,
-    server.republisher,
-    mirrors,
-    backups.worker,
-    ...(migration ? [migration] : [])
-  ]
+  const { trash, content } = createTrash(node, server, allocate, ipfs, async () => await tracker?.releaseKept())
+  const forFeatures: ServerParts = {
+    ...server,
+    allocate,
+    holderCount: () => server.members.holders().length,
+    keptContent: content,
+    monitor,
+    datacenters: node.agent.datacenters,
+    isLeader: () => server.raft.status().role === 'leader',
+    isAlive,
+    openPrivateApi: () => node.endpoints.openPrivateApi(),
+    signal: control.signal
+  }
   return {
     sources: {
       clusterId: group.clusterId,
       ...sourcesOf(server, monitor, alerts, config),
       trash,
-      owners,
-      ownerClaims,
-      series,
-      serverSearch: new ClusterSearch({
-        ...server,
-        id: network.id,
-        rpc: network.rpc,
-        state: server.stored,
-        connector: ipfs.connector
-      }),
-      mirrors: createMirrorsApi(
-        { ...server, rpc: network.rpc, mirrors },
-        { id: network.id, clusterId: group.clusterId }
-      ),
       isRemoved: () => isRemoved,
-      pausedFor,
       informers: [
-        remoteNodes.informer(),
-        mirrors.informer(),
-        backups.informer,
         createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
       ],
       missingCopiesCount: () => repair.missingCopiesCount()
     },
     ...viewsOf(server, monitor),
+    openFeature: (feature, peer) => feature.onServer(peer, forFeatures),
     start(peer) {
       tracker = peer.tracker
-      discardAt = peer.discardAt
       alerts.start()
       parts.defer(() => alerts.stop())
       server.announce()
-      server.answerClients({ monitor, peer: peer.api, trash, owners, ownerClaims })
-      backups.records.onChange(() => peer.refreshMetric(backups.informer.name))
+      const openFeeds = () => features.all.flatMap((feature) => feature.openFeed?.() ?? [])
+      server.answerClients({ monitor, peer: peer.api, trash, openFeeds })
+      // The background workers of a server, without those of the features. `quorate-ctl workers` lists them.
+      const workers: readonly BackgroundWorker[] = [
+        repair,
+        server.expiry,
+        server.oldEntries,
+        createReplacements(server, peer, logger('cluster')),
+        createRetirement(node, server, { content: { ...peer.calls, lookUp: trash.lookUp }, monitor, pausedFor })
+      ]
       for (const worker of workers) parts.use(peer.workers.run(worker))
-      parts.use(peer.workers.run(fetchWorker(peer.api, config.ipfsConnector.pinTimeoutMs)))
-      parts.use(peer.workers.run(createReplacements(server, peer, ipfs.connector, logger('cluster'))))
-      const content = { ...peer.calls, lookUp: trash.lookUp }
-      parts.use(peer.workers.run(createRetirement(node, server, { content, monitor, pausedFor })))
-      parts.use(series.start(network.rpc, peer))
-      void remoteNodes.start()
-      parts.defer(() => remoteNodes.stop())
     },
     async waitReady(signal) {
       await server.readiness.wait({ signal })
@@ -217,12 +185,8 @@ function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts
     members: server.members,
     servers: server.servers,
     pins: server.pins,
-    trashPages: (options) => server.stored.trashPages(options),
-    ownPins: server.ownPins,
-    backupState: server.backupState,
-    names: server.ownNames,
-    denials: server.denials,
-    erasures: server.erasures,
+    trashPages: (options) => server.state.trashPages(options),
+    ownPins: server.state,
     foundingId: () => server.founding.known()?.id,
     holdsPins: true,
     pinset: server.pinset,
@@ -253,79 +217,21 @@ function viewsOf(server: ReplicatedState, monitor: MetricStore) {
       notReady: () => server.readiness.reason(),
       refusal: () => server.readiness.refusal()
     },
-    ownRecord: (id) => server.stored.names().get(id)?.published,
     raft: server.raft,
     serverIds: () => server.consensus.peers(),
     stateComplete: () => server.stateComplete()
   } satisfies Partial<RoleParts>
 }
 
-function openServerMigration(
-  { config, network, logger }: OpenNode,
-  server: ReplicatedState
-): Promise<Migration | undefined> {
-  return openMigration({
-    folder: config.folder,
-    rpc: network.rpc,
-    members: server.members,
-    leader: () => server.consensus.leader(),
-    pinset: {
-      get: async (cid) => withoutOwners(await server.stored.claims(cid))?.pin,
-      caughtUp: (options) => server.consensus.readBarrier(options),
-      commit: (pins, untilMs, options) =>
-        server.consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
-    },
-    logger: logger('migration')
-  })
-}
-
-function createAlerts(
-  { network, logger }: OpenNode,
-  server: ReplicatedState,
-  parts: Pick<ConstructorParameters<typeof Alerts>[0], 'monitor' | 'isAlive' | 'backups'>
-): Alerts {
-  return new Alerts({
-    ...parts,
-    id: network.id,
-    members: server.members,
-    leader: () => server.consensus.leader(),
-    electionProblem: () => server.readiness.electionProblem(),
-    recovery: server.recovery,
-    mirrorAlertOf: (peer) => mirrorAlertIn(parts.monitor.unexpired(MIRRORS_METRIC, peer)?.value),
-    logger: logger('alerts')
-  })
-}
-
-/** The parts that work with other datacenters. */
-function createDatacenterParts(
-  { config, agent: { datacenters }, logger }: OpenNode,
-  { members, pins, raft, stored, consensus }: ReplicatedState,
-  monitor: MetricStore,
-  ipfs: ResolvingIpfsNode
-): { readonly mirrors: Mirrors; readonly remoteNodes: RemoteIpfsNodes } {
-  const mirrors = new Mirrors(
-    { members, pins, raft, monitor, datacenters, state: stored, consensus, logger: logger('mirrors') },
-    config.cluster.mirrors
-  )
-  const remoteNodes = new RemoteIpfsNodes({
-    datacenters,
-    isLeader: () => raft.status().role === 'leader',
-    mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
-    known: ipfs.swarm
-  })
-  return { mirrors, remoteNodes }
-}
-
 function createTrash(
   { network: { id, rpc }, logger }: OpenNode,
-  { stored, shards, consensus, pins, members }: ReplicatedState,
-  candidates: Candidates,
+  { state, shards, consensus, pins, members }: ReplicatedState,
+  allocate: AllocatePin,
   { connector }: ResolvingIpfsNode,
   releaseHere: () => Promise<void>
 ): { readonly trash: LocalTrash; readonly content: KeptContent } {
   const content = new KeptContent({ id, members, rpc, connector, releaseHere, logger: logger('cluster') })
-  const allocate: AllocatePin = (request) => candidates.allocate(request)
-  return { trash: new LocalTrash({ state: stored, shards, consensus, pins, allocate, connector, content }), content }
+  return { trash: new LocalTrash({ state, shards, consensus, pins, allocate, connector, content }), content }
 }
 
 /** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */

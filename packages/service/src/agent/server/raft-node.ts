@@ -19,11 +19,11 @@ import {
   type SeenFile
 } from '@quorate/raft'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
-import { SUPPORTED_LEVEL } from '../../cluster/consensus/feature-levels.ts'
 import { Grants } from '../../cluster/consensus/grants.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
 import { blankKeys } from '../../state/blank-keys.ts'
+import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 

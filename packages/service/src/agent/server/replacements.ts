@@ -1,28 +1,24 @@
 /** Creates the worker that releases replaced pins. Called by `parts.ts`. */
 
 import type { BackgroundWorker, Logger } from '@quorate/base'
-import { type CopyCounters, copiesOf } from '../../features/names/versions/operations.ts'
-import { ownerCounters } from '../../features/owners/view/view-series.ts'
 import { Replacements } from '../../pins/placement/replacements.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
 import type { Peer } from '../shared/peer.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 
 export function createReplacements(
-  { stored, consensus, pins, members, raft }: ReplicatedState,
+  { state, consensus, pins, members, raft }: ReplicatedState,
   { api, calls: { pinnedAt } }: Peer,
-  connector: CopyCounters['connector'],
   logger: Logger
 ): BackgroundWorker {
-  const ofOperators = { pins, members, connector, status: api.pins.status }
   return new Replacements({
-    state: stored,
+    state,
     consensus,
     follow: (listener) => pins.follow(listener),
     isLeader: () => raft.status().role === 'leader',
     async hasCopies(cid, owner, call) {
-      const counters = owner === undefined ? ofOperators : ownerCounters({ peer: api, members, connector }, owner)
-      if ((await copiesOf(counters, cid, call)).type !== 'reached') return false
+      const view = owner === undefined ? api : api.ofOwner(owner)
+      if ((await view.copiesOf(cid, call)).type !== 'reached') return false
       const pin = await pins.get(cid)
       if (pin?.type !== 'pin') return pin !== undefined
       // A peer that has not seen the change yet reports an earlier direct pin of the same CID as pinned.

@@ -5,17 +5,10 @@
 
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type {
-  AccessTokens,
-  BackupState,
-  HttpAgent,
-  PinRecordReader,
-  Pins,
-  ReplicatedPinset,
-  Servers
-} from '@quorate/ports'
+import type { AccessTokens, HttpAgent, Pins, ReplicatedPinset, Servers } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
+import { type ClientChecks, createClientChecks } from '../../client-role/client-checks.ts'
 import { clusterTokens, spendOnServer } from '../../cluster/access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../cluster/access/trust.ts'
 import { resetMissingDigest } from '../../cluster/consensus/digest-reset.ts'
@@ -30,16 +23,7 @@ import { PeerRecordKeeper } from '../../cluster/members/peer-record.ts'
 import { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import { LocalBackupState } from '../../features/backups/state/local-state.ts'
-import { followsSource } from '../../features/datacenters/mirrors/plan.ts'
-import { sharedSecretProblem } from '../../features/datacenters/shared-secret.ts'
-import type { LocalNames } from '../../features/names/own/local-names.ts'
-import { createOwnNames } from '../../features/names/own/on-server.ts'
-import type { Republisher } from '../../features/names/own/republisher.ts'
-import type { NameRouting } from '../../features/names/resolve/ipns-records.ts'
-import { OwnerRequests } from '../../features/owners/owner-request.ts'
-import { LocalDenials } from '../../features/takedown/deny/local-denials.ts'
-import { LocalErasures } from '../../features/takedown/erase/local-erasures.ts'
+import { followsSource, sharedSecretProblem } from '../../features/datacenters/index.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
 import { nameIn } from '../../node/data-folder/group-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
@@ -71,8 +55,6 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly agent: HttpAgent
   /** Chooses the peers of a pin that does not go everywhere. */
   readonly allocate: AllocatePin
-  /** Undefined on a private node. */
-  readonly nameRouting: NameRouting | undefined
   /** Reads the shard lists of IPFS Cluster. */
   readonly connector: ShardClaimsComponents['connector']
   /** Why no pin may expire at the moment. */
@@ -82,38 +64,17 @@ export interface ReplicatedStateInit extends RaftNodeInit {
 export interface ReplicatedState extends AsyncDisposable {
   readonly members: RaftMembers
   readonly servers: Servers
-  readonly pins: Pins
-  readonly ownPins: PinRecordReader
+  readonly pins: LocalPins
   readonly pinset: ReplicatedPinset
-  readonly backupState: BackupState
-  /** The pinset together with the trash. */
-  readonly stored: Pick<
-    PinsetState,
-    | 'peerRecords'
-    | 'withEntry'
-    | 'trashPages'
-    | 'supersededPages'
-    | 'get'
-    | 'claims'
-    | 'listClaims'
-    | 'names'
-    | 'series'
-    | 'owners'
-    | 'denials'
-  >
+  readonly state: PinsetState
   readonly shards: ShardClaims
-  readonly ownerRequests: OwnerRequests
-  readonly denials: LocalDenials
-  readonly erasures: LocalErasures
   readonly tokens: AccessTokens
-  readonly ownNames: LocalNames
-  /** Not started yet. */
-  readonly republisher: Republisher
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly membership: Membership
   readonly founding: FoundingKeeper
   readonly readiness: Readiness
+  readonly checks: ClientChecks
   /** See `MembershipWatch`. */
   readonly recovery: () => Recovery | undefined
   /** Not started yet. */
@@ -127,7 +88,7 @@ export interface ReplicatedState extends AsyncDisposable {
   /** Tells the members where this node listens, from now on. */
   announce(): void
   /** Lets clients join, read and write through this server, from now on. */
-  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash' | 'owners' | 'ownerClaims'>): void
+  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash' | 'openFeeds'>): void
 }
 
 /** What was started is stopped again if a part fails. */
@@ -164,16 +125,6 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { consensus, state, shards, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
-  const ownerRequests = new OwnerRequests({
-    allocate: init.allocate,
-    holderCount: () => members.holders().length,
-    replication: config.cluster
-  })
-  const backupState = new LocalBackupState(
-    { raft, consensus, state, pins, shards, allocate: init.allocate },
-    group.clusterId
-  )
-  const { ownNames, republisher } = createOwnNames(init, { state, raft, consensus, pins, routing: init.nameRouting })
   const readiness = new Readiness(
     {
       raft,
@@ -184,23 +135,16 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
-  const denials = new LocalDenials({ raft, consensus, state, pins, answers: readiness.answers() })
-  const erasures = new LocalErasures({ raft, consensus, state, pins, shards, connector: init.connector })
+  const checks = createClientChecks({ raft, records: state.peerRecords, notReady: () => readiness.refusal() }, id)
   const running = parts.move()
   return {
     members,
     servers,
     pins,
-    ownPins: state,
-    stored: state,
+    state,
+    checks,
     shards,
-    ownerRequests,
-    denials,
-    erasures,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
-    backupState,
-    ownNames,
-    republisher,
     tokens: tokensIn(state, consensus, pins),
     raft,
     consensus,
@@ -229,19 +173,15 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           members,
           servers,
           pins,
-          backupState,
-          denials,
-          erasures,
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),
-          storedNames: state,
-          ownNames,
+          watchTokens: (listener) => state.watchTokens(listener),
           trust,
-          admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter },
-          notReady: () => readiness.refusal()
+          admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter }
         },
-        id
+        id,
+        checks
       ),
     [Symbol.asyncDispose]: () => running.disposeAsync()
   }

@@ -15,7 +15,7 @@ const LOG_DAMAGES: ReadonlySet<unknown> = new Set(['log-damaged', 'state-ahead-o
 export function serverRole(node: OpenNode, joined: JoinedServer): Role {
   const { group } = joined
   return {
-    open: (ipfs, parts, control) => openServerParts(node, joined, control, ipfs, parts),
+    open: (ipfs, parts, features, control) => openServerParts(node, joined, control, ipfs, parts, features),
     onError(error, { end }) {
       // The node rejected its own data while it opened. Nothing in the folder has changed.
       if (error instanceof Error && error.name === 'QuarantineNeededError') return { lost: error.message }

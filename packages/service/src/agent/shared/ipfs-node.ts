@@ -6,6 +6,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { forwardTo } from '@quorate/ports'
 import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
 import { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
+import type { NameResolver } from '../../features/names/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/metered-connector.ts'
 
@@ -77,4 +78,10 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
   }
   const { createKuboConnector } = await import('@quorate/ipfs/kubo')
   return createKuboConnector({ ...section, logger })
+}
+
+export type ResolvingIpfsNode = IpfsNode & {
+  readonly names: NameResolver
+  /** `connector` for the callers of the APIs, which refuses denied blocks. */
+  readonly refusing: IpfsConnector
 }

@@ -7,20 +7,16 @@ import { type ServiceRegistry, savedServicesOf } from '@quorate/discovery'
 import { parseCid } from '@quorate/ipfs/dag'
 import type {
   Agent,
-  BackupState,
   ClusterEvents,
   ClusterHealth,
   ClusterPeer,
-  Denials,
-  ErasureLog,
   Informer,
   Kept,
   Members,
   PinRecordReader,
   Pins,
+  Refusal,
   ReplicatedPinset,
-  SeriesParts,
-  ServerSearch,
   Servers,
   Trash
 } from '@quorate/ports'
@@ -47,10 +43,8 @@ import type { Network } from '../../cluster/network/network.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { Copies } from '../../content/upload/copies.ts'
-import type { ResolvingIpfsNode } from '../../features/names/resolve/resolving-connector.ts'
-import { connectDiscards, type DiscardAt } from '../../features/owners/discard.ts'
-import { createDenylistsInformer } from '../../features/takedown/deny/denylists-informer.ts'
-import { createTakedown, type Takedown } from '../../features/takedown/index.ts'
+import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../features/feature.ts'
+import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import {
   type CopiesConfirmedComponents,
@@ -65,7 +59,7 @@ import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
 import { type AllCopyCalls, type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
-import type { IpfsNode } from './ipfs-node.ts'
+import type { IpfsNode, ResolvingIpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
 /** How long a peer may be down before its pins move to others; undefined: they never do. */
@@ -94,24 +88,13 @@ export interface PeerSources {
   readonly servers: Servers
   /** See `ClusterPeerInit`. */
   readonly isRemoved?: () => boolean
-  /** Why no copy may be moved or removed at the moment. @default never */
-  readonly pausedFor?: () => string | undefined
   readonly pins: Pins
   readonly trash: Trash
   readonly trashPages?: CopyCallsComponents['trashPages']
-  readonly serverSearch: ServerSearch
-  readonly series: SeriesParts
-  readonly names: ClusterPeer['names']
-  readonly owners: ClusterPeer['owners']
-  readonly ownerClaims: ClusterPeer['ownerClaims']
-  readonly denials: Denials
-  readonly erasures: ErasureLog
-  readonly mirrors: ClusterPeer['mirrors']
   /** By the state of this peer. Missing on a client. */
   readonly foundingId?: () => string | undefined
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
-  readonly backupState: BackupState
   readonly holdsPins: boolean
   /** Missing on a client. */
   readonly pinset?: ReplicatedPinset | undefined
@@ -134,32 +117,61 @@ export interface Peer {
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
   readonly calls: AllCopyCalls
-  readonly discardAt: DiscardAt
   /** Starts and lists background work. */
   readonly workers: Workers
-  /** Measures a metric again, and sends it to the servers at once. */
-  refreshMetric(informer: string): void
   /** Begins to pin, and to tell the members about this node. @returns stops it */
   start(): Promise<AsyncDisposable>
 }
 
-export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, sources: PeerSources): Peer {
+/** Creates the parts of one feature for the role of this peer. */
+export type OpenFeature = (feature: Feature, peer: PeerParts) => FeatureParts | Promise<FeatureParts>
+
+/** The features before they are open. No copy is removed meanwhile, because a feature may have a reason to keep it. */
+export const unopenedFeatures = (): OpenFeatures => ({
+  all: [],
+  hooks: { pausedFor: () => 'this peer is starting', ownRecord: () => undefined, onRefused: () => undefined }
+})
+
+/**
+ * Creates the core of the peer, and then opens the features on top of it.
+ *
+ * @param features - is filled in here. The role has it too, because its parts ask the features later
+ * @param stack - stops the features
+ */
+export async function createPeer(
+  node: PeerComponents,
+  ipfs: ResolvingIpfsNode,
+  { sources, openFeature }: { readonly sources: PeerSources; readonly openFeature: OpenFeature },
+  features: OpenFeatures,
+  stack: AsyncDisposableStack
+): Promise<Peer> {
   const { config, logger } = node
   const { id } = node.network
   const { clusterId, members, pins, holdsPins } = sources
   const folders = folderLayout(config.folder)
   const { connector, swarm } = ipfs
   void swarm.follow({ id, members, leader: sources.leader, folder: config.folder })
-  const { tracker, calls } = createHolder(node, ipfs, sources, () => exchange.refresh('pin_problems'))
-  const exchange: MetricsExchange = createExchange(node, ipfs, sources, tracker)
+  // The exchange needs the informers of the features. It measures every metric when it starts.
+  let exchange: MetricsExchange | undefined
+  const refreshMetric = (informer: string): void => exchange?.refresh(informer)
+  const { tracker, calls } = createHolder(node, ipfs, sources, features, () => refreshMetric('pin_problems'))
   const workers = new Workers(() => node.endpoints.denyFiles.statuses())
-  const onCollected = (): void => exchange.refresh(config.informer.disk?.metricType ?? '')
-  const takedown = createTakedown(node, sources, { connector, tracker })
-  const api = createApi(node, ipfs, sources, { tracker, calls, takedown, workers, onCollected })
+  const peer = createCore(node, ipfs, sources, { tracker, calls, workers, features, refreshMetric })
+  const { api } = peer
+  const opened: FeatureParts[] = []
+  for (const feature of allFeatures)
+    opened.push(stack.adopt(await openFeature(feature, peer), (parts) => parts.stop?.()))
+  features.all.push(...opened)
+  Object.assign(features.hooks, ...opened.map(({ hooks }) => hooks))
+  Object.assign(api, ...opened.map((parts) => parts.api))
+  const informers = [...(sources.informers ?? []), ...opened.flatMap((parts) => parts.informers ?? [])]
+  const metrics = createExchange(node, ipfs, { ...sources, informers }, tracker)
+  exchange = metrics
   // Begins with the latest changes, which are in memory.
   const { leader, foundingId, followPins = async (listener) => pins.follow(listener, 0) } = sources
+  const ownerEvents = features.hooks.ownerEvents!
   const events = new EventHub(
-    { peer: api, members, pins, leader, foundingId, tracker, followPins, logger: logger('events') },
+    { peer: api, members, pins, leader, foundingId, tracker, followPins, ownerEvents, logger: logger('events') },
     id
   )
   return {
@@ -167,9 +179,7 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
     events,
     tracker,
     calls,
-    discardAt: connectDiscards({ id, rpc: node.network.rpc, connector, pins, tracker, lookUp: sources.trash.lookUp }),
     workers,
-    refreshMetric: (informer) => exchange.refresh(informer),
     async start() {
       await using parts = new AsyncDisposableStack()
       parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))
@@ -180,16 +190,19 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
       }
       await tracker.start()
       parts.defer(() => tracker.stop())
-      parts.use(workers.run(takedown.erasing))
       const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
       if (measuring) {
         parts.use(workers.run(measuring))
         parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.rescan()))
       }
-      await swarm.start(() => exchange.refresh('ping'))
-      await exchange.start()
-      parts.defer(() => exchange.stop())
-      node.endpoints.registry.follow(() => exchange.refresh('services'))
+      await swarm.start(() => refreshMetric('ping'))
+      await metrics.start()
+      parts.defer(() => metrics.stop())
+      node.endpoints.registry.follow(() => refreshMetric('services'))
+      for (const feature of opened) {
+        feature.start?.()
+        for (const worker of feature.workers ?? []) parts.use(workers.run(worker))
+      }
       return parts.move()
     }
   }
@@ -213,6 +226,7 @@ function createHolder(
   { config, network, logger }: PeerComponents,
   { connector, swarm }: IpfsNode,
   sources: PeerSources,
+  { hooks }: OpenFeatures,
   onProblemsChanged: () => void
 ): Holder {
   const { id, rpc } = network
@@ -231,7 +245,7 @@ function createHolder(
     cid: CidString,
     signal: AbortSignal
   ): Promise<string | Kept | undefined> =>
-    sources.pausedFor?.() ??
+    hooks.pausedFor() ??
     (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
   // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
@@ -304,18 +318,14 @@ function keptPinsOf(
   }
 }
 
-function createApi(
+/** Creates the operations that need no feature, and collects what the features build on. */
+function createCore(
   node: PeerComponents,
   ipfs: ResolvingIpfsNode,
   sources: PeerSources,
-  {
-    tracker,
-    calls,
-    takedown,
-    workers,
-    onCollected
-  }: Holder & { readonly takedown: Takedown; readonly workers: Workers; readonly onCollected: () => void }
-): ClusterPeer {
+  given: Holder & Pick<PeerParts, 'features' | 'refreshMetric'> & { readonly workers: Workers }
+): PeerParts {
+  const { tracker, calls, workers, features, refreshMetric } = given
   const { config, network, logger, version } = node
   const { id, libp2p, rpc } = network
   const { peername } = config.cluster
@@ -340,43 +350,50 @@ function createApi(
     { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
     id
   )
-  return createClusterPeer(
-    {
-      ...sources,
-      health,
-      tracker,
-      connector,
-      refusing: ipfs.refusing,
-      denyList: node.endpoints.denyList,
-      rpc,
-      directory,
-      copies,
-      ...takedown,
-      services: savedServicesOf(node.endpoints.registry),
-      ipfsNodeOf,
-      logger: logger('cluster'),
-      workers
-    },
+  const { denyList, denyFiles, registry } = node.endpoints
+  const shared = { ...sources, tracker, connector, refusing: ipfs.refusing, denyList, rpc, copies, ipfsNodeOf }
+  const onlyStores = (): boolean => storingIn(network, id) !== undefined
+  const onRefused = (refusal: Refusal): void => features.hooks.onRefused(refusal)
+  const core = createClusterPeer(
+    { ...shared, health, directory, workers, onRefused, logger: logger('cluster') },
     {
       id,
       peername,
       version,
       isRemoved: sources.isRemoved,
-      pausedFor: sources.pausedFor,
+      pausedFor: () => features.hooks.pausedFor(),
       handOver: (peer, isDown) =>
         new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
       ...adviceOf(config),
       followerMode: config.cluster.followerMode,
-      onlyStores: () => storingIn(network, id) !== undefined,
+      onlyStores,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
       repinGraceMs: repinGraceMs(config),
-      onCollected
+      onCollected: () => refreshMetric(config.informer.disk?.metricType ?? '')
     }
   )
+  return {
+    ...shared,
+    ...core,
+    // `createPeer` adds the operations of the features.
+    api: core.api as ClusterPeer,
+    features,
+    config,
+    id,
+    lookUp,
+    swarm,
+    resolver: ipfs.names,
+    denyFiles,
+    services: savedServicesOf(registry),
+    onlyStores,
+    metricTtlMs: 2 * config.cluster.monitorPingIntervalMs,
+    refreshMetric,
+    loggerFor: logger
+  }
 }
 
 function createExchange(
-  { config, network, endpoints: { registry, denyFiles }, logger, isFirstJoin = () => false }: PeerComponents,
+  { config, network, endpoints: { registry }, logger, isFirstJoin = () => false }: PeerComponents,
   ipfs: IpfsNode,
   sources: PeerSources,
   tracker: LocalPinTracker
@@ -388,7 +405,6 @@ function createExchange(
       rpc,
       informers: [
         ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
-        createDenylistsInformer(denyFiles, 2 * config.cluster.monitorPingIntervalMs),
         createPredecessorsInformer(
           { id, folder: config.folder, members, connected: () => network.connected(), isFirstJoin },
           2 * config.cluster.monitorPingIntervalMs

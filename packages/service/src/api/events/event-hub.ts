@@ -8,7 +8,6 @@
 import { Wakeup } from '@quorate/base'
 import { ApiError, type EventsQuery } from '@quorate/client/api'
 import type { ClusterEvents, FollowedEvents, FollowPins, SentEvent } from '@quorate/ports'
-import { OwnerEvents, type OwnerEventsComponents } from '../../features/owners/view/owner-events.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
 import { EventLog } from './event-log.ts'
@@ -22,8 +21,15 @@ const COLLECT_MS = 20
 const BLOCK_CHARACTERS = 64 * 1024
 const BLOCK_EVENTS = 1_000
 
+/** Streams the events of one owner's pins, as `ClusterEvents.follow` does for the operators. */
+export type OwnerEvents = (
+  owner: string,
+  query: EventsQuery,
+  signal: AbortSignal
+) => AsyncIterable<readonly SentEvent[]>
+
 export interface EventHubComponents extends ClusterWatchComponents {
-  readonly peer: ClusterWatchComponents['peer'] & OwnerEventsComponents['peer']
+  readonly ownerEvents: OwnerEvents
   readonly tracker: Pick<LocalPinTracker, 'follow'>
   /**
    * Calls the listener with the changes of the whole pinset, also those after a log index, as far as they are known. Resolves when it has begun.
@@ -43,7 +49,6 @@ interface Source {
 export class EventHub implements ClusterEvents {
   readonly #parts: EventHubComponents
   readonly #id: string
-  readonly #ofOwners: OwnerEvents
   readonly #readers = new Set<EventsQuery>()
   readonly #waiting = new Set<Wakeup>()
   #source: Promise<Source> | undefined
@@ -53,11 +58,10 @@ export class EventHub implements ClusterEvents {
   constructor(components: EventHubComponents, id: string) {
     this.#parts = components
     this.#id = id
-    this.#ofOwners = new OwnerEvents(components)
   }
 
   async *follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncGenerator<readonly SentEvent[]> {
-    if (owner !== undefined) return yield* this.#ofOwners.follow(owner, query, signal)
+    if (owner !== undefined) return yield* this.#parts.ownerEvents(owner, query, signal)
     if (this.#readers.size >= MAX_READERS)
       throw new ApiError('too-many-streams', `this peer already sends events to ${MAX_READERS} clients`)
     // A copy, because the same query may be used twice.

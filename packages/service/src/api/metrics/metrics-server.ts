@@ -20,7 +20,6 @@ import { type Client, hostRefusal, limitPipelining, RateLimit, retryAfter, Trust
 import type { ClusterHealth, OwnersApi, PeerMonitor, PinsetReader, PinTracker } from '@quorate/ports'
 import type { Raft, RaftMetrics } from '@quorate/raft'
 import type { Registry } from 'prom-client'
-import { MIRRORS_METRIC, mirrorsIn } from '../../features/datacenters/mirrors/mirrors-metric.ts'
 import type { IpfsCounts } from '../../node/telemetry/metrics/metered-connector.ts'
 import { addProcessMetrics, createRegistry } from '../../node/telemetry/metrics/registry.ts'
 import type { Observed, PinStates } from '../../node/telemetry/metrics/table.ts'
@@ -38,11 +37,13 @@ export interface MetricsServerComponents {
   readonly raft: Pick<Raft<OpResult>, 'metrics'> | undefined
   readonly pinset: Pick<PinsetReader, 'count'>
   readonly tracker: Pick<PinTracker, 'statusAll'>
-  readonly monitor: Pick<PeerMonitor, 'lastOf' | 'latest'>
+  readonly monitor: Pick<PeerMonitor, 'lastOf'>
   /** On a client, this asks a server. */
   readonly report?: ClusterHealth['report']
   /** Undefined on a client. */
   readonly owners?: Pick<OwnersApi, 'list'>
+  /** The mirrors that this peer runs. @default none */
+  readonly mirrors?: () => Observed['mirrors']
   readonly ipfsCounts: () => IpfsCounts
   /** The IDs of all members. */
   readonly members: () => readonly string[]
@@ -162,7 +163,7 @@ export class MetricsServer implements Startable {
       peers: peers.length,
       connectedPeers: peers.filter((peer) => there.has(peer)).length,
       diskWeight: diskMetric === undefined ? undefined : monitor.lastOf(diskMetric, id)?.weight,
-      mirrors: mirrorsIn(monitor.latest(MIRRORS_METRIC).filter(({ peer }) => peer === id))
+      mirrors: this.#parts.mirrors?.() ?? []
     }
   }
 

@@ -29,13 +29,8 @@ import {
   senderOf
 } from '@quorate/http'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { AccessTokens, ClusterEvents, ClusterPeer, HttpAgent, HttpDatacenters, OwnNames } from '@quorate/ports'
+import type { AccessTokens, ClusterEvents, ClusterPeer, HttpAgent, HttpDatacenters } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { backupRoutes } from '../../features/backups/routes.ts'
-import { nameRoutes } from '../../features/names/own/routes.ts'
-import { versionRoutes } from '../../features/names/versions/routes.ts'
-import { ownerRoutes } from '../../features/owners/routes.ts'
-import { denialRoutes } from '../../features/takedown/routes.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
@@ -76,14 +71,16 @@ function needOf(path: string): Need | undefined {
   return 'pinset'
 }
 
+export type AddRoutes = (server: RouteServer, parts: RestApiComponents) => void
+
 export interface RestApiComponents extends Gated, DeniedPathsComponents {
   readonly peer: ClusterPeer
   /** Answers about the group of nodes. Without it, these routes are not served. */
   readonly agent?: HttpAgent | undefined
   /** Without them no access token is valid, and the routes `/tokens` are not served. */
   readonly tokens?: AccessTokens | undefined
-  /** Without them the routes `/names` are not served. */
-  readonly ownNames?: OwnNames | undefined
+  /** Add the routes of the features. @default none */
+  readonly featureRoutes?: readonly AddRoutes[]
   readonly denyList?: DenyListSource
   readonly events?: ClusterEvents | undefined
   readonly logger: Logger
@@ -171,18 +168,14 @@ function register(
   pinManyRoute(server, parts.peer)
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
-  versionRoutes(server, parts.peer, parts)
   sizeRoutes(server, parts.peer)
   ipfsRoutes(server, parts.peer, parts, stopping)
-  backupRoutes(server, parts.peer, parts.denyList)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
-  ownerRoutes(server, parts.peer)
-  denialRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
   if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens, config.publicUrl)
-  if (parts.ownNames !== undefined) nameRoutes(server, parts.peer, parts.ownNames)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
+  for (const addRoutes of parts.featureRoutes ?? []) addRoutes(server, parts)
   server.refuseOtherMethods()
 }
 

@@ -36,8 +36,8 @@ import {
 import { moveFolder, syncAll } from '../../node/data-folder/move-folder.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { backUpRaft } from '../../node/data-folder/raft-folder.ts'
+import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
-import { SUPPORTED_LEVEL } from '../consensus/feature-levels.ts'
 import { namesIn, peersOf } from '../consensus/member-names.ts'
 
 const PREPARING = 'recovery.tmp'

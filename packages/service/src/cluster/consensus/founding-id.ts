@@ -8,9 +8,9 @@ import { randomBytes } from 'node:crypto'
 import { type AbortOptions, errorMessage, Lock, type Logger, pause, Tasks } from '@quorate/base'
 import { ApiError, type Founding } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
+import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import { encodeOperation, type OpResult } from '../../state/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
-import { FEATURE_LEVELS } from './feature-levels.ts'
 
 /** No peer has this ID. The name in the record is the founding ID, followed by `@` and the time if the cluster got it at its bootstrap. */
 const RECORD_ID = 'founding'

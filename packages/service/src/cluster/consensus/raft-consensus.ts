@@ -29,6 +29,7 @@ import {
   type SessionStamp
 } from '@quorate/raft'
 import { isOfOwner, OPERATORS } from '../../state/claims.ts'
+import { FEATURE_LEVELS, FeatureOffError, OWNERS_ARE_OFF, TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import {
   batchLimits,
   type ClaimScope,
@@ -46,7 +47,6 @@ import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
 import { classifyFailure, LeaderReplacedError, SessionEndedError } from './failures.ts'
-import { FEATURE_LEVELS, FeatureOffError, OWNERS_ARE_OFF, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'

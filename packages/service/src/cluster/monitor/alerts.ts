@@ -5,12 +5,9 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { type BackupSchedule, backupsFail, describeBackups } from '@quorate/client'
 import type { Alert, PeerIdString } from '@quorate/client/api'
 import type { Members, PeerMonitor } from '@quorate/ports'
-import { DENYLISTS_METRIC } from '../../features/takedown/deny/denylists-informer.ts'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
-import { nameOfPeer } from '../peer-names.ts'
 import { COLLECTION_METRIC } from './informers/collection.ts'
 import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
@@ -58,10 +55,8 @@ export interface AlertsComponents {
   readonly electionProblem: () => string
   /** Set if another server has been recovered, so that this one must join its new cluster. */
   readonly recovery?: () => { readonly peer: PeerIdString; readonly message: string } | undefined
-  /** Undefined if no server has a schedule. */
-  readonly backups?: () => BackupSchedule | undefined
-  /** What the mirrors need from an operator, according to the metric of a peer. Empty if nothing. */
-  readonly mirrorAlertOf?: (peer: PeerIdString) => string
+  /** The problems that the features find. @default none */
+  readonly ofFeatures?: () => readonly Problem[]
   readonly logger: Logger
   /** @default the system's */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
@@ -69,7 +64,7 @@ export interface AlertsComponents {
 
 /** Returns all current problems. */
 export function findProblems(components: AlertsComponents): Problem[] {
-  const { id, members, monitor, isAlive, leader, electionProblem, backups } = components
+  const { id, members, monitor, isAlive, leader, electionProblem } = components
   const problems: Problem[] = []
   if (leader() === undefined)
     problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
@@ -79,16 +74,7 @@ export function findProblems(components: AlertsComponents): Problem[] {
     if (!isAlive(peer)) problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
     else for (const [name, reason] of reportedProblems(peer, monitor)) problems.push({ name, peer, reason })
   }
-  const leading = leader()
-  const ofMirrors = leading && components.mirrorAlertOf?.(leading)
-  if (ofMirrors) problems.push({ name: 'mirror', peer: leading, reason: ofMirrors })
-  const schedule = backups?.()
-  if (schedule !== undefined && backupsFail(schedule)) {
-    // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
-    const { peer } = schedule.good ?? schedule.servers[0]!
-    problems.push({ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) })
-  }
-  return problems
+  return [...problems, ...(components.ofFeatures?.() ?? [])]
 }
 
 /** The names and reasons of the problems that the metrics of a peer show. */
@@ -116,12 +102,6 @@ function* reportedProblems(
   const missing = value('missing_copies') ?? 0
   const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
   if (missing > 0) yield ['missing_copies', `${which} should`]
-  const unusable = value(DENYLISTS_METRIC) ?? 0
-  if (unusable > 0)
-    yield [
-      DENYLISTS_METRIC,
-      `${unusable} of its denylist files cannot be used. Run quorate-ctl workers there to see why`
-    ]
   if ((value(LOST_WRITES_METRIC) ?? 0) > 0) yield [LOST_WRITES_METRIC, LOST_WRITES]
 }
 

@@ -14,7 +14,7 @@ import { connectedPeers } from '@quorate/wire/hosts'
 import { openRenewable } from '../../state/renewable-store.ts'
 import { Invitations } from '../access/invitations.ts'
 import { Trust } from '../access/trust.ts'
-import { PeerRpc } from '../rpc/peer-rpc.ts'
+import { PeerRpc, type PeerRpcInit } from '../rpc/peer-rpc.ts'
 import { AddressBook } from './address-book.ts'
 import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
@@ -62,7 +62,7 @@ export interface Network {
   stop(): Promise<void>
 }
 
-export interface NetworkInit {
+export interface NetworkInit extends Pick<PeerRpcInit, 'calls'> {
   readonly config: ServiceConfig
   readonly privateKey: PrivateKey
   readonly logger: (component: string) => Logger
@@ -166,6 +166,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   const sessions = new Sessions(libp2p, newSession(Date.now()))
   const rpc = new PeerRpc({
     libp2p,
+    calls: init.calls,
     isMember: (peer) => isMember(peer),
     isServer: (peer) => isServer(peer),
     limitOf: (peer) => (peer === self && cluster.role === 'storing' ? 'storing' : trust.limitOf(peer))

@@ -9,9 +9,13 @@ import { rpcMethods } from './methods.ts'
 /** `storing`: a member that only stores. `uninvited`: any other peer that knows the secret. */
 export type PeerLimit = 'storing' | 'uninvited'
 
-const { peer, cluster, pins, tracker, monitor, health, ipfs, erasures } = rpcMethods
+const { peer, cluster, pins, tracker, monitor, health, ipfs } = rpcMethods
 
-const names = (...methods: readonly RpcMethod[]): ReadonlySet<string> => new Set(methods.map(({ name }) => name))
+/** The calls of features are listed here too, by their names, so that this one file shows all that such a peer can reach. */
+const erasures = { listed: { name: 'Erasures.listed' }, progress: { name: 'Erasures.progress' } }
+
+const names = (...methods: readonly Pick<RpcMethod, 'name'>[]): ReadonlySet<string> =>
+  new Set(methods.map(({ name }) => name))
 
 /** What they may call. The handlers of the joins check the admission, so that they can say what is missing. */
 export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {

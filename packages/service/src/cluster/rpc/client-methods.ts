@@ -1,8 +1,7 @@
 /** The calls with which clients read and change the replicated state at a server. They are a part of the table in `methods.ts`. */
 
-import { backupLimits, maxTrashCids, rebalanceSteps, versionLimits } from '@quorate/client/api'
+import { maxTrashCids, rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
-import { announcement, bytes, ownName, savedName } from '../../features/names/calls.ts'
 import { stream, unary } from './method.ts'
 import {
   cid,
@@ -10,7 +9,6 @@ import {
   count,
   encoded,
   followed,
-  MAX_CIDS,
   MAX_PINS_AT_ONCE,
   nothing,
   peerId,
@@ -30,16 +28,8 @@ import {
 /** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
 const after = count
 
-const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
-/** Servers up to 0.9.0 ignore it. */
-const isLimited = z.boolean().optional()
-const which = z.string()
-const label = z.string()
 const asker = z.string().optional()
-const seriesPin = z.object({ pin: encoded, index: count })
 const writtenPin = z.object({ pin: pinRecord, index: count })
-const savedClaim = z.object({ owner: z.string().max(64), pin: pinRecord, bytes: count })
-const restoreResult = z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()])
 const trashRequest = z.object({
   selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
   after
@@ -143,25 +133,6 @@ export const clientMethods = {
     /** Protects a pin against removal, or removes the protection. */
     protect: unary('Pins.protect', 'member', { cid, protected: z.boolean(), stamp, after }, writtenPin)
   },
-  /** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
-  series: {
-    list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
-    stage: unary(
-      'Series.stage',
-      'member',
-      { which, cid, options: pinOptions, by: asker, bytes: count.optional() },
-      seriesPin
-    ),
-    switchTo: unary(
-      'Series.switchTo',
-      'member',
-      { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker, isLimited },
-      { json: z.string(), revision: count, index: count }
-    ),
-    follows: stream('Series.follows', 'member', nothing, z.string()),
-    follow: unary('Series.follow', 'member', { path: z.string(), options: pinOptions, by: asker }, seriesPin),
-    unfollow: unary('Series.unfollow', 'member', { path: z.string(), by: asker }, { index: count })
-  },
   /** The removed pins, for clients (`client-role/remote-trash.ts`). Entries are encoded as in `state/removed-pin.ts`. */
   trash: {
     /** `last`: only the entries after this ID. */
@@ -203,91 +174,5 @@ export const clientMethods = {
     createLimited: unary('Tokens.createLimited', 'member', { record: tokenRecord }, nothing),
     spend: unary('Tokens.spend', 'member', { text: z.string().max(128) }, { record: tokenRecord.optional() }),
     revoke: unary('Tokens.revoke', 'member', { id: z.string().max(64) }, nothing)
-  },
-  /** `OwnNames`, for clients (`features/names/own/remote-names.ts`). */
-  names: {
-    list: stream('Names.list', 'member', nothing, ownName.extend({ announcement: announcement.optional() })),
-    get: unary('Names.get', 'member', { which }, ownName),
-    create: unary(
-      'Names.create',
-      'member',
-      { label, keyType: z.enum(['ed25519', 'rsa']).optional(), bits: z.number().optional() },
-      ownName
-    ),
-    publish: unary(
-      'Names.publish',
-      'member',
-      {
-        which,
-        value: z.string(),
-        ttlMs: z.number().optional(),
-        lifetimeMs: z.number().optional(),
-        ifValue: z.string().optional(),
-        isLimited
-      },
-      ownName
-    ),
-    rename: unary('Names.rename', 'member', { which, label }, ownName),
-    remove: unary('Names.remove', 'member', { which }, ownName),
-    importKey: unary('Names.importKey', 'member', { label, key: bytes }, ownName),
-    sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
-    publicKey: unary('Names.publicKey', 'member', { which }, bytes),
-    restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
-    /** Leader only: what it has announced of each name. */
-    announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))
-  },
-  /** `BackupState`, for clients (`features/backups/state/remote-state.ts`), and the services of each node. */
-  backup: {
-    /** The head, then the records, then the claims of owners. A client up to 0.10.0 fails at the first claim. */
-    pinset: stream(
-      'Backup.pinset',
-      'member',
-      nothing,
-      z.union([pinRecord, savedClaim, z.object({ cluster: z.string(), index: count, count, version: z.string() })])
-    ),
-    /** Those of the pins that exist. */
-    pins: stream('Backup.pins', 'member', { cids: z.array(cid).max(MAX_CIDS) }, pinRecord),
-    /** For each pin, the one that the cluster has or why it was refused. Safe to repeat. */
-    restorePins: stream(
-      'Backup.restorePins',
-      'member',
-      { pins: z.array(pinRecord).max(backupLimits.pins) },
-      restoreResult
-    ),
-    claimed: stream(
-      'Backup.claimed',
-      'member',
-      { asked: z.array(z.object({ owner: savedClaim.shape.owner, cid })).max(MAX_CIDS) },
-      { pin: pinRecord.optional() }
-    ),
-    restoreClaims: stream(
-      'Backup.restoreClaims',
-      'member',
-      { claims: z.array(savedClaim).max(backupLimits.pins) },
-      restoreResult
-    ),
-    owners: stream('Backup.owners', 'member', nothing, z.string()),
-    restoreOwners: unary(
-      'Backup.restoreOwners',
-      'member',
-      { json: z.string().max(backupLimits.ownersBytes) },
-      z.array(z.string())
-    ),
-    tokens: stream('Backup.tokens', 'member', nothing, tokenRecord),
-    restoreToken: unary(
-      'Backup.restoreToken',
-      'member',
-      { record: tokenRecord },
-      z.enum(['restored', 'present', 'revoked', 'no-owner'])
-    ),
-    series: stream('Backup.series', 'member', nothing, z.string()),
-    restoreSeries: unary(
-      'Backup.restoreSeries',
-      'member',
-      { json: z.string().max(backupLimits.seriesBytes), isPartial: z.boolean() },
-      z.array(z.string())
-    ),
-    services: unary('Backup.services', 'member', nothing, savedServices),
-    restoreServices: unary('Backup.restoreServices', 'member', savedServices, z.array(z.string()))
   }
 } as const

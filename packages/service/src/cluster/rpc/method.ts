@@ -49,3 +49,10 @@ export function stream<Name extends string, Q extends Payload, S extends Payload
 ): RpcMethod<Name, 'stream', SchemaOf<Q>, z.ZodArray<SchemaOf<S>>> {
   return { name, trust, kind: 'stream', request: schemaOf(request), response: z.array(schemaOf(row)) }
 }
+
+/** Groups of methods, such as `rpcMethods` or the calls of a feature. */
+export type MethodGroups = readonly Readonly<Record<string, RpcMethod>>[]
+
+/** Indexes the methods by their names in the protocol. */
+export const indexMethods = (groups: MethodGroups): ReadonlyMap<string, RpcMethod> =>
+  new Map(groups.flatMap((group) => Object.values(group)).map((method) => [method.name, method]))

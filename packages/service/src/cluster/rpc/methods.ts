@@ -1,19 +1,15 @@
 /**
- * The table of all calls between peers, with the peers that may make them. Requests and answers are CBOR, and the receiver checks them against
- * the schemas below and in `schemas.ts`. The calls that clients make at servers are in `client-methods.ts`.
+ * The table of the core's calls between peers, with the peers that may make them. Requests and answers are CBOR, and the receiver checks them against
+ * the schemas below and in `schemas.ts`. The calls that clients make at servers are in `client-methods.ts`, and each feature
+ * declares its own in its `calls.ts`.
  *
  * `open`: any peer that knows the cluster's secret, because a joining peer is not a member yet. `member`: servers and clients. `server`: only
  * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
-import { mirrorDecisions } from '@quorate/client/api'
 import * as z from 'zod'
-import { ownerMethods } from '../../features/owners/calls.ts'
-import { denialMethods } from '../../features/takedown/calls.ts'
 import { proposalSchema } from '../../node/data-folder/group-file.ts'
-import { progressSchema } from '../../node/data-folder/migration-file.ts'
 import { clientMethods } from './client-methods.ts'
-import { erasureMethods } from './erasure-methods.ts'
 import { type RpcMethod, stream, unary } from './method.ts'
 import {
   cid,
@@ -49,7 +45,6 @@ import {
   peername,
   pinInfo,
   pinMode,
-  pinRecord,
   portCheck,
   proposeOutcome,
   raftPeer,
@@ -58,7 +53,6 @@ import {
   status,
   statusPage
 } from './schemas.ts'
-import { searchMethods } from './search-methods.ts'
 
 /** In one answer of `Ipfs.largest`. */
 export const MAX_LARGEST = 4096
@@ -163,33 +157,7 @@ export const rpcMethods = {
       followed
     )
   },
-  /** `MirrorsApi`. Clients ask a server, and a server passes a decision on to the leader. */
-  mirrors: {
-    identity: unary('Mirrors.identity', 'member', nothing, { clusterId: z.string(), founding }),
-    decide: unary(
-      'Mirrors.decide',
-      'member',
-      { from: z.string().max(1024), decision: z.enum(mirrorDecisions) },
-      nothing
-    )
-  },
   ...clientMethods,
-  owners: ownerMethods,
-  search: searchMethods,
-  denials: denialMethods,
-  erasures: erasureMethods,
-  /** A migration from IPFS Cluster (`features/move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
-  migration: {
-    /** Tells a server which peers the caller waits for, and whether its own pins are in the pinset. */
-    exchange: unary(
-      'Migration.exchange',
-      'member',
-      { peers: progressSchema.shape.peers, hasJoined: z.boolean() },
-      progressSchema
-    ),
-    /** Leader only: unites a part of the caller's old pinset with that of the cluster. */
-    unite: unary('Migration.unite', 'member', { pins: z.array(pinRecord).max(512) }, { added: count, replaced: count })
-  },
   consensus: {
     /** `Cluster.join`, forwarded to the leader for `peer`. */
     join: unary('Consensus.join', 'server', { peer: peerId, ...joiner }, joined),
@@ -332,17 +300,7 @@ export const rpcMethods = {
   }
 } as const
 
-type Services = typeof rpcMethods
-/** The union of all methods in the table. */
-export type AnyRpcMethod = { [S in keyof Services]: Services[S][keyof Services[S]] }[keyof Services]
 export type UnaryMethod = RpcMethod<string, 'unary'>
 export type StreamMethod = RpcMethod<string, 'stream', z.ZodType, z.ZodType<unknown[]>>
 export type RpcRequest<M extends RpcMethod> = z.infer<M['request']>
 export type RpcResponse<M extends RpcMethod> = z.infer<M['response']>
-
-/** The methods by their name in the protocol. */
-export const methodsByName: ReadonlyMap<string, RpcMethod> = new Map(
-  Object.values(rpcMethods)
-    .flatMap((service): RpcMethod[] => Object.values(service))
-    .map((method) => [method.name, method])
-)

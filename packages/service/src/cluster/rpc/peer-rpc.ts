@@ -10,8 +10,8 @@ import { ApiError } from '@quorate/client/api'
 import { createRpc, type RpcEndpoint, RpcRefusedError } from '@quorate/wire'
 import { withPeerName } from '../peer-names.ts'
 import { CALLS_FROM, CALLS_TO, type PeerLimit } from './allow-lists.ts'
-import type { TrustLevel } from './method.ts'
-import { methodsByName, type RpcRequest, type RpcResponse, type StreamMethod, type UnaryMethod } from './methods.ts'
+import { indexMethods, type MethodGroups, type TrustLevel } from './method.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods, type StreamMethod, type UnaryMethod } from './methods.ts'
 import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
 import { nothing } from './schemas.ts'
@@ -44,6 +44,8 @@ export interface CallOptions extends AbortOptions {
 
 export interface PeerRpcInit {
   readonly libp2p: Libp2p
+  /** The calls of the features. A method that is neither here nor in `rpcMethods` is refused. @default none */
+  readonly calls?: MethodGroups | undefined
   /** Whether the caller is a server or a client of the cluster. */
   readonly isMember: (peer: string) => boolean
   /** Whether the caller is a member of the Raft configuration in force. @default isMember */
@@ -62,6 +64,7 @@ export class PeerRpc {
     const { isMember, isServer = isMember, limitOf = () => undefined } = init
     this.#self = init.libp2p.peerId.toString()
     this.#limitOf = limitOf
+    const methodsByName = indexMethods([...Object.values(rpcMethods), ...(init.calls ?? [])])
     const mayCall: Readonly<Record<TrustLevel, (peer: string) => boolean>> = {
       open: () => true,
       member: isMember,

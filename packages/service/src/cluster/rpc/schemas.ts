@@ -22,8 +22,8 @@ import { MAX_PEERNAME_BYTES } from '@quorate/config'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
-import { followedNames } from '../../features/names/calls.ts'
 import { MAX_TOKENS } from '../../state/access-token.ts'
+import { followedNames } from './followed-names.ts'
 
 export const peerId = z.string().min(1).max(128)
 export const cid = z.string().max(maxCidLength).refine(isCid, 'not a CID')

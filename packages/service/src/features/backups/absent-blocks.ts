@@ -1,10 +1,10 @@
-/** Finds out which erased blocks of a backup no member has. `features/backups/state/saved-denials.ts` says why. */
+/** Finds out which erased blocks of a backup no member has. `features/takedown/deny/saved-denials.ts` says why. */
 
 import { orUndefined } from '@quorate/base'
 import { isDenialsLine, linesOfDenials } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { BackupState, BlockReader } from '@quorate/ports'
-import { readSavedDenials } from './state/saved-denials.ts'
+import { readSavedDenials } from '../takedown/index.ts'
 
 /** Restores a line of `/backup/series`, which may have denials. */
 export async function restoreLine(

@@ -12,9 +12,9 @@ import {
   type StoredToken
 } from '@quorate/ports'
 import * as z from 'zod'
-import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access-token.ts'
+import { backupMethods } from './calls.ts'
 
 const VERSION = 1
 /** If a token has an owner or names. Releases up to 0.10.0 would not read these, and refuse this version. */
@@ -32,7 +32,7 @@ const savedTokens = z.object({
 const savedNodes = z.object({
   version: z.literal(VERSION),
   nodes: z.array(
-    rpcMethods.backup.restoreServices.request.extend({
+    backupMethods.restoreServices.request.extend({
       id: z.string(),
       name: z.string(),
       /** Why the node has not told its services. */
@@ -56,8 +56,8 @@ export class Extras {
     this.#parts = components
     this.#self = self
     const { rpc, services } = components
-    rpc.handle(rpcMethods.backup.services, async () => this.#ownServices())
-    rpc.handle(rpcMethods.backup.restoreServices, async (saved) => [...(await services.restore(saved))])
+    rpc.handle(backupMethods.services, async () => this.#ownServices())
+    rpc.handle(backupMethods.restoreServices, async (saved) => [...(await services.restore(saved))])
   }
 
   async tokens(signal: AbortSignal): Promise<unknown> {
@@ -100,7 +100,7 @@ export class Extras {
           const saved =
             id === this.#self
               ? this.#ownServices()
-              : await this.#parts.rpc.call(id, rpcMethods.backup.services, null, { signal })
+              : await this.#parts.rpc.call(id, backupMethods.services, null, { signal })
           return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
         } catch (error) {
           signal.throwIfAborted()
@@ -124,7 +124,7 @@ export class Extras {
         if (node === undefined) throw new Error(`${named.length === 0 ? 'no' : 'more than one'} node has this name`)
         const reasons = await (node.id === this.#self
           ? services.restore(saved)
-          : rpc.call(node.id, rpcMethods.backup.restoreServices, saved, { signal }))
+          : rpc.call(node.id, backupMethods.restoreServices, saved, { signal }))
         notes.push(...reasons.map((reason) => `a definition of ${label} is left out: ${reason}`))
       } catch (failure) {
         signal.throwIfAborted()

@@ -28,12 +28,15 @@ import {
   headersOf,
   linesOfPages,
   type RouteServer,
+  refuseKeysToDatacenter,
   type Sender,
   whileAdmitted
 } from '@quorate/http'
-import { type DenyListSource, markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
-import type { BackupApi, ClusterPeer } from '@quorate/ports'
+import { markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
+import type { BackupApi } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
+import type { RestApiComponents } from '../../api/rest/rest-api.ts'
+import { restoreNames, saveNames } from './saved-names.ts'
 
 /** A reader of blocks that takes nothing for this time loses its connection, because the number of such requests is limited. */
 const STALL_MS = 60_000
@@ -42,12 +45,17 @@ const UNSENT_BYTES = 1024 * 1024
 /** An unfinished list of CIDs holds up to 6 MB. */
 const MAX_LISTS = 32
 
-export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: DenyListSource): void {
+export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiComponents): void {
   /** A backup has the limits of the owners and the names and metadata of their pins. It is refused, because a filtered one would look complete. */
   async function refuseIfOwners(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
     if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners(signal)) throw ownersRefusal(sender)
   }
 
+  server.object(routes.backupNames, ({ sender, signal }) => {
+    refuseKeysToDatacenter(sender)
+    return saveNames(peer.names, signal)
+  })
+  server.object(routes.backupRestoreNames, ({ body, signal }) => restoreNames(peer.names, body, signal))
   server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
     await using pinset = await peer.backup.pinset(signal)
     await refuseIfOwners(sender, signal)

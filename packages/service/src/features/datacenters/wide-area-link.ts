@@ -6,7 +6,6 @@ import { exists } from '@quorate/base/disk'
 import { BadRequestError } from '@quorate/client/api'
 import type { RunDaemonOptions, ServiceConfig } from '@quorate/config'
 import type { HttpDatacenters } from '@quorate/ports'
-import { readConfig } from '../../agent/process/read-config.ts'
 import type { Pool } from '../../cluster/members/pool.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { openOnRequest } from './on-request.ts'
@@ -15,18 +14,20 @@ import { WideArea, type WideAreaInit } from './wide-area.ts'
 
 const isDefault = (address: string): boolean => /^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\/tcp\/9196$/.test(address)
 
+type ReadConfig = (options: RunDaemonOptions) => Promise<ServiceConfig>
+
 /** The place of one node in the wide-area pool. */
 export class WideAreaLink {
   readonly #init: WideAreaInit
   readonly #options: RunDaemonOptions
-  readonly #stop: AbortSignal
+  readonly #readConfig: ReadConfig
   #area: WideArea | undefined
   #isServer = false
 
-  constructor(init: WideAreaInit, options: RunDaemonOptions, stop: AbortSignal) {
+  constructor(init: WideAreaInit, options: RunDaemonOptions, readConfig: ReadConfig) {
     this.#init = init
     this.#options = options
-    this.#stop = stop
+    this.#readConfig = readConfig
   }
 
   /**
@@ -117,7 +118,7 @@ export class WideAreaLink {
     const { config } = this.#init
     // `agent` has the default addresses even if the configuration mentions no datacenter.
     const asAgent = { ...this.#options, createFolder: true, needsOneAddress: false }
-    const wan = onHostsOf(config.cluster, (await readConfig(asAgent, this.#stop)).cluster.wan)
+    const wan = onHostsOf(config.cluster, (await this.#readConfig(asAgent)).cluster.wan)
     if (wan.listenMultiaddress.length === 0) return undefined
     return WideArea.open({ ...this.#init, config: { ...config, cluster: { ...config.cluster, wan } } })
   }

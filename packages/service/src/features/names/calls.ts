@@ -1,18 +1,12 @@
-/** The cluster's own names in the calls of `methods.ts`. */
+/** The calls between peers that concern names, their versions and follows. Clients make nearly all of them at a server. */
 
-import { MAX_RECORD_BYTES } from '@quorate/ports'
+import { versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
-import { MAX_NAMES } from '../../state/stored-name.ts'
+import { bytes, id, publication, sequence, settings } from '../../cluster/rpc/followed-names.ts'
+import { stream, unary } from '../../cluster/rpc/method.ts'
+import { cid, count, encoded, nothing, pinOptions } from '../../cluster/rpc/schemas.ts'
 
-const count = z.int().nonnegative()
-const id = z.string().max(128)
-/** CBOR has no difference between a small `bigint` and a number. */
-const sequence = z.union([z.bigint(), count]).transform(BigInt)
-export const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
-const settings = { value: z.string(), ttlMs: z.number(), lifetimeMs: z.number() }
-const publication = z.object({ ...settings, sequence, publishedMs: count, expiresAtMs: count })
-
-export const ownName = z.object({
+const ownName = z.object({
   label: z.string(),
   id,
   name: z.string(),
@@ -22,26 +16,73 @@ export const ownName = z.object({
   published: publication.optional()
 })
 
-export const announcement = z.object({
+const announcement = z.object({
   state: z.enum(['announced', 'pending', 'failing', 'private', 'unknown']),
   announcedMs: count.optional(),
   error: z.string().optional()
 })
 
-export const savedName = z.object({ label: z.string(), key: bytes, sequence, published: z.object(settings).optional() })
+const savedName = z.object({ label: z.string(), key: bytes, sequence, published: z.object(settings).optional() })
 
-/** What has changed of the signed records. It has no keys and no labels. */
-export const followedNames = z.object({
-  /** All names of the cluster. */
-  ids: z.array(id).max(MAX_NAMES),
-  changed: z
-    .array(
-      z.object({
-        id,
-        revision: count,
-        published: publication.extend({ record: bytes.refine(({ length }) => length <= MAX_RECORD_BYTES) }).optional()
-      })
-    )
-    .max(MAX_NAMES)
-})
-export type FollowedNames = z.output<typeof followedNames>
+/** Servers up to 0.9.0 ignore it. */
+const isLimited = z.boolean().optional()
+
+const which = z.string()
+
+const label = z.string()
+
+const seriesPin = z.object({ pin: encoded, index: count })
+const asker = z.string().optional()
+
+/** `OwnNames`, for clients (`features/names/own/remote-names.ts`). */
+export const nameMethods = {
+  list: stream('Names.list', 'member', nothing, ownName.extend({ announcement: announcement.optional() })),
+  get: unary('Names.get', 'member', { which }, ownName),
+  create: unary(
+    'Names.create',
+    'member',
+    { label, keyType: z.enum(['ed25519', 'rsa']).optional(), bits: z.number().optional() },
+    ownName
+  ),
+  publish: unary(
+    'Names.publish',
+    'member',
+    {
+      which,
+      value: z.string(),
+      ttlMs: z.number().optional(),
+      lifetimeMs: z.number().optional(),
+      ifValue: z.string().optional(),
+      isLimited
+    },
+    ownName
+  ),
+  rename: unary('Names.rename', 'member', { which, label }, ownName),
+  remove: unary('Names.remove', 'member', { which }, ownName),
+  importKey: unary('Names.importKey', 'member', { label, key: bytes }, ownName),
+  sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
+  publicKey: unary('Names.publicKey', 'member', { which }, bytes),
+  restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
+  /** Leader only: what it has announced of each name. */
+  announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))
+} as const
+
+/** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
+export const seriesMethods = {
+  list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
+  stage: unary(
+    'Series.stage',
+    'member',
+    { which, cid, options: pinOptions, by: asker, bytes: count.optional() },
+    seriesPin
+  ),
+  switchTo: unary(
+    'Series.switchTo',
+    'member',
+    { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker, isLimited },
+    { json: z.string(), revision: count, index: count }
+  ),
+  follows: stream('Series.follows', 'member', nothing, z.string()),
+  follow: unary('Series.follow', 'member', { path: z.string(), options: pinOptions, by: asker }, seriesPin),
+  unfollow: unary('Series.unfollow', 'member', { path: z.string(), by: asker }, { index: count })
+} as const

@@ -1,19 +1,19 @@
 /** The server's side of `remote-owners.ts`. Registered by `answer-clients.ts`. */
 
 import { errorCode, pause } from '@quorate/base'
-import type { CidString, OwnerChanges } from '@quorate/client/api'
+import type { OwnerChanges } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi } from '@quorate/ports'
 import type { Raft, SessionStamp } from '@quorate/raft'
-import { type RpcResponse, rpcMethods, type UnaryMethod } from '../../cluster/rpc/methods.ts'
-import type { CallContext, Handler, PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { type ClientChecks, checkedHandlers, collectWarnings } from '../../client-role/client-checks.ts'
+import type { RpcResponse } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import { encodeEntry } from '../../state/removed-pin.ts'
+import { ownerMethods as methods } from './calls.ts'
 
 /** A client takes a longer silence for a failure of its server. */
 export const HEARTBEAT_MS = 2_000
-
-const methods = rpcMethods.owners
 
 export interface AnswerOwnersComponents {
   readonly rpc: PeerRpc
@@ -21,30 +21,6 @@ export interface AnswerOwnersComponents {
   /** The writes of these two take the `stamp` of `WriteOptions`. */
   readonly owners: OwnersApi
   readonly ownerClaims: OwnerClaims
-}
-
-export interface ClientChecks {
-  /** Resolves once this server has applied the log up to `index`. */
-  caughtUp(index: number, signal: AbortSignal): Promise<void>
-  /** @throws {ClientSessionExpiredError} if the session is not that of the client */
-  checkSession(stamp: SessionStamp, context: CallContext): Promise<void>
-}
-
-/** Registers handlers that answer once this server has the state that the client has seen. A write must be in the session of the client. */
-export const checkedHandlers =
-  (rpc: PeerRpc, { caughtUp, checkSession }: ClientChecks) =>
-  <M extends UnaryMethod>(method: M, handler: Handler<M>): void =>
-    rpc.handle(method, async (request, context) => {
-      const { after, stamp } = request as { readonly after: number; readonly stamp?: SessionStamp }
-      await caughtUp(after, context.signal)
-      if (stamp !== undefined) await checkSession(stamp, context)
-      return await handler(request, context)
-    })
-
-/** Collects the warnings of a write for its answer. */
-export function collectWarnings() {
-  const warnings: [message: string, cid: CidString][] = []
-  return { warnings, warn: (message: string, cid: CidString): void => void warnings.push([message, cid]) }
 }
 
 const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })

@@ -3,17 +3,16 @@
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type TrashSelection } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '@quorate/ports'
-import type { RemotePins, RemotePinsComponents } from '../../client-role/remote-pins.ts'
 import { asApiError, type Terms } from '../../client-role/server-link.ts'
-import { OWNERS_ARE_OFF } from '../../cluster/consensus/feature-levels.ts'
 import { keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
-import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { RpcRequest, RpcResponse } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS, MAX_PINS_AT_ONCE } from '../../cluster/rpc/schemas.ts'
+import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { decodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
 import { decodeEntry } from '../../state/removed-pin.ts'
+import type { ServerCalls } from '../feature.ts'
 import { HEARTBEAT_MS } from './answer-owners.ts'
-
-const methods = rpcMethods.owners
+import { ownerMethods as methods } from './calls.ts'
 
 const TERMS: Terms = { ifOff: OWNERS_ARE_OFF }
 /** A server may read a long list, or wait for the peers, before it has something to say. */
@@ -23,14 +22,10 @@ const PAGE_BYTES = 64 * 1024
 /** Each reader of changes holds one of the 256 calls that a server accepts from a client. */
 const MAX_READERS = { ofOwner: 16, inAll: 128 } as const
 
-export interface RemoteOwnersComponents extends Pick<RemotePinsComponents, 'rpc' | 'link' | 'seen'> {
-  readonly pins: Pick<RemotePins, 'write'>
-}
-
 type Write = (typeof methods)['create' | 'set' | 'remove' | 'claim' | 'release']
 
 function write<M extends Write>(
-  { rpc, seen, pins }: RemoteOwnersComponents,
+  { rpc, seen, pins }: ServerCalls,
   what: string,
   method: M,
   request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
@@ -42,7 +37,7 @@ function write<M extends Write>(
   })
 }
 
-export function remoteOwners(parts: RemoteOwnersComponents): OwnersApi {
+export function remoteOwners(parts: ServerCalls): OwnersApi {
   const { link, seen } = parts
   return {
     /** If the server fails, the next one begins again. */
@@ -82,7 +77,7 @@ const decodeOwned = (row: RpcResponse<typeof methods.pins>[number]): OwnedPin =>
   pin: decodePin(row.pin).pin
 })
 
-export function remoteOwnerClaims(parts: RemoteOwnersComponents): OwnerClaims {
+export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
   const { link, seen } = parts
   const requestOf = (owner: string, { cids, sinceMs, by }: TrashSelection) => ({
     owner,
@@ -153,7 +148,7 @@ export function remoteOwnerClaims(parts: RemoteOwnersComponents): OwnerClaims {
 }
 
 /** If the server fails, the next one continues after the last complete group of changes. */
-function remoteChanges({ link, seen }: RemoteOwnersComponents): OwnerClaims['changes'] {
+function remoteChanges({ link, seen }: ServerCalls): OwnerClaims['changes'] {
   const readers: string[] = []
   async function* read(owner: string, after: number, signal: AbortSignal): AsyncGenerator<readonly OwnedChange[]> {
     if (readers.length >= MAX_READERS.inAll || readers.filter((name) => name === owner).length >= MAX_READERS.ofOwner)

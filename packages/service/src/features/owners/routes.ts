@@ -4,7 +4,7 @@ import { ApiError, routes } from '@quorate/client/api'
 import type { RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 
-export function ownerRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'owners'>): void {
+export function ownerRoutes(server: RouteServer, { peer }: { readonly peer: ClusterPeer }): void {
   server.pages(routes.owners, ({ signal }) => peer.owners.list({ signal }))
   server.object(routes.ownerCreate, ({ body: { name, ...limits }, signal }) =>
     peer.owners.create(name, limits, { signal })

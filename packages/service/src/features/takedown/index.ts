@@ -1,31 +1,92 @@
-/** Creates the search for a block and the worker `erasing`, which every peer has, and answers the members about both. */
+/**
+ * Takes content down (decision 0069). `deny/` keeps the list of blocks that the cluster must not serve, `search/` finds
+ * the pins that contain a block, and `erase/` removes those pins and wipes the blocks from the disks of all peers.
+ */
 
-import type { IpfsConnector } from '@quorate/ipfs'
-import type { TakedownApi } from '@quorate/ports'
-import type { PeerComponents, PeerSources } from '../../agent/shared/peer.ts'
-import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi } from '@quorate/ports'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { denialMethods, erasureMethods, searchMethods } from './calls.ts'
+import { keepDenials } from './deny/denials-on-disk.ts'
+import { createDenylistsInformer, denylistProblems } from './deny/denylists-informer.ts'
+import { DenialReceiver, DenialSender } from './deny/followed-denials.ts'
+import { LocalDenials } from './deny/local-denials.ts'
+import { denialOperations } from './deny/operations.ts'
+import { answerDenials, remoteDenials } from './deny/remote-denials.ts'
+import { erase } from './erase/erase.ts'
 import { Erasing } from './erase/erasing.ts'
+import { LocalErasures } from './erase/local-erasures.ts'
+import { answerErasures, remoteErasures } from './erase/remote-erasures.ts'
+import { denialRoutes } from './routes.ts'
+import { ClusterSearch } from './search/cluster-search.ts'
 import { createLocalSearch } from './search/local-search.ts'
+import { remoteSearch } from './search/remote-search.ts'
 
-export interface Takedown {
-  readonly search: TakedownApi['search']
-  readonly erasing: Erasing
+// The deny list lasts as long as the process, and wraps the IPFS node before a role opens. So `agent/` creates it.
+export { CurrentList } from './deny/current-list.ts'
+export { DenyFiles } from './deny/deny-files.ts'
+export { refusingConnector } from './deny/refusing-connector.ts'
+// For backups.
+export { readSavedDenials, restoreDenials, saveDenials } from './deny/saved-denials.ts'
+
+export const takedown: Feature = {
+  calls: [denialMethods, erasureMethods, searchMethods],
+  routes: denialRoutes,
+  onServer(peer, server) {
+    const parts = { ...peer, ...server }
+    const denials = new LocalDenials({ ...parts, answers: server.readiness.answers() })
+    const erasures = new LocalErasures(parts)
+    return {
+      ...onEveryPeer(peer, denials, erasures, new ClusterSearch(parts)),
+      problems: () => denylistProblems(parts),
+      openFeed: () => new DenialSender(server.state.denials),
+      start() {
+        answerDenials({ ...parts, denials }, server.checks)
+        answerErasures({ ...parts, erasures }, server.checks)
+      }
+    }
+  },
+  onClient(peer, client) {
+    const receiver = new DenialReceiver()
+    return {
+      ...onEveryPeer(peer, remoteDenials(client, receiver), remoteErasures(client), remoteSearch(client.link)),
+      receiver,
+      stop: keepDenials(receiver, { folder: peer.config.folder, clusterId: peer.clusterId }, peer.loggerFor('cluster'))
+    }
+  }
 }
 
-export function createTakedown(
-  { config: { folder }, network: { id, rpc, trust }, logger }: PeerComponents,
-  sources: PeerSources,
-  { connector, tracker }: { readonly connector: IpfsConnector; readonly tracker: LocalPinTracker }
-): Takedown {
-  const { serverSearch, trash, clusterId } = sources
-  const search = createLocalSearch({ ...sources, id, rpc, connector, tracker, folder })
-  serverSearch.answerClients?.(search)
-  const onlyStores = (): boolean => (trust.rightsOf(id) ?? 'full') !== 'full'
-  const erasing = new Erasing(
-    { ...sources, lookUp: trash.lookUp, connector, tracker, search, onlyStores, logger: logger('cluster') },
-    { folder, clusterId }
-  )
-  rpc.handle(rpcMethods.erasures.progress, ({ cid, index }, { signal }) => erasing.progress(cid, index, signal))
-  return { search: (cid, call) => serverSearch.everywhere(cid, search, call), erasing }
+function onEveryPeer(
+  peer: PeerParts,
+  denials: Denials,
+  erasures: ErasureLog,
+  serverSearch: ServerSearch
+): FeatureParts {
+  const {
+    config: { folder },
+    clusterId,
+    rpc
+  } = peer
+  const parts = { ...peer, denials, erasures, serverSearch, folder, logger: peer.loggerFor('cluster') }
+  const searchHere = createLocalSearch(parts)
+  serverSearch.answerClients?.(searchHere)
+  const search: TakedownApi['search'] = (cid, call) => serverSearch.everywhere(cid, searchHere, call)
+  const erasing = new Erasing({ ...parts, search: searchHere }, { folder, clusterId })
+  rpc.handle(erasureMethods.progress, ({ cid, index }, { signal }) => erasing.progress(cid, index, signal))
+  const readBlocks: ReadBlocks = (cids, signal) => peer.blocks.read('takedown', cids, signal)
+  const denialsApi = denialOperations({ ...parts, readBlocks })
+  return {
+    api: {
+      denials: denialsApi,
+      takedown: {
+        search,
+        async *erase(request, call) {
+          peer.refuseFollower()
+          yield* erase({ ...parts, search, erasing, readBlocks, variantsOf: denialsApi.variants }, request, call)
+        }
+      }
+    },
+    hooks: { onRefused: (refusal) => erasing.refused(refusal) },
+    workers: [erasing],
+    informers: [createDenylistsInformer(peer.denyFiles, peer.metricTtlMs)]
+  }
 }

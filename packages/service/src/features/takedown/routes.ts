@@ -4,7 +4,7 @@ import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
 import { confirmAdmitted, type RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 
-export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials' | 'takedown'>): void {
+export function denialRoutes(server: RouteServer, { peer }: { readonly peer: ClusterPeer }): void {
   server.pages(routes.denials, ({ signal }) => peer.denials.list({ signal }))
   server.object(
     routes.denialAdd,

@@ -4,7 +4,7 @@
  * Rules for a new format:
  *
  * 1. It gets a number above all that its store has ever had, and the current version becomes a predecessor, which stays readable.
- * 2. It is written only after the feature level of the cluster has risen (`cluster/consensus/feature-levels.ts`). Until then an operator may go back to the
+ * 2. It is written only after the feature level of the cluster has risen (`state/feature-levels.ts`). Until then an operator may go back to the
  *    previous release.
  * 3. The marker names it before the first byte of it is written. Older releases then refuse the folder before they change anything.
  * 4. A folder with it is added to `test/e2e/folders/`.

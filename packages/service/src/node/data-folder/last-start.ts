@@ -1,6 +1,6 @@
 /**
  * `last-start.json` says under which name, in which datacenter and on which port a node last started, and where its REST API listens. Options and files
- * outside the folder may set these, so nothing else in the folder knows them. `consul-settings.ts` and `cli/running-peer.ts` read the file, and
+ * outside the folder may set these, so nothing else in the folder knows them. `consul-settings.ts` and `node/data-folder/running-peer.ts` read the file, and
  * `agent/run.ts` writes it.
  *
  * A member without this file last ran without Consul's keys. A damaged file counts as missing.

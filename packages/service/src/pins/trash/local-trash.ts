@@ -19,11 +19,11 @@ import {
   type Trash,
   type TrashEntry
 } from '@quorate/ports'
-import { TRASH_IS_OFF } from '../../cluster/consensus/feature-levels.ts'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
+import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'

@@ -2,10 +2,10 @@
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
-import { TRASH_IS_OFF } from '../../cluster/consensus/feature-levels.ts'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { successorOf } from '../../state/claims.ts'
+import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 const TRASH_MS = 7 * 24 * 3_600_000

@@ -6,8 +6,8 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { after, describe, it } from 'node:test'
 import fc from 'fast-check'
-import { pinningServiceSource } from '../../../src/features/move-in/pinning-service.ts'
-import { type Listed, readAllPages } from '../../../src/features/move-in/pinning-service-pages.ts'
+import { pinningServiceSource } from '../../../src/features/move-in/copy-pins/pinning-service.ts'
+import { type Listed, readAllPages } from '../../../src/features/move-in/copy-pins/pinning-service-pages.ts'
 import { cidV0, peerA } from '../../api/rest/api-server.ts'
 
 describe('readAllPages', () => {

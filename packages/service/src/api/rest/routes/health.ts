@@ -1,9 +1,8 @@
-/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`, `/identity`, and `/mirrors`, which the leader measures. */
+/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`. */
 
 import { ApiError, routes } from '@quorate/client/api'
 import type { RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
-import { MIRRORS_METRIC, mirrorsIn } from '../../../features/datacenters/mirrors/mirrors-metric.ts'
 
 /** @param healthProblem - why the peer is not ready; undefined if it is */
 export function healthRoutes(server: RouteServer, peer: ClusterPeer, healthProblem: () => string | undefined): void {
@@ -24,10 +23,4 @@ export function healthRoutes(server: RouteServer, peer: ClusterPeer, healthProbl
   server.stream(routes.workers, async function* ({ signal }) {
     yield* await peer.workers({ signal })
   })
-  server.stream(routes.mirrors, async function* ({ signal }) {
-    yield* mirrorsIn((await health.report(MIRRORS_METRIC, { signal })).metrics)
-  })
-  server.none(routes.mirrorKeep, ({ params, signal }) => peer.mirrors.decide(params.name, 'keep', { signal }))
-  server.none(routes.mirrorRelease, ({ params, signal }) => peer.mirrors.decide(params.name, 'release', { signal }))
-  server.object(routes.identity, ({ signal }) => peer.mirrors.identity({ signal }))
 }

@@ -1,31 +1,22 @@
-/** Creates the parts of a server for scheduled backups. Called by `parts.ts`. */
+/** Creates the parts of a server for scheduled backups. */
 
-import { backupsMetric, type PeerIdString } from '@quorate/client'
+import { type BackupSchedule, backupsFail, backupsMetric, describeBackups } from '@quorate/client'
 import { clusterClock } from '@quorate/ports'
-import type { OpenNode } from '../../../agent/open-node.ts'
-import type { ReplicatedState } from '../../../agent/server/replicated-state.ts'
-import type { MetricStore } from '../../../cluster/monitor/metric-store.ts'
+import type { Problem } from '../../../cluster/monitor/alerts.ts'
+import { nameOfPeer } from '../../../cluster/peer-names.ts'
 import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { FeatureParts, PeerParts, ServerParts } from '../../feature.ts'
 import { BackupRecords } from './records.ts'
 import { ScheduledBackups } from './scheduled-backups.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
-export async function openBackups(
-  { config, network, endpoints, logger }: OpenNode,
-  { members, consensus, readiness, stored, tokens }: ReplicatedState,
-  parts: {
-    readonly clusterId: string
-    readonly monitor: MetricStore
-    readonly isAlive: (peer: PeerIdString) => boolean
-    readonly signal: AbortSignal
-  }
-) {
-  const { clusterId, monitor, isAlive } = parts
-  const { id, rpc } = network
+export async function openSchedule(
+  { config, id, rpc, clusterId, members, metricTtlMs: ttlMs, refreshMetric, loggerFor }: PeerParts,
+  { consensus, readiness, state, tokens, monitor, isAlive, openPrivateApi, signal }: ServerParts
+): Promise<FeatureParts> {
   const { folder, backup: section } = config
-  const log = logger('backup')
-  const ttlMs = 2 * config.cluster.monitorPingIntervalMs
+  const log = loggerFor('backup')
   const records = await BackupRecords.open({ members, monitor, logger: log }, { id, clusterId, folder, section })
   const worker = new ScheduledBackups(
     {
@@ -33,7 +24,7 @@ export async function openBackups(
       isAlive,
       isReady: () => readiness.reason() === undefined && consensus.leader() !== undefined,
       contents: () => [
-        ...(stored.names().size > 0 ? (['names'] as const) : []),
+        ...(state.names().size > 0 ? (['names'] as const) : []),
         ...(tokens.list().some(({ expireAtMs }) => (expireAtMs ?? Number.POSITIVE_INFINITY) > clusterClock.now())
           ? (['tokens'] as const)
           : [])
@@ -49,7 +40,7 @@ export async function openBackups(
         section &&
         (async (hasBackups, onProgress, signal) => {
           const { runInProcess } = await import('./run-in-process.ts')
-          await using api = await endpoints.openPrivateApi()
+          await using api = await openPrivateApi()
           const { multiaddr, basicAuth } = api
           return await runInProcess({ section, api: { multiaddr, basicAuth }, hasBackups }, onProgress, signal)
         }),
@@ -58,6 +49,20 @@ export async function openBackups(
     { id, ttlMs }
   )
   // The APIs close before the workers stop. A run would fail then, and raise an alert.
-  parts.signal.addEventListener('abort', () => void worker.stop(), { once: true })
-  return { records, worker, informer: records.informer(ttlMs) }
+  signal.addEventListener('abort', () => void worker.stop(), { once: true })
+  const informer = records.informer(ttlMs)
+  return {
+    workers: [worker],
+    informers: [informer],
+    problems: () => backupProblems(worker.schedule()),
+    start: () => records.onChange(() => refreshMetric(informer.name))
+  }
+}
+
+/** Reports that the scheduled backups fail. @param schedule - undefined if no server has one */
+export function backupProblems(schedule: BackupSchedule | undefined): Problem[] {
+  if (schedule === undefined || !backupsFail(schedule)) return []
+  // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
+  const { peer } = schedule.good ?? schedule.servers[0]!
+  return [{ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) }]
 }

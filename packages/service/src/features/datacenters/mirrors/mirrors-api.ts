@@ -4,8 +4,8 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'
 import type { FoundingKeeper } from '../../../cluster/consensus/founding-id.ts'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { mirrorMethods } from '../calls.ts'
 import type { Mirrors } from './mirrors.ts'
 
 export interface MirrorsApiComponents {
@@ -29,10 +29,10 @@ export function createMirrorsApi(
     decide: (from, decision, options = {}) =>
       consensus.withLeader(`${decision} the copies`, options, async (leader, signal) => {
         if (leader === id) await mirrors.decide(from, decision, { signal })
-        else await rpc.call(leader, rpcMethods.mirrors.decide, { from, decision }, { signal })
+        else await rpc.call(leader, mirrorMethods.decide, { from, decision }, { signal })
       })
   }
-  rpc.handle(rpcMethods.mirrors.identity, (_request, { signal }) => api.identity({ signal }))
-  rpc.handle(rpcMethods.mirrors.decide, ({ from, decision }, { signal }) => api.decide(from, decision, { signal }))
+  rpc.handle(mirrorMethods.identity, (_request, { signal }) => api.identity({ signal }))
+  rpc.handle(mirrorMethods.decide, ({ from, decision }, { signal }) => api.decide(from, decision, { signal }))
   return api
 }

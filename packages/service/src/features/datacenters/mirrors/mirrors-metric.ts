@@ -1,7 +1,9 @@
 /** The metric in which the leader tells all servers how far the mirrors are. `mirrors.ts` writes it. */
 
 import { orUndefined } from '@quorate/base'
-import type { MirrorStatus } from '@quorate/client/api'
+import type { MirrorStatus, PeerIdString } from '@quorate/client/api'
+import type { PeerMonitor } from '@quorate/ports'
+import type { Problem } from '../../../cluster/monitor/alerts.ts'
 import type { MirrorPosition } from './mirror.ts'
 
 export const MIRRORS_METRIC = 'mirrors'
@@ -37,8 +39,11 @@ export function orphanAlert({
   return `datacenter ${from} was rebuilt or recovered, and has lost ${which} that this datacenter still keeps. Restore the pins in ${from}, or run quorate-ctl mirrors with --keep ${from} or --release ${from}`
 }
 
-/** The alert for all mirrors in one metric. */
-export const mirrorAlertIn = (value: string | undefined): string =>
-  readMirrors(value)
-    .flatMap(({ status }) => orphanAlert(status) || [])
-    .join('; ')
+/** Reports the mirrors that need a decision of the operator, according to the metric of the leader. */
+export function mirrorProblems(monitor: Pick<PeerMonitor, 'unexpired'>, leader: PeerIdString | undefined): Problem[] {
+  if (leader === undefined) return []
+  const alerts = readMirrors(monitor.unexpired(MIRRORS_METRIC, leader)?.value).flatMap(
+    ({ status }) => orphanAlert(status) || []
+  )
+  return alerts.length === 0 ? [] : [{ name: 'mirror', peer: leader, reason: alerts.join('; ') }]
+}

@@ -2,7 +2,7 @@
 
 import type { MirrorsApi } from '@quorate/ports'
 import type { ServerLink } from '../../../client-role/server-link.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
+import { mirrorMethods } from '../calls.ts'
 
 const TERMS = { ifOff: 'the servers run an older version: upgrade them first' }
 
@@ -10,7 +10,7 @@ export const remoteMirrors = (link: ServerLink): MirrorsApi => ({
   async identity(options = {}) {
     const { clusterId, founding } = await link.call(
       'read the IDs of the cluster',
-      rpcMethods.mirrors.identity,
+      mirrorMethods.identity,
       null,
       options,
       TERMS
@@ -18,6 +18,6 @@ export const remoteMirrors = (link: ServerLink): MirrorsApi => ({
     return { clusterId, ...(founding && { founding }) }
   },
   async decide(from, decision, options = {}) {
-    await link.call(`${decision} the copies`, rpcMethods.mirrors.decide, { from, decision }, options, TERMS)
+    await link.call(`${decision} the copies`, mirrorMethods.decide, { from, decision }, options, TERMS)
   }
 })

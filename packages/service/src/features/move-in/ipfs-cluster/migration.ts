@@ -11,7 +11,6 @@ import { exists } from '@quorate/base/disk'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { Members } from '@quorate/ports'
 import { nameOfPeer } from '../../../cluster/peer-names.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import {
   awaitedPeers,
@@ -26,6 +25,7 @@ import { openPins } from '../../../state/imported-pins.ts'
 import { readKey, scan } from '../../../state/level-store.ts'
 import { pinKey } from '../../../state/pin-writes.ts'
 import { PIN_PREFIX, type StateStore } from '../../../state/state-store.ts'
+import { migrationMethods } from '../calls.ts'
 import { inBatches, type UniteTarget, unite } from './unite.ts'
 
 const INTERVAL_MS = 1_000
@@ -112,14 +112,14 @@ export class Migration extends LoopWorker {
         `${nameOfPeer(peer)} was not a trusted peer of IPFS Cluster, so its pins are not taken`
       )
     }
-    rpc.handle(rpcMethods.migration.exchange, async ({ peers, hasJoined }, { peer }) => {
+    rpc.handle(migrationMethods.exchange, async ({ peers, hasJoined }, { peer }) => {
       check(peer)
       // One step, so that the wait does not end without the peers that only the caller knows.
       await this.#learn({ peers, joined: hasJoined ? [peer] : [], isFinished: false })
       const { id: _id, trusted: _trusted, ...progress } = this.#record
       return progress
     })
-    rpc.handle(rpcMethods.migration.unite, async ({ pins }, { peer, signal }) => {
+    rpc.handle(migrationMethods.unite, async ({ pins }, { peer, signal }) => {
       check(peer)
       if (this.#parts.leader() !== this.#record.id || !this.#hasJoined())
         throw new ApiError(
@@ -179,7 +179,7 @@ export class Migration extends LoopWorker {
       const { added, replaced } =
         to === id
           ? await this.#unite(pins, id, signal)
-          : await rpc.call(to, rpcMethods.migration.unite, { pins }, { signal, timeoutMs: UNITE_TIMEOUT_MS })
+          : await rpc.call(to, migrationMethods.unite, { pins }, { signal, timeoutMs: UNITE_TIMEOUT_MS })
       totals.pins += pins.length
       totals.added += added
       totals.replaced += replaced
@@ -227,7 +227,7 @@ export class Migration extends LoopWorker {
         .list()
         .filter((member) => member.role === 'server' && member.id !== id)
         .map((server) =>
-          rpc.call(server.id, rpcMethods.migration.exchange, request, { signal, timeoutMs: EXCHANGE_TIMEOUT_MS })
+          rpc.call(server.id, migrationMethods.exchange, request, { signal, timeoutMs: EXCHANGE_TIMEOUT_MS })
         )
     )
     for (const answer of answers) if (answer.status === 'fulfilled') await this.#learn(answer.value)

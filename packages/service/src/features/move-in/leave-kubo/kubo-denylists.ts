@@ -6,7 +6,7 @@ import { errorCode, errorMessage, type Logger } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type { Environment, ServiceConfig } from '@quorate/config'
 import { folderLayout, homeFolder } from '../../../node/data-folder/paths.ts'
-import { DenyFiles } from '../../takedown/deny/deny-files.ts'
+import { DenyFiles } from '../../takedown/index.ts'
 
 export interface KuboDenylists {
   /** Those that were searched. */

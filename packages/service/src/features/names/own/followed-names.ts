@@ -2,8 +2,11 @@
 
 import { pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import type { Feed, FollowRow } from '../../../client-role/follow-stream.ts'
+import type { FeedReceiver } from '../../../client-role/follower.ts'
+import type { FollowedNames } from '../../../cluster/rpc/followed-names.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { StoredName, StoredNames, StoredPublication } from '../../../state/stored-name.ts'
-import type { FollowedNames } from '../calls.ts'
 
 /** Each has up to 10 KiB. */
 const RECORDS_PER_ROW = 32
@@ -12,16 +15,25 @@ const ARRIVAL_MS = 3_000
 const ARRIVAL_PAUSE_MS = 5
 
 /** The server's side, for one stream. */
-export class NameSender {
+export class NameSender implements Feed {
+  readonly #state: Pick<PinsetState, 'names' | 'watchNames'>
   readonly #told = new Map<PeerIdString, StoredName>()
   #complete: StoredNames | undefined
 
-  hasNews(names: StoredNames): boolean {
-    return names !== this.#complete
+  constructor(state: Pick<PinsetState, 'names' | 'watchNames'>) {
+    this.#state = state
   }
 
-  /** For the next row. */
-  take(names: StoredNames): FollowedNames {
+  watch(listener: () => void): () => void {
+    return this.#state.watchNames(listener)
+  }
+
+  hasNews(): boolean {
+    return this.#state.names() !== this.#complete
+  }
+
+  take(): Partial<FollowRow> {
+    const names = this.#state.names()
     for (const id of this.#told.keys()) if (!names.has(id)) this.#told.delete(id)
     const news = [...names.values()].filter((name) => this.#told.get(name.id) !== name)
     if (news.length <= RECORDS_PER_ROW) this.#complete = names
@@ -29,15 +41,17 @@ export class NameSender {
       this.#told.set(name.id, name)
       return { id: name.id, revision: name.revision, ...(name.published && { published: name.published }) }
     })
-    return { ids: [...names.keys()], changed }
+    return { names: { ids: [...names.keys()], changed } }
   }
 }
 
 /** The client's side. It is only in memory. */
-export class NameReceiver {
+export class NameReceiver implements FeedReceiver {
   readonly #names = new Map<PeerIdString, FollowedNames['changed'][number]>()
 
-  receive({ ids, changed }: FollowedNames): void {
+  receive({ names }: FollowRow): void {
+    if (names === undefined) return
+    const { ids, changed } = names
     // A copy, because the bytes are a part of a larger buffer.
     for (const { published, ...name } of changed)
       this.#names.set(name.id, {

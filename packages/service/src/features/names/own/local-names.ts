@@ -20,8 +20,8 @@ import {
   type SavedName,
   signMessage
 } from '@quorate/ports'
-import { FeatureOffError } from '../../../cluster/consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import { FeatureOffError } from '../../../state/feature-levels.ts'
 import type { OpErrorCode } from '../../../state/ops.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { NameOperation, StoredName } from '../../../state/stored-name.ts'

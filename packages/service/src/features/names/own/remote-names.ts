@@ -7,14 +7,12 @@ import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '@quorate/ports'
 import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { nameMethods as methods } from '../calls.ts'
 import type { NameReceiver } from './followed-names.ts'
 import { checkKeyFileSize } from './key-files.ts'
 import { ownedId } from './labels.ts'
 import { NETWORK_LOOKUP_MS } from './network-record.ts'
-
-const methods = rpcMethods.names
 
 export interface RemoteNamesComponents {
   readonly rpc: PeerRpc

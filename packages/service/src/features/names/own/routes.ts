@@ -1,13 +1,19 @@
-/** The cluster's own IPNS names: `/names`, and `/backup/names`. */
+/** The cluster's own IPNS names: `/names`. */
 
-import { ApiError, routes } from '@quorate/client/api'
-import { allowedName, checkRecordTimes, mayUseName, peerFor, type RouteServer, type Sender } from '@quorate/http'
+import { routes } from '@quorate/client/api'
+import {
+  allowedName,
+  checkRecordTimes,
+  mayUseName,
+  peerFor,
+  type RouteServer,
+  refuseKeysToDatacenter,
+  type Sender
+} from '@quorate/http'
 import type { ClusterPeer, OwnNames } from '@quorate/ports'
-import { restoreNames, saveNames } from './saved-names.ts'
 
-export function nameRoutes(server: RouteServer, peer: ClusterPeer, names: OwnNames): void {
-  const namesOf = (sender: Sender | undefined): OwnNames =>
-    sender?.owner === undefined ? names : peerFor(peer, sender).names
+export function nameRoutes(server: RouteServer, peer: ClusterPeer): void {
+  const namesOf = (sender: Sender | undefined): OwnNames => peerFor(peer, sender).names
   server.stream(routes.names, async function* ({ sender, signal }) {
     // The check of the content would tell a limited token what is pinned.
     const listed = await namesOf(sender).list({ signal, withContent: sender?.names === undefined })
@@ -29,17 +35,7 @@ export function nameRoutes(server: RouteServer, peer: ClusterPeer, names: OwnNam
     namesOf(sender).importKey(params.name, body, { signal })
   )
   server.object(routes.nameExport, ({ params, query, sender, signal }) => {
-    refuseOtherDatacenter(sender)
+    refuseKeysToDatacenter(sender)
     return namesOf(sender).exportKey(params.name, query.format, { signal })
   })
-  server.object(routes.backupNames, ({ sender, signal }) => {
-    refuseOtherDatacenter(sender)
-    return saveNames(names, signal)
-  })
-  server.object(routes.backupRestoreNames, ({ body, signal }) => restoreNames(names, body, signal))
-}
-
-function refuseOtherDatacenter(sender: Sender | undefined): void {
-  if (sender?.datacenter !== undefined)
-    throw new ApiError('forbidden', 'keys are not sent to another datacenter. Ask a peer of the one that has them')
 }

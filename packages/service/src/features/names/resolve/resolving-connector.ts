@@ -4,15 +4,8 @@ import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { forwardTo } from '@quorate/ports'
-import type { IpfsNode } from '../../../agent/shared/ipfs-node.ts'
 import type { NameRouting } from './ipns-records.ts'
 import { NameResolver, type OwnRecords } from './name-resolver.ts'
-
-export type ResolvingIpfsNode = IpfsNode & {
-  readonly names: NameResolver
-  /** `connector` for the callers of the APIs, which refuses denied blocks. */
-  readonly refusing: IpfsConnector
-}
 
 /** Undefined on a private node. */
 export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {

@@ -1,7 +1,6 @@
 /** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
 
 import { type AbortOptions, Backoff, pauseOrThrow } from '@quorate/base'
-import type { Verdict } from '@quorate/client'
 import {
   ApiError,
   BadRequestError,
@@ -12,19 +11,15 @@ import {
 } from '@quorate/client/api'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import {
+  type ClusterPeer,
   type Follows,
-  type Members,
   ownerIn,
-  type Pins,
-  type PinsApi,
   type VersionStore,
   type VersionsApi,
   withoutOwner
 } from '@quorate/ports'
 import type { ContentOperations } from '../../../content/operations.ts'
-import { leastCopies } from '../../../pins/holders.ts'
-import { type ChainComponents, chainOf } from '../../../pins/status/shard-chain.ts'
-import { refuseDenied } from '../../takedown/deny/refusing-connector.ts'
+import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import { checkVersionOptions } from './local-versions.ts'
 
 const FIRST_PAUSE_MS = 50
@@ -32,30 +27,7 @@ const LONGEST_PAUSE_MS = 1000
 /** A peer may be restarting, or try again, so a failure must last this long. */
 const FAILURE_MS = 5000
 
-export interface CopyCounters {
-  readonly pins: Pick<Pins, 'get'>
-  readonly members: Members
-  readonly connector: ChainComponents['connector']
-  readonly status: PinsApi['status']
-}
-
-/** Whether a pin, or each of its shards, has its minimum number of copies. */
-export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<Verdict> {
-  const { pins, members, status } = counters
-  const pin = await pins.get(cid)
-  if (pin === undefined) return { type: 'failed', reason: `the pin of ${cid} was removed` }
-  const { shards, gap } = pin.type === 'meta-pin' ? await chainOf(pin, counters, call) : { shards: [pin] }
-  if (gap !== undefined) return { type: 'failed', reason: gap.reason }
-  const { judgeProgress } = await import('@quorate/client')
-  for (const held of shards) {
-    const limit = leastCopies(held, members)
-    const verdict = judgeProgress(await status(held.cid, { local: false }, call), { status: 'pinned', limit })
-    if (verdict.type !== 'reached') return verdict
-  }
-  return { type: 'reached' }
-}
-
-export interface VersionOperationsComponents extends CopyCounters {
+export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf'> {
   readonly versions: VersionStore
   readonly denyList?: DenyListSource | undefined
   readonly content: Pick<ContentOperations, 'add'>
@@ -150,10 +122,15 @@ export function versionOperations(components: VersionOperationsComponents): Vers
   }
 }
 
-async function awaitCopies(counters: CopyCounters, name: string, cid: CidString, call: AbortOptions): Promise<void> {
+async function awaitCopies(
+  { copiesOf }: VersionOperationsComponents,
+  name: string,
+  cid: CidString,
+  call: AbortOptions
+): Promise<void> {
   let hopefulAtMs = performance.now()
   for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
-    const verdict = await copiesOf(counters, cid, call)
+    const verdict = await copiesOf(cid, call)
     if (verdict.type === 'reached') return
     if (verdict.type === 'waiting') hopefulAtMs = performance.now()
     else if (performance.now() > hopefulAtMs + FAILURE_MS)

@@ -5,17 +5,16 @@ import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } fr
 import { ownerIn, type SeriesParts } from '@quorate/ports'
 import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
 import type { Terms } from '../../../client-role/server-link.ts'
-import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../../../cluster/rpc/methods.ts'
+import type { RpcRequest, RpcResponse, UnaryMethod } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+import { seriesMethods as series } from '../calls.ts'
 import type { NameReceiver } from '../own/followed-names.ts'
 
 /** Longer than the lookup of a name and an election. */
 const TIMEOUT_MS = 120_000
 /** The server fetches the content of an owner's follow before it answers. */
 const FETCH_MS = 3_600_000
-
-const { series } = rpcMethods
 
 export interface RemoteSeriesComponents extends Pick<RemotePinsComponents, 'link' | 'seen'> {
   readonly received: Pick<NameReceiver, 'arrival'>

@@ -16,6 +16,7 @@ import { MANAGED_BY } from '../../../state/marks.ts'
 import type { ClaimScope } from '../../../state/ops.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { Series, SeriesWrite } from '../../../state/series.ts'
+import type { OwnerPins } from '../../feature.ts'
 
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
@@ -23,19 +24,12 @@ const LONGEST_PAUSE_MS = 50
 /** If the series is an owner's, the write also has the measured sizes of `pin`. */
 export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
 
-/** What the series of owners need. Neither result tells anything of other holders. */
-export interface SeriesOwners {
-  /** An allocated claim within the owner's limit of copies. */
-  claimFor(owner: string, cid: CidString, options: PinOptions): Promise<Pin>
-  pinOf(owner: string, cid: CidString): Promise<Pin | undefined>
-}
-
 export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
   readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
-  readonly owners?: SeriesOwners
+  readonly owners?: OwnerPins
 }
 
 export const emptySeries = (id: string, keep: number): Series => ({
@@ -125,7 +119,7 @@ export class SeriesWriter {
     return await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
   }
 
-  #owners(): SeriesOwners {
+  #owners(): OwnerPins {
     if (this.#parts.owners === undefined) throw new ApiError('not-ready', 'this server does not know owners')
     return this.#parts.owners
   }

@@ -32,7 +32,7 @@ import { matcherOf, SEARCH_RESULT_BYTES } from '../../../state/pin-search.ts'
 import { approximateBytes } from '../../../state/recent-list.ts'
 import { pointsInto } from '../../../state/series.ts'
 import { resolveCounting } from '../resolve-counting.ts'
-import type { OwnerViewComponents } from './owner-view.ts'
+import type { OwnerViewComponents } from './components.ts'
 import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
 
 /** How long a single pin waits for its measurement, so that content that is at hand is pinned or refused at once. */

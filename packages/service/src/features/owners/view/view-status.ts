@@ -22,7 +22,7 @@ import type { CopyStatuses } from '../../../pins/status/chosen-copies.ts'
 import type { StatusQuery } from '../../../pins/status/cluster-status.ts'
 import { globalOf, markedAs, sumCounts, synthesize } from '../../../pins/status/global-status.ts'
 import { nextOfSettled } from '../../../pins/tracker/next-step.ts'
-import type { OwnerViewComponents } from './owner-view.ts'
+import type { OwnerViewComponents } from './components.ts'
 
 const PINS_AT_ONCE = 128
 const CONCURRENT_RECOVERIES = 16

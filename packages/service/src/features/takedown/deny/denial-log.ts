@@ -2,9 +2,9 @@
 
 import { ApiError } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { DENIALS_ARE_OFF, FEATURE_LEVELS, FeatureOffError } from '../../../cluster/consensus/feature-levels.ts'
 import type { RaftConsensus, WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
 import type { EraseOperation } from '../../../state/erase-ops.ts'
+import { DENIALS_ARE_OFF, FEATURE_LEVELS, FeatureOffError } from '../../../state/feature-levels.ts'
 import type { OpResult } from '../../../state/ops.ts'
 import type { DenialOperation } from '../../../state/stored-denial.ts'
 

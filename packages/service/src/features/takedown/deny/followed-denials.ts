@@ -2,27 +2,37 @@
 
 import type { CidString } from '@quorate/client/api'
 import type { DeniedBlock } from '@quorate/ports'
-import type { RpcResponse, rpcMethods } from '../../../cluster/rpc/methods.ts'
+import type { Feed, FollowRow } from '../../../client-role/follow-stream.ts'
+import type { FeedReceiver } from '../../../client-role/follower.ts'
+import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, type StoredDenials } from '../../../state/stored-denial.ts'
 
 /** Each has about 90 bytes. */
 const BLOCKS_PER_ROW = 700
 
-export type DenialNews = NonNullable<RpcResponse<typeof rpcMethods.cluster.follow>[number]['denials']>
+type DenialNews = NonNullable<FollowRow['denials']>
 
 /** The server's side, for one stream. */
-export class DenialSender {
+export class DenialSender implements Feed {
+  readonly #denials: PinsetState['denials']
   /** What the client has once `#unsent` is empty. */
   #told: StoredDenials | undefined
   #unsent: DenialNews['changes'] = []
 
-  hasNews(denials: StoredDenials): boolean {
-    return denials !== this.#told || this.#unsent.length > 0
+  constructor(denials: PinsetState['denials']) {
+    this.#denials = denials
   }
 
-  /** For the next row. */
-  take(denials: StoredDenials): DenialNews {
-    const told = this.#told
+  watch(listener: () => void): () => void {
+    return this.#denials.watch(listener)
+  }
+
+  hasNews(): boolean {
+    return this.#denials.all !== this.#told || this.#unsent.length > 0
+  }
+
+  take(): Partial<FollowRow> {
+    const [denials, told] = [this.#denials.all, this.#told]
     if (this.#unsent.length === 0) {
       for (const [hash, { cid }] of told ?? []) if (!denials.has(hash)) this.#unsent.push({ cid })
       for (const [hash, { cid, erasedIndex }] of denials) {
@@ -32,12 +42,12 @@ export class DenialSender {
       this.#told = denials
     }
     const changes = this.#unsent.splice(0, BLOCKS_PER_ROW)
-    return { isFirst: told === undefined, changes, isLast: this.#unsent.length === 0 }
+    return { denials: { isFirst: told === undefined, changes, isLast: this.#unsent.length === 0 } }
   }
 }
 
 /** The client's side. It changes when all rows of a change have arrived. */
-export class DenialReceiver {
+export class DenialReceiver implements FeedReceiver {
   #byHash: ReadonlyMap<string, DeniedBlock> | undefined
   #blocks: readonly DeniedBlock[] = []
   #arriving: Map<string, DeniedBlock> | undefined
@@ -71,7 +81,10 @@ export class DenialReceiver {
     if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
   }
 
-  receive(news: DenialNews): void {
+  receive(row: FollowRow, isFirst: boolean): void {
+    // A server of an older release sends no list, and its cluster has none.
+    const news = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
+    if (news === undefined) return
     const next = news.isFirst ? new Map<string, DeniedBlock>() : (this.#arriving ?? new Map(this.#byHash))
     for (const { cid, erasedIndex } of news.changes) {
       if (erasedIndex === undefined) next.delete(hashOfCid(cid))

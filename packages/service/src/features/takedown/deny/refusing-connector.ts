@@ -8,26 +8,12 @@ import {
   type DenyListSource,
   inlineBytes,
   isDenied,
-  parseCid,
   resolvePath,
   sourceAlong
 } from '@quorate/ipfs/dag'
 import { forwardTo } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-
-/** Undefined if the block is allowed. */
-export function refusalOf(source: DenyListSource | undefined, text: CidString): DeniedBlockError | undefined {
-  const list = source?.get()
-  if (list === undefined || list.isEmpty) return undefined
-  const cid = parseCid(text)
-  return isDenied(list, cid) ? new DeniedBlockError(cid) : undefined
-}
-
-/** @throws {DeniedBlockError} */
-export function refuseDenied(source: DenyListSource | undefined, cid: CidString): void {
-  const refusal = refusalOf(source, cid)
-  if (refusal !== undefined) throw refusal
-}
+import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 
 /** It neither gives nor takes a denied block, and resolves no path through one. A path may end at one, so that its pin can be found and removed. */
 export function refusingConnector(connector: IpfsConnector, source: DenyListSource): IpfsConnector {

@@ -4,23 +4,21 @@ import { type AbortOptions, pause } from '@quorate/base'
 import { type CidString, checkDenial } from '@quorate/client/api'
 import type { Denials } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
+import { type ClientChecks, checkedHandlers } from '../../../client-role/client-checks.ts'
 import type { Terms } from '../../../client-role/server-link.ts'
-import { DENIALS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import type { OpResult } from '../../../state/ops.ts'
-import { type ClientChecks, checkedHandlers } from '../../owners/answer-owners.ts'
-import type { RemoteOwnersComponents } from '../../owners/remote-owners.ts'
+import type { ServerCalls } from '../../feature.ts'
+import { denialMethods as methods } from '../calls.ts'
 import type { DenialReceiver } from './followed-denials.ts'
-
-const methods = rpcMethods.denials
 
 const TERMS: Terms = { ifOff: DENIALS_ARE_OFF }
 /** The stream may be changing to another server. The change is committed, so it is answered in any case. */
 const ARRIVAL_MS = 3_000
 const ARRIVAL_PAUSE_MS = 5
 
-export function remoteDenials({ rpc, link, seen, pins }: RemoteOwnersComponents, received: DenialReceiver): Denials {
+export function remoteDenials({ rpc, link, seen, pins }: ServerCalls, received: DenialReceiver): Denials {
   async function arrival(cid: CidString, isDenied: boolean, { signal }: AbortOptions): Promise<void> {
     const endMs = performance.now() + ARRIVAL_MS
     while (received.has(cid) !== isDenied && performance.now() < endMs && (await pause(ARRIVAL_PAUSE_MS, signal)));

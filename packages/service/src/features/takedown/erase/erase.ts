@@ -24,10 +24,10 @@ import type {
   TakedownApi
 } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
+import { erasureMethods } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
 import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
 import { BlockList } from './block-list.ts'
@@ -210,7 +210,7 @@ async function ask(
 ): Promise<Progress> {
   if (member.id === id) return await erasing.progress(cid, index, signal)
   try {
-    return await rpc.call(member.id, rpcMethods.erasures.progress, { cid, index }, { signal, timeoutMs: ASK_MS })
+    return await rpc.call(member.id, erasureMethods.progress, { cid, index }, { signal, timeoutMs: ASK_MS })
   } catch (error) {
     signal.throwIfAborted()
     const why = ['forbidden', 'unknown-method'].includes(String(errorCode(error)))

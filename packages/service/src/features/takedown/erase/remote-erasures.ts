@@ -3,15 +3,13 @@
 import type { AbortOptions } from '@quorate/base'
 import type { ErasureLog } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
+import { type ClientChecks, checkedHandlers } from '../../../client-role/client-checks.ts'
 import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
 import type { Terms } from '../../../client-role/server-link.ts'
-import { DENIALS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import type { OpResult } from '../../../state/ops.ts'
-import { type ClientChecks, checkedHandlers } from '../../owners/answer-owners.ts'
-
-const methods = rpcMethods.erasures
+import { erasureMethods as methods } from '../calls.ts'
 
 /** A server may read a long trash first. */
 const TERMS: Terms = { timeoutMs: 120_000, ifOff: DENIALS_ARE_OFF }

@@ -14,9 +14,9 @@ import {
 } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, Member, Members, Pins, SearchProgress, ServerSearch } from '@quorate/ports'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
+import { searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
 import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
@@ -46,9 +46,9 @@ export class ClusterSearch implements ServerSearch {
   answerClients(here: LocalSearch): void {
     const { rpc } = this.#parts
     const everywhere = this.everywhere.bind(this)
-    rpc.handleStream(rpcMethods.search.unlisted, (_request, { signal }) => this.unlisted({ signal }), 0)
+    rpc.handleStream(searchMethods.unlisted, (_request, { signal }) => this.unlisted({ signal }), 0)
     rpc.handleStream(
-      rpcMethods.search.everywhere,
+      searchMethods.everywhere,
       async function* ({ cid }, { signal }) {
         for await (const report of everywhere(cid, here, { signal })) {
           // The claims of one root may nearly fill a message.
@@ -130,7 +130,7 @@ export class ClusterSearch implements ServerSearch {
     // An erasure would remove any pin that it names.
     if (storing !== undefined) throw new Error('it only stores, and its answer cannot be checked')
     if (status !== 'alive') throw new Error('it is down')
-    return this.#parts.rpc.stream(id, rpcMethods.search.here, { cid }, { signal, timeoutMs: SILENCE_MS })
+    return this.#parts.rpc.stream(id, searchMethods.here, { cid }, { signal, timeoutMs: SILENCE_MS })
   }
 }
 

@@ -4,10 +4,10 @@ import { type AbortOptions, Semaphore } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, PinRecordReader, Pins, PinTracker, ServerSearch } from '@quorate/ports'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
+import { searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 
 /** The roots that a search has found are in memory. */
@@ -45,7 +45,7 @@ export function createLocalSearch(parts: LocalSearchComponents): LocalSearch {
     }
   }
   parts.rpc.handleStream(
-    rpcMethods.search.here,
+    searchMethods.here,
     async function* ({ cid }, { signal }) {
       for await (const step of search(cid, { signal })) yield { ...step, found: [...step.found] }
     },

@@ -3,7 +3,7 @@
 import { ApiError } from '@quorate/client/api'
 import type { OwnNames } from '@quorate/ports'
 import * as z from 'zod'
-import { readExtra } from '../../backups/extras.ts'
+import { readExtra } from './extras.ts'
 
 const VERSION = 1
 

@@ -8,8 +8,8 @@
 import { errorMessage } from '@quorate/base'
 import { ApiError, type ClientOptions, createClient } from '@quorate/client'
 import type { Environment, ServiceConfig } from '@quorate/config'
-import { loadIdentity } from '../node/data-folder/identity.ts'
-import { readLastStart, restApiOf } from '../node/data-folder/last-start.ts'
+import { loadIdentity } from './identity.ts'
+import { readLastStart, restApiOf } from './last-start.ts'
 
 const ID_TIMEOUT_MS = 30_000
 

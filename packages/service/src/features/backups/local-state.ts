@@ -1,4 +1,4 @@
-/** Reads and restores the replicated state of a server for backups. `api/backup/` calls it, and so do clients (`features/backups/state/remote-state.ts`). */
+/** Reads and restores the replicated state of a server for backups. `api/backup/` calls it, and so do clients (`features/backups/remote-state.ts`). */
 
 import { createHash } from 'node:crypto'
 import { asError, orUndefined, threadTurns } from '@quorate/base'
@@ -12,30 +12,29 @@ import {
   type StoredToken
 } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
-import { FEATURE_LEVELS } from '../../../cluster/consensus/feature-levels.ts'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { type AllocatePin, isExpired } from '../../../pins/requests/local-pins.ts'
-import { isEverywhere } from '../../../pins/requests/pin-request.ts'
-import type { ShardClaims } from '../../../pins/shards/shard-claims.ts'
-import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../../state/claims.ts'
-import { SHARD_OF } from '../../../state/marks.ts'
-import type { OpResult } from '../../../state/ops.ts'
-import { encodePin } from '../../../state/pin-codec.ts'
-import type { PinsetState, StateView } from '../../../state/pinset-state.ts'
-import { checkFactors } from '../../../state/replication-factors.ts'
-import { isMarked } from '../../../state/stored-claims.ts'
-import { SeriesWriter } from '../../names/versions/series-writer.ts'
-import { OwnerLog } from '../../owners/owner-log.ts'
-import { restoreDenials, saveDenials } from './saved-denials.ts'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import { type AllocatePin, isExpired } from '../../pins/requests/local-pins.ts'
+import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
+import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
+import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
+import { SHARD_OF } from '../../state/marks.ts'
+import type { OpResult } from '../../state/ops.ts'
+import { encodePin } from '../../state/pin-codec.ts'
+import type { PinsetState, StateView } from '../../state/pinset-state.ts'
+import { checkFactors } from '../../state/replication-factors.ts'
+import { isMarked } from '../../state/stored-claims.ts'
+import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
   findClaimed,
+  OwnerLog,
   restoreClaims,
   restoreOwners,
   type SavedOwnersComponents,
   savedClaimOf,
   saveOwners
-} from './saved-owners.ts'
-import { restoreSeries, type SavedSeriesComponents, saveSeries } from './saved-series.ts'
+} from '../owners/index.ts'
+import { restoreDenials, saveDenials } from '../takedown/index.ts'
 
 const PINS_PER_TURN = 256
 

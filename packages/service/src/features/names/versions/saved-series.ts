@@ -12,8 +12,8 @@ import { isManaged, MANAGED_BY } from '../../../state/marks.ts'
 import { listedPin } from '../../../state/owned-content.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import { holderOf, readSeries, type Series } from '../../../state/series.ts'
-import { followIdOf, refusalOfFollow } from '../../names/follow/local-follows.ts'
-import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from '../../names/versions/series-writer.ts'
+import { followIdOf, refusalOfFollow } from '../follow/local-follows.ts'
+import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from './series-writer.ts'
 
 const VERSION = 1
 

@@ -5,28 +5,20 @@ import {
   type ClusterPeer,
   type Follows,
   type OwnedContent,
+  type SeriesParts,
   type VersionsApi,
   withOwner,
   withoutOwner
 } from '@quorate/ports'
-import { type CopyCounters, guardFollows, versionOperations } from '../../names/versions/operations.ts'
-import type { OwnerViewComponents } from './owner-view.ts'
-import { asSeenBy } from './view-names.ts'
-import { shownPin } from './view-status.ts'
+import type { PeerParts } from '../../feature.ts'
+import { asSeenBy } from '../own/owner-view.ts'
+import { guardFollows, versionOperations } from './operations.ts'
 
-/** Counts the copies that the owner has asked for, whatever other holders want. */
-export function ownerCounters(
-  { peer, members, connector }: Pick<CopyCounters, 'members' | 'connector'> & { readonly peer: ClusterPeer },
-  owner: string
-): CopyCounters {
-  return {
-    members,
-    connector,
-    pins: { get: (cid) => peer.ownerClaims.get(owner, cid).then((owned) => owned && shownPin(owned, members)) },
-    status: (...call) => peer.ofOwner(owner).pins.status(...call)
-  }
+interface OwnerSeriesComponents extends Pick<PeerParts, 'api' | 'denyList' | 'refuseFollower'> {
+  readonly series: SeriesParts
 }
 
+/** Fetches content for an owner and measures it, within the owner's quota. */
 export const measureOf = (peer: ClusterPeer, owner: string): OwnedContent['measure'] =>
   peer.ofOwner(owner).content.owned!.measure
 
@@ -36,13 +28,13 @@ function refusePeers(owner: string, { userAllocations }: PinOptions): void {
   throw new ApiError('forbidden', message)
 }
 
-export function ownerVersions(parts: OwnerViewComponents, owner: string): VersionsApi {
-  const { peer, series, refuseFollower } = parts
+export function ownerVersions(parts: OwnerSeriesComponents, owner: string): VersionsApi {
+  const { api: peer, series, refuseFollower } = parts
   const stored = (which: string): string => withOwner(owner, which)
   const answer = (asked: Promise<NameVersions>): Promise<NameVersions> =>
     asked.then((versions) => ({ ...versions, name: withoutOwner(versions.name) }), asSeenBy(owner))
   return versionOperations({
-    ...ownerCounters(parts, owner),
+    copiesOf: (...call) => peer.ofOwner(owner).copiesOf(...call),
     refuseFollower,
     denyList: parts.denyList,
     content: { add: (...call) => peer.ofOwner(owner).content.add(...call) },
@@ -58,7 +50,7 @@ export function ownerVersions(parts: OwnerViewComponents, owner: string): Versio
   })
 }
 
-export function ownerFollows({ series, refuseFollower }: OwnerViewComponents, owner: string): Follows {
+export function ownerFollows({ series, refuseFollower }: OwnerSeriesComponents, owner: string): Follows {
   const follows = guardFollows(series.follows, refuseFollower, owner)
   return {
     ...follows,

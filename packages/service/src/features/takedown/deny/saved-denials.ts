@@ -11,7 +11,7 @@ import {
 } from '@quorate/client/api'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, newDenial, shownDenial } from '../../../state/stored-denial.ts'
-import { commitDenial, type DenialLog } from '../../takedown/deny/denial-log.ts'
+import { commitDenial, type DenialLog } from './denial-log.ts'
 
 const WITHOUT_REASON = 'restored from a backup that was made without the reasons'
 const MAX_NAMED = 10

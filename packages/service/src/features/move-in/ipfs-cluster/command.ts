@@ -6,27 +6,21 @@ import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import type { QuorateClient } from '@quorate/client'
 import type { Pin } from '@quorate/client/api'
-import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from '../features/move-in/ipfs-cluster/new-folder.ts'
-import { type OldFolder, peerIds, readOldFolder } from '../features/move-in/ipfs-cluster/old-folder.ts'
-import {
-  comparePinsets,
-  connectToOldPeer,
-  listPeers,
-  listPins,
-  PinSurvey
-} from '../features/move-in/ipfs-cluster/old-peer.ts'
-import { describeNextSteps, describePlan, type Plan } from '../features/move-in/ipfs-cluster/plan-text.ts'
-import { chooseRoles } from '../features/move-in/ipfs-cluster/roles.ts'
 import {
   awaitedPeers,
   labelOf,
   type MigrationRecord,
   migrationLayout,
   readMigration
-} from '../node/data-folder/migration-file.ts'
-import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../node/data-folder/paths.ts'
-import { readPins } from '../state/pin-json.ts'
-import { type CommandIo, Questions } from './io.ts'
+} from '../../../node/data-folder/migration-file.ts'
+import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../../../node/data-folder/paths.ts'
+import { type CommandIo, Questions } from '../../../node/terminal/io.ts'
+import { readPins } from '../../../state/pin-json.ts'
+import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from './new-folder.ts'
+import { type OldFolder, peerIds, readOldFolder } from './old-folder.ts'
+import { comparePinsets, connectToOldPeer, listPeers, listPins, PinSurvey } from './old-peer.ts'
+import { describeNextSteps, describePlan, type Plan } from './plan-text.ts'
+import { chooseRoles } from './roles.ts'
 
 export interface MigrateArguments {
   /** The folder of Quorate as the user names it. It may be that of IPFS Cluster. */

@@ -17,17 +17,17 @@ import {
   pinCodec
 } from '@quorate/client/api'
 import { clusterClock, type RestoreResult, type SavedClaim } from '@quorate/ports'
-import { isExpired } from '../../../pins/requests/local-pins.ts'
-import { merge, ownerHolder, successorOf } from '../../../state/claims.ts'
-import { completePin } from '../../../state/complete-pin.ts'
-import { isManaged } from '../../../state/marks.ts'
-import { splitBatch } from '../../../state/ops.ts'
-import { listedPin, type OwnedContent, ownClaim } from '../../../state/owned-content.ts'
-import type { NewClaim } from '../../../state/owner-ops.ts'
-import { encodePin } from '../../../state/pin-codec.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
-import { keepsAllOf } from '../../../state/removed-pin.ts'
-import type { OwnerLog } from '../../owners/owner-log.ts'
+import { isExpired } from '../../pins/requests/local-pins.ts'
+import { merge, ownerHolder, successorOf } from '../../state/claims.ts'
+import { completePin } from '../../state/complete-pin.ts'
+import { isManaged } from '../../state/marks.ts'
+import { splitBatch } from '../../state/ops.ts'
+import { listedPin, type OwnedContent, ownClaim } from '../../state/owned-content.ts'
+import type { NewClaim } from '../../state/owner-ops.ts'
+import { encodePin } from '../../state/pin-codec.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { keepsAllOf } from '../../state/removed-pin.ts'
+import type { OwnerLog } from './owner-log.ts'
 
 const VERSION = 1
 /** Commands that wait for the log at a time. */

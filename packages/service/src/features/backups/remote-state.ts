@@ -3,26 +3,19 @@
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
-import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
-import { FeatureOffError, OWNERS_ARE_OFF } from '../../../cluster/consensus/feature-levels.ts'
-import {
-  type RpcRequest,
-  type RpcResponse,
-  rpcMethods,
-  type StreamMethod,
-  type UnaryMethod
-} from '../../../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
-import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
-import { decodeTokenRecord, encodeTokenRecord } from '../../../state/access-token.ts'
-import { splitBatch } from '../../../state/ops.ts'
-import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+import type { ServerLink, Terms } from '../../client-role/server-link.ts'
+import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../../cluster/rpc/methods.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../../state/access-token.ts'
+import { FeatureOffError, OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
+import { splitBatch } from '../../state/ops.ts'
+import { decodePin, encodePin } from '../../state/pin-codec.ts'
+import { backupMethods as backup } from './calls.ts'
 
 /** The server reads all pins before it sends the head. */
 const PINSET_TIMEOUT_MS = 120_000
 const PAGE_PINS = 256
-
-const { backup } = rpcMethods
 
 /** @param writeTimeoutMs - how long a server may take for a write */
 export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number): BackupState {

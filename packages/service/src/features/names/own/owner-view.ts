@@ -2,8 +2,8 @@
 
 import { ApiError, BadRequestError } from '@quorate/client/api'
 import { checkPlainLabel, type OwnName, type OwnNames, ownerIn, withOwner, withoutOwner } from '@quorate/ports'
-import { checkCheapKey } from '../../names/own/key-files.ts'
-import type { NameContents } from '../../names/own/name-content.ts'
+import { checkCheapKey } from './key-files.ts'
+import type { NameContents } from './name-content.ts'
 
 /** Rethrows an error with the labels as the owner has written them. */
 export const asSeenBy =

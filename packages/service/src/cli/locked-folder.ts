@@ -1,0 +1,25 @@
+/** Runs the commands that change the folder of a stopped peer, such as `recover` and `state import`. */
+
+import { requireConfig, type ServiceConfig } from '@quorate/config'
+import { loadCommandConfig } from '../node/terminal/command-config.ts'
+import { type CommandIo, Questions } from '../node/terminal/io.ts'
+
+/** Runs a command that changes the folder of a stopped peer, with its lock. @returns the exit code of the command */
+export async function withLockedFolder(
+  folder: string,
+  io: CommandIo,
+  command: (config: ServiceConfig, questions: Questions) => Promise<number>
+): Promise<number> {
+  const { lockDataFolder } = await import('../node/data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../state/stored-versions.ts')
+  await requireConfig(folder)
+  const lock = await lockDataFolder(folder)
+  try {
+    using questions = new Questions(io)
+    const config = await loadCommandConfig(folder, io)
+    await refuseNewerStores(config)
+    return await command(config, questions)
+  } finally {
+    lock.release()
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * The peer's side of backups. The package `@quorate/backup` makes and restores them through the routes `/backup/…`,
+ * which read the whole cluster and write to it. In `scheduled/`, the servers take turns in running that package.
+ */
+
+import type { BackupState, Refusal } from '@quorate/ports'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { backupMethods } from './calls.ts'
+import { LocalBackupState } from './local-state.ts'
+import { backupOperations } from './operations.ts'
+import { answerBackupState, remoteBackupState } from './remote-state.ts'
+import { backupRoutes } from './routes.ts'
+import { openSchedule } from './scheduled/on-server.ts'
+
+// For `quorate-service state export`.
+export { readLine } from './saved-pins.ts'
+
+export const backups: Feature = {
+  calls: [backupMethods],
+  routes: backupRoutes,
+  async onServer(peer, server) {
+    const state = new LocalBackupState(server, peer.clusterId)
+    const schedule = await openSchedule(peer, server)
+    return {
+      ...schedule,
+      ...onEveryPeer(peer, state),
+      start() {
+        answerBackupState(peer.rpc, state)
+        schedule.start?.()
+      }
+    }
+  },
+  onClient(peer, { rpc, link, writeTimeoutMs }) {
+    if (peer.config.backup !== undefined)
+      peer.loggerFor('backup').warn('the section backup has no effect here: only servers make backups')
+    return onEveryPeer(peer, remoteBackupState(rpc, link, writeTimeoutMs))
+  }
+}
+
+function onEveryPeer(peer: PeerParts, backupState: BackupState): FeatureParts {
+  const onRefused = (refusal: Refusal): void => peer.features.hooks.onRefused(refusal)
+  return { api: { backup: backupOperations({ ...peer, backupState, onRefused }, peer.id) } }
+}

@@ -1,0 +1,59 @@
+/**
+ * Links between datacenters (`docs/operate/datacenters.md`). Their servers find each other in a wide-area gossip pool.
+ * A request with `dc=NAME` is passed on as HTTP, so every route works there. `mirrors/` copies the pins of another
+ * datacenter to this one.
+ */
+
+import type { MirrorsApi } from '@quorate/ports'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { mirrorMethods } from './calls.ts'
+import { Mirrors } from './mirrors/mirrors.ts'
+import { createMirrorsApi } from './mirrors/mirrors-api.ts'
+import { mirrorProblems } from './mirrors/mirrors-metric.ts'
+import { remoteMirrors } from './mirrors/remote-mirrors.ts'
+import { roleOfDatacenter } from './policy.ts'
+import { RemoteIpfsNodes } from './remote-ipfs-nodes.ts'
+import { mirrorRoutes } from './routes.ts'
+
+// `agent/` passes these decisions on to the metrics, to the expiry of pins and to the admission of members.
+export { MIRRORS_METRIC, mirrorsIn } from './mirrors/mirrors-metric.ts'
+export { followsSource } from './mirrors/plan.ts'
+export { sharedSecretProblem } from './shared-secret.ts'
+// A node joins the wide-area pool before it has a role, so `agent/` creates the link.
+export { WideAreaLink } from './wide-area-link.ts'
+
+export const datacenters: Feature = {
+  calls: [mirrorMethods],
+  routes: mirrorRoutes,
+  onServer(peer, server) {
+    const { cluster } = peer.config
+    const parts = { ...peer, ...server }
+    const mirrors = new Mirrors({ ...parts, logger: peer.loggerFor('mirrors') }, cluster.mirrors)
+    const remoteNodes = new RemoteIpfsNodes({
+      ...server,
+      mayRead: (datacenter) => roleOfDatacenter(cluster.wan, datacenter) !== undefined,
+      known: peer.swarm
+    })
+    return {
+      ...onEveryPeer(peer, createMirrorsApi({ ...parts, mirrors }, peer)),
+      workers: [mirrors],
+      informers: [remoteNodes.informer(), mirrors.informer()],
+      problems: () => mirrorProblems(server.monitor, peer.leader()),
+      start: () => void remoteNodes.start(),
+      stop: () => remoteNodes.stop()
+    }
+  },
+  onClient: (peer, { link }) => onEveryPeer(peer, remoteMirrors(link))
+}
+
+const onEveryPeer = ({ refuseFollower }: PeerParts, mirrors: MirrorsApi): FeatureParts => ({
+  api: {
+    mirrors: {
+      identity: (call) => mirrors.identity(call),
+      async decide(from, decision, call) {
+        refuseFollower()
+        await mirrors.decide(from, decision, call)
+      }
+    }
+  }
+})

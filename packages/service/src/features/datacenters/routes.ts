@@ -1,0 +1,15 @@
+/** The state of the mirrors and the operator's decisions about them (`/mirrors`), and the IDs by which they know a cluster (`/identity`). */
+
+import { routes } from '@quorate/client/api'
+import type { RouteServer } from '@quorate/http'
+import type { ClusterPeer } from '@quorate/ports'
+import { MIRRORS_METRIC, mirrorsIn } from './mirrors/mirrors-metric.ts'
+
+export function mirrorRoutes(server: RouteServer, { peer }: { readonly peer: ClusterPeer }): void {
+  server.stream(routes.mirrors, async function* ({ signal }) {
+    yield* mirrorsIn((await peer.health.report(MIRRORS_METRIC, { signal })).metrics)
+  })
+  server.none(routes.mirrorKeep, ({ params, signal }) => peer.mirrors.decide(params.name, 'keep', { signal }))
+  server.none(routes.mirrorRelease, ({ params, signal }) => peer.mirrors.decide(params.name, 'release', { signal }))
+  server.object(routes.identity, ({ signal }) => peer.mirrors.identity({ signal }))
+}

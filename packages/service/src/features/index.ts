@@ -1,0 +1,17 @@
+/** The list of all features. `agent/` opens them in this order, and stops them in the reverse order. */
+
+import { backups } from './backups/index.ts'
+import { datacenters } from './datacenters/index.ts'
+import type { Feature } from './feature.ts'
+import { moveIn } from './move-in/index.ts'
+import { names } from './names/index.ts'
+import { owners } from './owners/index.ts'
+import { takedown } from './takedown/index.ts'
+
+export const features: readonly Feature[] = [takedown, owners, names, datacenters, backups, moveIn]
+
+/** The calls between peers of all features. */
+export const featureCalls = features.flatMap(({ calls }) => calls)
+
+/** The functions that add the routes of all features to the REST API. */
+export const featureRoutes = features.flatMap(({ routes }) => routes ?? [])

@@ -1,0 +1,42 @@
+/**
+ * Moves users in from other programs, with the commands of `quorate-service migrate`. `ipfs-cluster/` takes over a peer
+ * of IPFS Cluster, `leave-kubo/` replaces Kubo with the embedded IPFS node, and `copy-pins/` copies the pins of a Kubo
+ * or of a pinning service. The running peer finishes what the first two have begun.
+ */
+
+import { withoutOwners } from '../../state/claims.ts'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { migrationMethods } from './calls.ts'
+import { type MigrationComponents, openMigration } from './ipfs-cluster/migration.ts'
+import { addKuboNames } from './leave-kubo/kubo-names.ts'
+
+/** Loads the commands, which the daemon does not need. */
+export const commands = {
+  ipfsCluster: () => import('./ipfs-cluster/command.ts'),
+  leaveKubo: () => import('./leave-kubo/command.ts'),
+  copyPins: () => import('./copy-pins/command.ts')
+}
+
+export const moveIn: Feature = {
+  calls: [migrationMethods],
+  onServer: (peer, { state, consensus }) =>
+    onEveryPeer(peer, {
+      get: async (cid) => withoutOwners(await state.claims(cid))?.pin,
+      caughtUp: (options) => consensus.readBarrier(options),
+      commit: (pins, untilMs, options) => consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
+    }),
+  onClient: (peer) => onEveryPeer(peer, undefined)
+}
+
+async function onEveryPeer(peer: PeerParts, pinset: MigrationComponents['pinset']): Promise<FeatureParts> {
+  const { config, api, loggerFor } = peer
+  const migration = await openMigration({ ...peer, folder: config.folder, pinset, logger: loggerFor('migration') })
+  return {
+    hooks: { pausedFor: () => migration?.pausedFor() },
+    workers: migration === undefined ? [] : [migration],
+    async whenReady(signal) {
+      if (config.ipfsConnector.kind === 'embedded')
+        await addKuboNames(config.folder, api.names, loggerFor('names'), signal)
+    }
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Names (`docs/reference/names.md`). `resolve/` looks up IPNS names and DNSLink. `own/` signs and republishes the
+ * cluster's own names. `versions/` keeps the earlier contents of such a name pinned, and `follow/` keeps a pin at the
+ * current content of any name. In the replicated state, the versions of one name or one follow are a *series*.
+ */
+
+import type { OwnNames, SeriesParts } from '@quorate/ports'
+import { listedPins } from '../../api/operations/listed-pins.ts'
+import { whenReady } from '../../client-role/client-checks.ts'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { nameMethods, seriesMethods } from './calls.ts'
+import { NameReceiver, NameSender } from './own/followed-names.ts'
+import { guardNames } from './own/guard.ts'
+import { NameContents } from './own/name-content.ts'
+import { createOwnNames } from './own/on-server.ts'
+import { viewNames } from './own/owner-view.ts'
+import { answerNames, remoteNames } from './own/remote-names.ts'
+import { nameRoutes } from './own/routes.ts'
+import { createSeries } from './versions/on-server.ts'
+import { guardFollows, versionOperations } from './versions/operations.ts'
+import { ownerFollows, ownerVersions } from './versions/owner-view.ts'
+import { answerSeries, remoteSeries } from './versions/remote-versions.ts'
+import { versionRoutes } from './versions/routes.ts'
+
+// For the names that `move-in` takes from Kubo.
+export { readKeyFile } from './own/key-files.ts'
+export { verifyRecord } from './resolve/ipns-record.ts'
+// The resolver wraps the IPFS node before a role opens, so `agent/` creates it.
+export type { NameResolver } from './resolve/name-resolver.ts'
+export { createNames, resolvingNames } from './resolve/resolving-connector.ts'
+// For backups.
+export { restoreSeries, type SavedSeriesComponents, saveSeries } from './versions/saved-series.ts'
+export { SeriesWriter } from './versions/series-writer.ts'
+
+export const names: Feature = {
+  calls: [nameMethods, seriesMethods],
+  routes(server, parts) {
+    nameRoutes(server, parts.peer)
+    versionRoutes(server, parts.peer, parts)
+  },
+  onServer(peer, server) {
+    const { raft, state, readiness } = server
+    const { ownNames, republisher } = createOwnNames(peer, server)
+    const { series, worker, stop } = createSeries(peer, server, ownNames)
+    return {
+      ...onEveryPeer(peer, ownNames, series),
+      hooks: { ownRecord: (id) => state.names().get(id)?.published },
+      workers: [republisher, worker],
+      openFeed: () => new NameSender(state),
+      start() {
+        answerNames(
+          peer.rpc,
+          whenReady(ownNames, () => readiness.refusal())
+        )
+        answerSeries(
+          peer.rpc,
+          whenReady(series, () => readiness.refusal()),
+          {
+            appliedIndex: () => raft.status().appliedIndex,
+            revisionOf: (id) => state.names().get(id)?.revision ?? 0
+          }
+        )
+      },
+      stop
+    }
+  },
+  onClient(peer, client) {
+    const receiver = new NameReceiver()
+    const parts = { ...client, received: receiver }
+    return {
+      ...onEveryPeer(peer, remoteNames(parts, client.writeTimeoutMs), remoteSeries(parts)),
+      hooks: { ownRecord: (id) => receiver.published(id) },
+      receiver
+    }
+  }
+}
+
+function onEveryPeer(peer: PeerParts, ownNames: OwnNames, series: SeriesParts): FeatureParts {
+  const { api, refuseFollower } = peer
+  const { versions } = series
+  const contents = new NameContents({
+    ...peer,
+    versions,
+    pins: listedPins(peer.pins),
+    blocks: (cids, signal) => peer.blocks.read('names', cids, signal),
+    survey: (call) => peer.status.survey(call)
+  })
+  const ownerParts = { ...peer, series }
+  return {
+    api: {
+      names: guardNames(ownNames, contents, refuseFollower),
+      follows: guardFollows(series.follows, refuseFollower),
+      versions: versionOperations({
+        ...peer,
+        versions,
+        copiesOf: api.copiesOf,
+        ofOwner: (owner) => api.ofOwner(owner).versions
+      })
+    },
+    ofOwner: (owner) => ({
+      names: viewNames(api.names, owner, () => contents.ofOwner(owner, api.ownerClaims)),
+      versions: ownerVersions(ownerParts, owner),
+      follows: ownerFollows(ownerParts, owner)
+    })
+  }
+}

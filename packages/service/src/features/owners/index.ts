@@ -1,0 +1,96 @@
+/**
+ * Owners: people or projects that share one cluster, each with its own tokens, pins and quota
+ * (`docs/reference/owners.md`). `view/` is the peer as one owner sees it. The leader fetches the pins that owners make
+ * by CID (`fetch-worker.ts`), and has the content deleted that they leave behind (`sweeper.ts`).
+ */
+
+import { Semaphore } from '@quorate/base'
+import type { OwnerClaims, OwnersApi } from '@quorate/ports'
+import { MAX_BATCHES } from '../../pins/requests/pin-lines.ts'
+import { chosenCopies } from '../../pins/status/chosen-copies.ts'
+import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { answerOwners } from './answer-owners.ts'
+import { ownerMethods } from './calls.ts'
+import { connectDiscards } from './discard.ts'
+import { FetchWorker } from './fetch-worker.ts'
+import { guardOwners } from './guard.ts'
+import { LocalOwnerClaims } from './local-claims.ts'
+import { LocalOwners } from './local-owners.ts'
+import { OwnerLog } from './owner-log.ts'
+import { OwnerRequests } from './owner-request.ts'
+import { remoteOwnerClaims, remoteOwners } from './remote-owners.ts'
+import { Rooms } from './room.ts'
+import { ownerRoutes } from './routes.ts'
+import { Sweeper } from './sweeper.ts'
+import { OwnerEvents } from './view/owner-events.ts'
+import { ownerView, pinOfOwner } from './view/owner-view.ts'
+
+// For backups.
+export { OwnerLog } from './owner-log.ts'
+export * from './saved-owners.ts'
+
+/** The removal of an owner waits this long for the members to delete its content. */
+const SWEEP_MS = 10_000
+
+export const owners: Feature = {
+  calls: [ownerMethods],
+  routes: ownerRoutes,
+  onServer(peer, server) {
+    const { config, api } = peer
+    const parts = { ...peer, ...server, log: new OwnerLog({ ...server, sweepMs: SWEEP_MS }) }
+    const sweeper = new Sweeper({ ...parts, discardAt: connectDiscards(peer) })
+    const owners = new LocalOwners({ ...parts, sweeper })
+    const requests = new OwnerRequests({ ...server, replication: config.cluster })
+    const ownerClaims = new LocalOwnerClaims({ ...parts, owners, requests, content: server.keptContent })
+    const fetchWorker = new FetchWorker(
+      {
+        pending: ownerClaims.pending(),
+        isLeader: server.isLeader,
+        contentOf: (owner) => api.ofOwner(owner).content.owned!,
+        async pendingPin(owner, cid) {
+          const owned = await ownerClaims.get(owner, cid)
+          return owned?.state === 'pending' ? owned.pin : undefined
+        }
+      },
+      { pinTimeoutMs: config.ipfsConnector.pinTimeoutMs }
+    )
+    const common = onEveryPeer(peer, owners, ownerClaims)
+    return {
+      ...common,
+      hooks: {
+        ...common.hooks,
+        ownerPins: {
+          claimFor: (owner, cid, options) => ownerClaims.ofSeries(owner, cid, options),
+          pinOf: (owner, cid) => pinOfOwner({ peer: api, members: peer.members }, owner, cid)
+        }
+      },
+      workers: [sweeper, fetchWorker],
+      start: () => answerOwners({ ...parts, owners, ownerClaims }, server.checks)
+    }
+  },
+  onClient(peer, client) {
+    connectDiscards(peer)
+    return onEveryPeer(peer, remoteOwners(client), remoteOwnerClaims(client))
+  }
+}
+
+function onEveryPeer(peer: PeerParts, owners: OwnersApi, ownerClaims: OwnerClaims): FeatureParts {
+  const viewParts = {
+    ...peer,
+    peer: peer.api,
+    connector: peer.refusing,
+    rooms: new Rooms(owners, { canDiscard: peer.connector.embedded !== undefined }),
+    askCopies: chosenCopies(peer, peer.id),
+    // A batch may read much more than it has brought (`local-claims.ts`).
+    batchSlots: new Semaphore(MAX_BATCHES / 4)
+  }
+  const events = new OwnerEvents(viewParts)
+  return {
+    api: {
+      ...guardOwners({ owners, ownerClaims }, peer.refuseFollower),
+      ofOwner: (owner) =>
+        ownerView(viewParts, owner, Object.assign({}, ...peer.features.all.map((other) => other.ofOwner?.(owner))))
+    },
+    hooks: { ownerEvents: (...call) => events.follow(...call) }
+  }
+}
