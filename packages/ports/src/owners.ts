@@ -12,8 +12,8 @@ import type {
   TrashOutcome,
   TrashSelection
 } from '@quorate/client/api'
-import type { PageOptions, PinsetChange, ReadConsistency, WarnOptions } from './pins.ts'
-import type { RemovalOptions, TrashEntry } from './trash.ts'
+import type { PageOptions, PinsetChange, ReadConsistency, RemovalOptions, WarnOptions } from './pins.ts'
+import type { TrashEntry } from './trash.ts'
 
 /** Calls reject with an `ApiError`: `owner-not-found`, `owner-exists`, `owner-in-use`, or `not-ready` while a server is too old. */
 export interface OwnersApi {

@@ -18,7 +18,6 @@ import type {
   SizesQuery,
   TrackerStatus
 } from '@quorate/client/api'
-import type { RemovalOptions } from './trash.ts'
 
 /** Reads the pinset as this node knows it. */
 export interface PinsetReader {
@@ -219,4 +218,9 @@ export interface SizesApi {
 export interface PinLine {
   readonly line: number
   readonly request: PinRequest | Error
+}
+
+export interface RemovalOptions extends AbortOptions {
+  /** Who removes the pin, for the trash. Never a secret. */
+  readonly by?: string | undefined
 }

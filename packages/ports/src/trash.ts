@@ -4,11 +4,6 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin, PinMode, RemovedPin, TrashOutcome, TrashSelection } from '@quorate/client/api'
 import type { PageOptions } from './pins.ts'
 
-export interface RemovalOptions extends AbortOptions {
-  /** Who removes the pin, for the trash. Never a secret. */
-  readonly by?: string | undefined
-}
-
 export type TrashEntry = RemovedPin
 /** What the trash records besides the pin. */
 export type Removal = Omit<RemovedPin, 'pin'>

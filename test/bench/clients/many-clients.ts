@@ -21,6 +21,7 @@ import { findServers } from '../../../packages/service/src/cluster/bootstrap/fin
 import { Pool } from '../../../packages/service/src/cluster/members/pool.ts'
 import { openNetwork } from '../../../packages/service/src/cluster/network/network.ts'
 import { SwarmKeeper } from '../../../packages/service/src/cluster/swarm/swarm-keeper.ts'
+import { featureCalls } from '../../../packages/service/src/features/index.ts'
 import { createIdentity } from '../../../packages/service/src/node/data-folder/identity.ts'
 import { FakeIpfs } from '../../../packages/service/test/pins/tracker/fakes.ts'
 
@@ -38,7 +39,13 @@ async function startOne(name: string): Promise<AsyncDisposable> {
   const { privateKey } = await createIdentity()
   const version = '0'
   await using parts = new AsyncDisposableStack()
-  const network = await openNetwork({ config, privateKey, logger, savePeerstore: async () => undefined })
+  const network = await openNetwork({
+    config,
+    privateKey,
+    logger,
+    calls: featureCalls,
+    savePeerstore: async () => undefined
+  })
   parts.defer(() => network.stop())
   const pool = await Pool.open({
     config,
@@ -62,7 +69,7 @@ async function startOne(name: string): Promise<AsyncDisposable> {
   const client = parts.use(
     await startRole(
       { config, options: { stats: false }, network, pool, endpoints, version, logger },
-      (ipfs, roleParts) =>
+      (ipfs, roleParts, features) =>
         openClientParts(
           {
             config,
@@ -77,7 +84,8 @@ async function startOne(name: string): Promise<AsyncDisposable> {
             onRemoved: ignore
           },
           ipfs,
-          roleParts
+          roleParts,
+          features
         ),
       async () => ({
         connector,

@@ -1,9 +1,8 @@
 /** Step 1 of a start: opens the cluster network, gossip, the link to other datacenters and the listeners. The node has no cluster yet. */
 
-import type { PrivateKey } from '@libp2p/interface'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { PeerInfo } from '@quorate/client/api'
-import { peerIdOf, type RunDaemonOptions, type ServiceConfig } from '@quorate/config'
+import { peerIdOf } from '@quorate/config'
 import { anonymousApis, openApiWarning } from '@quorate/http'
 import { BootstrapExpect } from '../cluster/bootstrap/bootstrap-expect.ts'
 import type { BootstrapContext } from '../cluster/bootstrap/context.ts'
@@ -19,28 +18,10 @@ import { RPC_PROTOCOL } from '../cluster/rpc/peer-rpc.ts'
 import { WideAreaLink } from '../features/datacenters/index.ts'
 import { featureCalls } from '../features/index.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
-import type { LogFollowers } from '../node/telemetry/log-followers.ts'
-import type { Endpoints } from './listeners/endpoints.ts'
+import type { Daemon } from './daemon.ts'
 import { LocalAgent } from './node/local-agent.ts'
 import { createReloader } from './node/reload.ts'
-import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import { readConfig } from './process/read-config.ts'
-import type { Hangups } from './process/signals.ts'
-
-/** What `run.ts` prepares once for the whole process. */
-export interface Daemon {
-  readonly config: ServiceConfig
-  readonly options: RunDaemonOptions
-  readonly privateKey: PrivateKey
-  readonly version: string
-  readonly endpoints: Endpoints
-  readonly logger: (component: string) => Logger
-  readonly followers: LogFollowers
-  /** Stops the process in order. */
-  readonly stopping: AbortController
-  readonly hangups: Hangups
-  readonly disks: ReloadedDisks
-}
 
 export interface OpenNode
   extends AsyncDisposable,

@@ -6,8 +6,9 @@ import type { MembershipLoss } from '../cluster/members/membership-watch.ts'
 import type { OpenFeatures } from '../features/feature.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
+import type { PeerSources } from './shared/components.ts'
 import type { ResolvingIpfsNode } from './shared/ipfs-node.ts'
-import type { OpenFeature, Peer, PeerSources } from './shared/peer.ts'
+import type { OpenFeature, Peer } from './shared/peer.ts'
 
 /** The exit code, or the reason why the node has to start again without its current data. */
 export type Outcome = { readonly exitCode: number } | { readonly lost: string }

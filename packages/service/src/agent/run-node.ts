@@ -2,8 +2,9 @@
 
 import { Tasks } from '@quorate/base'
 import { becomeReady } from './become-ready.ts'
+import type { Daemon } from './daemon.ts'
 import { joinMembers } from './join-members.ts'
-import { type Daemon, type OpenNode, openNode } from './open-node.ts'
+import { type OpenNode, openNode } from './open-node.ts'
 import type { Outcome } from './role.ts'
 import { RoleSupervisor } from './role-supervisor.ts'
 import { startRole } from './start-role.ts'

@@ -10,9 +10,10 @@ import { refusingConnector } from '../features/takedown/index.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
+import type { PeerComponents } from './shared/components.ts'
 import { type IpfsNode, type ResolvingIpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
-import { createPeer, type PeerComponents, unopenedFeatures } from './shared/peer.ts'
+import { createPeer, unopenedFeatures } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 
 /** What this step needs of the open node. */

@@ -4,18 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { defaultPinOptions, type Pin, type PinOptions } from '@quorate/client/api'
-import type {
-  BackupState,
-  ClusterPeer,
-  ErasureLog,
-  OwnNames,
-  Pins,
-  PinsetListener,
-  SeriesParts,
-  ServerSearch,
-  Servers,
-  Trash
-} from '@quorate/ports'
+import type { ClusterPeer, Pins, PinsetListener, Servers, Trash } from '@quorate/ports'
 import { defaultDocument } from '../../../config/src/document.ts'
 import { readDocument } from '../../../config/src/load.ts'
 import { objectAt } from '../../../config/src/schema.ts'
@@ -112,6 +101,11 @@ it('a node pins what a client asks for, in a process without consensus', async (
     trust: { rightsOf: () => 'full' },
     libp2p: { getMultiaddrs: () => [] }
   } as unknown as StartRoleComponents['network']
+  const denials = {
+    isKnown: () => true,
+    blocks: () => [],
+    watch: () => () => undefined
+  } as unknown as ClusterPeer['denials']
   const pool = { setWaitingFor: () => undefined }
   await using _running = await startRole(
     { config, options: { stats: false }, network, pool, endpoints, version: '1', logger },
@@ -122,20 +116,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
         servers: {} as Servers,
         pins,
         ownPins: pins,
-        owners: {} as ClusterPeer['owners'],
-        ownerClaims: {} as ClusterPeer['ownerClaims'],
-        denials: {
-          isKnown: () => true,
-          blocks: () => [],
-          watch: () => () => undefined
-        } as unknown as ClusterPeer['denials'],
-        serverSearch: {} as ServerSearch,
-        erasures: {} as ErasureLog,
-        mirrors: {} as ClusterPeer['mirrors'],
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
-        backupState: {} as BackupState,
-        names: {} as OwnNames,
-        series: {} as SeriesParts,
         holdsPins: true,
         monitor,
         report: async () => ({ alerts: [], names: [], metrics: [] }),
@@ -153,6 +134,8 @@ it('a node pins what a client asks for, in a process without consensus', async (
         notReady: () => undefined,
         refusal: () => undefined
       },
+      // No feature runs here. The endpoints only need to know that nothing is denied.
+      openFeature: () => ({ api: { denials } }),
       raft: undefined,
       serverIds: () => ['a'],
       start: () => undefined,

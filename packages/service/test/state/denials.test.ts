@@ -156,16 +156,18 @@ describe('the denials of a client', () => {
     const receiver = new DenialReceiver()
     let told = 0
     receiver.watch(() => told++)
+    const state = { all: listOf(5000, 7000), watch: () => () => undefined }
     const send = (sender: DenialSender, list: Map<string, StoredDenial>): void => {
-      while (sender.hasNews(list)) receiver.receive(sender.take(list))
+      state.all = list
+      while (sender.hasNews()) receiver.receive(sender.take(), false)
       assert.deepEqual(receiver.blocks(), blocksOf(list))
     }
-    receiver.receive(new DenialSender().take(listOf(5000, 7000)))
+    receiver.receive(new DenialSender(state).take(), true)
     assert.equal(receiver.isKnown(), false)
-    const sender = new DenialSender()
+    const sender = new DenialSender(state)
     send(sender, listOf(0, 2000))
     send(sender, listOf(1000, 2500, 7))
-    send(new DenialSender(), listOf(1000, 2500, 7))
+    send(new DenialSender(state), listOf(1000, 2500, 7))
     assert.equal(told, 2)
     receiver.assume([testCid(1)])
     assert.equal(receiver.has(testCid(1)), false)

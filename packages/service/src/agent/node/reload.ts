@@ -4,7 +4,7 @@ import { type AbortOptions, errorMessage } from '@quorate/base'
 import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
 import { changedKeys, type ServiceConfig } from '@quorate/config'
 import type { Network } from '../../cluster/network/network.ts'
-import type { Daemon } from '../open-node.ts'
+import type { Daemon } from '../daemon.ts'
 import { readConfig } from '../process/read-config.ts'
 
 /** Keys of which `reload` uses the new value at once. */

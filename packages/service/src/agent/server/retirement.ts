@@ -8,7 +8,7 @@ import { hasCaughtUp } from '../../cluster/consensus/voter-choice.ts'
 import { REPLACES_METRIC } from '../../cluster/members/predecessors.ts'
 import { Retirement, type RetirementComponents } from '../../pins/placement/retirement.ts'
 import type { OpenNode } from '../open-node.ts'
-import { repinGraceMs } from '../shared/peer.ts'
+import { repinGraceMs } from '../shared/components.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 
 export function createRetirement(

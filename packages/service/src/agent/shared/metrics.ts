@@ -2,7 +2,7 @@
 
 import { ownHostNames } from '@quorate/config'
 import type { MetricsServerComponents } from '../../api/metrics/metrics-server.ts'
-import type { PeerComponents } from './peer.ts'
+import type { PeerComponents } from './components.ts'
 
 export interface MetricsInit extends Pick<PeerComponents, 'config' | 'network' | 'logger'> {
   /** `stats`: serves metrics, even if the configuration does not enable them. */

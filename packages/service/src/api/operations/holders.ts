@@ -4,8 +4,9 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
 import type { Pins, PinTracker } from '@quorate/ports'
+import type { CallOptions } from '../../cluster/rpc/method.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import type { CallOptions, PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { dagBytes } from './dag-size.ts'
 
 /** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block, which can take a day. The holder has its own limit, `repogc_timeout`. */

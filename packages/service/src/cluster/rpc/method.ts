@@ -1,5 +1,6 @@
 /** How a call between peers is declared. The tables are in `methods.ts` and `client-methods.ts`. */
 
+import type { AbortOptions } from '@quorate/base'
 import * as z from 'zod'
 
 export type TrustLevel = 'open' | 'member' | 'server'
@@ -56,3 +57,8 @@ export type MethodGroups = readonly Readonly<Record<string, RpcMethod>>[]
 /** Indexes the methods by their names in the protocol. */
 export const indexMethods = (groups: MethodGroups): ReadonlyMap<string, RpcMethod> =>
   new Map(groups.flatMap((group) => Object.values(group)).map((method) => [method.name, method]))
+
+/** The limits of one call. */
+export interface CallOptions extends AbortOptions {
+  readonly timeoutMs?: number
+}

@@ -15,9 +15,9 @@ import {
   RpcTimeoutError,
   RpcUnreachableError
 } from '@quorate/wire'
+import type { CallOptions } from './method.ts'
 import { rpcMethods } from './methods.ts'
 import { readPayload, writePayload } from './payloads.ts'
-import type { CallOptions } from './peer-rpc.ts'
 
 const { peer, tracker, ipfs, health } = rpcMethods
 

@@ -4,13 +4,12 @@
  */
 
 import type { Libp2p } from '@libp2p/interface'
-import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { createRpc, type RpcEndpoint, RpcRefusedError } from '@quorate/wire'
 import { withPeerName } from '../peer-names.ts'
 import { CALLS_FROM, CALLS_TO, type PeerLimit } from './allow-lists.ts'
-import { indexMethods, type MethodGroups, type TrustLevel } from './method.ts'
+import { type CallOptions, indexMethods, type MethodGroups, type TrustLevel } from './method.ts'
 import { type RpcRequest, type RpcResponse, rpcMethods, type StreamMethod, type UnaryMethod } from './methods.ts'
 import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
@@ -37,10 +36,6 @@ export type Handler<M extends UnaryMethod> = (
   request: RpcRequest<M>,
   context: CallContext
 ) => Promise<RpcResponse<M> extends null ? unknown : RpcResponse<M>>
-
-export interface CallOptions extends AbortOptions {
-  readonly timeoutMs?: number
-}
 
 export interface PeerRpcInit {
   readonly libp2p: Libp2p

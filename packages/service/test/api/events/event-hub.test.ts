@@ -28,6 +28,7 @@ function setUp(components: Partial<EventHubComponents> = {}) {
   const hub = new EventHub(
     {
       peer: fakePeer({}),
+      ownerEvents: () => assert.fail('not used'),
       members: { ids: () => members.map(({ id }) => id), list: () => members },
       pins: { count: () => 2 },
       leader: () => peerA,

@@ -28,8 +28,7 @@ function serverOf(
       pinset: { count: () => 31 },
       tracker: { statusAll: () => states('pinning', 'pin_error', 'pin_error') },
       monitor: {
-        lastOf: (name, peer) => ({ weight: name === 'freespace' && peer === 'a' ? 9 : 0 }) as never,
-        latest: () => []
+        lastOf: (name, peer) => ({ weight: name === 'freespace' && peer === 'a' ? 9 : 0 }) as never
       },
       ipfsCounts: () => observed.ipfs,
       members: () => ['a', 'b', 'c'],

@@ -15,8 +15,8 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { BackupState, ClusterHealth, PinTracker, ReplicatedPinset, SavedServices, Servers } from '@quorate/ports'
-import { type ClusterPeerInit, createClusterPeer } from '../../../src/api/operations/cluster-peer.ts'
+import type { ClusterHealth, ClusterPeer, PinTracker, ReplicatedPinset, Servers } from '@quorate/ports'
+import { type ClusterPeerInit, type CorePeer, createClusterPeer } from '../../../src/api/operations/cluster-peer.ts'
 import type { PeerDirectory } from '../../../src/cluster/members/peer-directory.ts'
 import { Copies } from '../../../src/content/upload/copies.ts'
 import type { CopyCalls } from '../../../src/pins/placement/checked-copy.ts'
@@ -155,27 +155,15 @@ function setUp({
     tracker: { status: async (cid: string) => infoOf(cid, 'a'), ...tracker } as PinTracker
   }
   const ipfsNodeOf = (id: string) => `${id}-ipfs`
-  const peer = createClusterPeer(
+  const { api: peer } = createClusterPeer(
     {
       ...parts,
       pinset,
       workers: { list: () => [] },
-      backupState: {} as BackupState,
-      services: {} as SavedServices,
       ipfsNodeOf,
       logger: silent,
-      trash: {} as ReturnType<typeof createClusterPeer>['trash'],
-      owners: {} as ReturnType<typeof createClusterPeer>['owners'],
-      denials: { isKnown: () => true, blocks: () => [], watch: () => () => undefined } as unknown as ReturnType<
-        typeof createClusterPeer
-      >['denials'],
-      search: () => ReadableStream.from([]),
-      erasures: {} as Parameters<typeof createClusterPeer>[0]['erasures'],
-      mirrors: {} as ReturnType<typeof createClusterPeer>['mirrors'],
-      erasing: { progress: () => assert.fail('not used'), refused: () => undefined },
-      ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
-      names: {} as ReturnType<typeof createClusterPeer>['names'],
-      series: {} as Parameters<typeof createClusterPeer>[0]['series'],
+      trash: {} as ClusterPeer['trash'],
+      onRefused: () => undefined,
       mover: () => assert.fail('not used'),
       copies: new Copies(
         {
@@ -239,7 +227,7 @@ describe('the count of all copies', () => {
 
 describe('many pins', () => {
   const answersTo = async (
-    peer: ReturnType<typeof createClusterPeer>,
+    peer: CorePeer['api'],
     ...requests: { readonly cid: string; readonly options?: Partial<PinOptions> }[]
   ) => {
     const lines = requests.map(({ cid, options }, at) => ({

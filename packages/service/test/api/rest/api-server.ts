@@ -6,10 +6,11 @@ import { connect } from 'node:net'
 import type { Logger } from '@quorate/base'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { defaultPinOptions, type GlobalPinInfo, type PeerInfo, type Pin, type RaftPeer } from '@quorate/client/api'
-import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, OwnNames, PeersApi, PinsApi } from '@quorate/ports'
+import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, PeersApi, PinsApi } from '@quorate/ports'
 import type { RestApiSection } from '../../../../config/src/sections/api.ts'
 import type { HttpListener } from '../../../../http/src/http-listener.ts'
 import { createRestApi } from '../../../src/api/rest/rest-api.ts'
+import { featureRoutes } from '../../../src/features/index.ts'
 
 export const cidV0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 export const cidV1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -140,6 +141,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       erase: () => ReadableStream.from([{ removed: [], erasedAt: [], outstanding: [], done: true }])
     },
     ownerClaims: {} as ClusterPeer['ownerClaims'],
+    copiesOf: async () => ({ type: 'reached' }),
     ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],
     follows: {} as ClusterPeer['follows'],
@@ -265,6 +267,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     mirrors: flat.mirrors,
     ownerClaims: flat.ownerClaims,
     ofOwner: flat.ofOwner,
+    copiesOf: flat.copiesOf,
     pins: flat,
     content: flat,
     peers
@@ -350,7 +353,7 @@ export class ApiServer implements AsyncDisposable {
     const warnings: string[] = []
     const warn = (_fields: object | string, message?: string): void => void warnings.push(message ?? '')
     const logger: Logger = { debug: nothing, info: nothing, warn, error }
-    const parts = { peer: fakePeer(overrides, calls), tokens, ownNames: {} as OwnNames, events, logger, notReady }
+    const parts = { peer: fakePeer(overrides, calls), tokens, featureRoutes, events, logger, notReady }
     const api = createRestApi(parts, { ...section, ...config }, maxConnections)
     await api.start()
     return new ApiServer(api, calls, errors, warnings)

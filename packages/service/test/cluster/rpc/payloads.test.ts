@@ -6,9 +6,10 @@ import { encode } from 'cborg'
 import fc from 'fast-check'
 import type { z } from 'zod'
 import type { RpcMethod } from '../../../src/cluster/rpc/method.ts'
-import { methodsByName, rpcMethods } from '../../../src/cluster/rpc/methods.ts'
+import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
 import { MalformedRpcError, readPayload, writePayload } from '../../../src/cluster/rpc/payloads.ts'
 import { testCid } from '../../state/fixtures.ts'
+import { methodsByName } from './all-methods.ts'
 
 const methods = [...methodsByName.values()]
 const parts = ['request', 'response'] as const

@@ -6,10 +6,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { PinInfo } from '@quorate/client/api'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { decode, encode } from 'cborg'
-import { methodsByName, rpcMethods } from '../../../src/cluster/rpc/methods.ts'
+import { CALLS_FROM, CALLS_TO } from '../../../src/cluster/rpc/allow-lists.ts'
+import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
 import { readPayload } from '../../../src/cluster/rpc/payloads.ts'
 import { PeerRpc, RPC_PROTOCOL } from '../../../src/cluster/rpc/peer-rpc.ts'
 import { testCid } from '../../state/fixtures.ts'
+import { methodsByName } from './all-methods.ts'
 import { openHost, type TestHost } from './hosts.ts'
 
 const session = '0'.repeat(32)
@@ -262,6 +264,15 @@ describe('the table of methods', () => {
       'Peer.duplicates',
       'Peer.info'
     ])
+  })
+
+  it('has every call that the lists for peers without full rights name', () => {
+    const listed = [...Object.values(CALLS_FROM), ...Object.values(CALLS_TO)].flatMap((names) => [...names])
+    assert.ok(listed.includes('Erasures.listed'))
+    assert.deepEqual(
+      listed.filter((name) => !methodsByName.has(name)),
+      []
+    )
   })
 
   it('keeps consensus and the work of the leader to the servers', () => {

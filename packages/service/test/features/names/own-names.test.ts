@@ -154,12 +154,16 @@ it('a client gets many records in several rows, and forgets a removed name', asy
   const { id } = await peer.names.create('blog')
   await peer.names.publish('blog', one)
   const name = peer.state.names().get(id)!
-  const many = new Map(Array.from({ length: 70 }, (_, n) => [`id${n}`, { ...name, id: `id${n}` }]))
-  const [sender, receiver] = [new NameSender(), new NameReceiver()]
+  let many = new Map(Array.from({ length: 70 }, (_, n) => [`id${n}`, { ...name, id: `id${n}` }]))
+  const [sender, receiver] = [
+    new NameSender({ names: () => many, watchNames: () => () => undefined }),
+    new NameReceiver()
+  ]
   let rows = 0
-  for (; sender.hasNews(many); rows++) receiver.receive(sender.take(many))
+  for (; sender.hasNews(); rows++) receiver.receive(sender.take())
   assert.deepEqual([rows, receiver.published('id69')?.value], [3, one])
-  receiver.receive(sender.take(new Map([...many].slice(0, 69))))
+  many = new Map([...many].slice(0, 69))
+  receiver.receive(sender.take())
   assert.deepEqual([receiver.published('id68')?.value, receiver.published('id69')], [one, undefined])
 })
 

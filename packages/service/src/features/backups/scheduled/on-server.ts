@@ -60,7 +60,7 @@ export async function openSchedule(
 }
 
 /** Reports that the scheduled backups fail. @param schedule - undefined if no server has one */
-export function backupProblems(schedule: BackupSchedule | undefined): Problem[] {
+function backupProblems(schedule: BackupSchedule | undefined): Problem[] {
   if (schedule === undefined || !backupsFail(schedule)) return []
   // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
   const { peer } = schedule.good ?? schedule.servers[0]!

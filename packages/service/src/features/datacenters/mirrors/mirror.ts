@@ -20,7 +20,7 @@ import type { MirrorRule } from '@quorate/config'
 import { clusterClock, type Pins, type PinsetChange } from '@quorate/ports'
 import { compareCids } from '../../../state/cid-order.ts'
 import { MIRRORED_FROM } from '../../../state/marks.ts'
-import { orphanAlert } from './mirrors-metric.ts'
+import { type MirrorPosition, orphanAlert } from './mirrors-metric.ts'
 import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
 import { Source } from './source.ts'
 import type { SourceRecord, SourceRecordStore } from './source-record.ts'
@@ -56,18 +56,6 @@ export interface MirrorComponents {
   readonly logger: Logger
   /** Called with the reason each time the mirror fails. */
   readonly onError?: (reason: string) => void
-}
-
-/** Where the next leader continues. */
-export interface MirrorPosition {
-  /** The mark of the copies. A leader of an older release continues only if this is the ID of the other cluster. */
-  readonly clusterId: string
-  /** The `SourceRecord` as JSON. Any change of the record needs a new comparison. Missing in older releases. */
-  readonly source?: string
-  /** Everything up to this index of the other datacenter's log is copied. */
-  readonly index: number
-  /** The changes up to this index of the own log need no copies any more. */
-  readonly ownIndex: number
 }
 
 /** The cluster that one run of the mirror follows. */

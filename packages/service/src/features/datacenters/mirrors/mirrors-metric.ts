@@ -4,7 +4,6 @@ import { orUndefined } from '@quorate/base'
 import type { MirrorStatus, PeerIdString } from '@quorate/client/api'
 import type { PeerMonitor } from '@quorate/ports'
 import type { Problem } from '../../../cluster/monitor/alerts.ts'
-import type { MirrorPosition } from './mirror.ts'
 
 export const MIRRORS_METRIC = 'mirrors'
 
@@ -46,4 +45,16 @@ export function mirrorProblems(monitor: Pick<PeerMonitor, 'unexpired'>, leader: 
     ({ status }) => orphanAlert(status) || []
   )
   return alerts.length === 0 ? [] : [{ name: 'mirror', peer: leader, reason: alerts.join('; ') }]
+}
+
+/** Where the next leader continues. */
+export interface MirrorPosition {
+  /** The mark of the copies. A leader of an older release continues only if this is the ID of the other cluster. */
+  readonly clusterId: string
+  /** The `SourceRecord` as JSON. Any change of the record needs a new comparison. Missing in older releases. */
+  readonly source?: string
+  /** Everything up to this index of the other datacenter's log is copied. */
+  readonly index: number
+  /** The changes up to this index of the own log need no copies any more. */
+  readonly ownIndex: number
 }

@@ -12,9 +12,9 @@ import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts
 import { measured } from '../../../cluster/monitor/informers/measured.ts'
 import type { OpResult } from '../../../state/ops.ts'
 import type { PeerRecords } from '../../../state/pinset-state.ts'
-import { Mirror, type MirrorPosition } from './mirror.ts'
+import { Mirror } from './mirror.ts'
 import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'
-import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
+import { MIRRORS_METRIC, type MirrorPosition, type MirrorReport, readMirrors } from './mirrors-metric.ts'
 import { sourceRecordStore } from './source-record.ts'
 
 const METRIC_TTL_MS = 10_000

@@ -49,7 +49,7 @@ export class NameSender implements Feed {
 export class NameReceiver implements FeedReceiver {
   readonly #names = new Map<PeerIdString, FollowedNames['changed'][number]>()
 
-  receive({ names }: FollowRow): void {
+  receive({ names }: Partial<FollowRow>): void {
     if (names === undefined) return
     const { ids, changed } = names
     // A copy, because the bytes are a part of a larger buffer.

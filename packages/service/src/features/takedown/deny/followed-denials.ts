@@ -14,12 +14,12 @@ type DenialNews = NonNullable<FollowRow['denials']>
 
 /** The server's side, for one stream. */
 export class DenialSender implements Feed {
-  readonly #denials: PinsetState['denials']
+  readonly #denials: Pick<PinsetState['denials'], 'all' | 'watch'>
   /** What the client has once `#unsent` is empty. */
   #told: StoredDenials | undefined
   #unsent: DenialNews['changes'] = []
 
-  constructor(denials: PinsetState['denials']) {
+  constructor(denials: Pick<PinsetState['denials'], 'all' | 'watch'>) {
     this.#denials = denials
   }
 
@@ -81,7 +81,7 @@ export class DenialReceiver implements FeedReceiver {
     if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
   }
 
-  receive(row: FollowRow, isFirst: boolean): void {
+  receive(row: Partial<FollowRow>, isFirst: boolean): void {
     // A server of an older release sends no list, and its cluster has none.
     const news = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
     if (news === undefined) return

@@ -24,6 +24,7 @@ import type {
   TakedownApi
 } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
+import type { RpcResponse } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
@@ -31,7 +32,6 @@ import { erasureMethods } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
 import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
 import { BlockList } from './block-list.ts'
-import type { Erasing, Progress } from './erasing.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
 /** Each is a search through all pins. */
@@ -48,7 +48,7 @@ export interface EraseComponents extends UnsearchedComponents {
   readonly search: TakedownApi['search']
   /** Reads from the members that answer now, and stores nothing. */
   readonly readBlocks: ReadBlocks
-  readonly erasing: Pick<Erasing, 'progress'>
+  readonly erasing: { progress(cid: CidString, index: number, signal: AbortSignal): Promise<Progress> }
 }
 
 const NO_NEWS: ErasureReport = { removed: [], erasedAt: [], outstanding: [], done: false }
@@ -219,3 +219,5 @@ async function ask(
     return { state: 'failed', why }
   }
 }
+
+export type Progress = RpcResponse<typeof erasureMethods.progress>

@@ -32,14 +32,13 @@ import type {
 } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
-import type { RpcResponse } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { readChecked, writeChecked } from '../../../node/data-folder/group-file.ts'
 import type { LocalPinTracker } from '../../../pins/tracker/tracker.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
+import { MAX_WHY_LENGTH } from '../calls.ts'
 import { BlockList, MAX_LISTED_BLOCKS } from './block-list.ts'
-import { type erasureMethods, MAX_WHY_LENGTH } from '../calls.ts'
-import { endClaims } from './erase.ts'
+import { endClaims, type Progress } from './erase.ts'
 
 const NOTE_FILE = 'erased.json'
 const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.string(), z.number()) })
@@ -60,8 +59,6 @@ const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc"
 
 /** The IPFS node has no way to wipe blocks, so another attempt would not help. */
 class CannotWipeError extends Error {}
-
-export type Progress = RpcResponse<typeof erasureMethods.progress>
 
 export interface ErasingComponents {
   readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'unpin' | 'pinLsCid'>

@@ -4,11 +4,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { ApiError, type Founding, type Pin, PinNotFoundError } from '@quorate/client/api'
 import type { PinsetListener } from '@quorate/ports'
 import { eventOf } from '../../../../src/api/events/sent-event.ts'
-import {
-  Mirror,
-  type MirrorComponents,
-  type MirrorPosition
-} from '../../../../src/features/datacenters/mirrors/mirror.ts'
+import { Mirror, type MirrorComponents } from '../../../../src/features/datacenters/mirrors/mirror.ts'
+import type { MirrorPosition } from '../../../../src/features/datacenters/mirrors/mirrors-metric.ts'
 import type { SourceRecord } from '../../../../src/features/datacenters/mirrors/source-record.ts'
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
 import { ChangeFeed } from '../../../../src/state/change-feed.ts'

@@ -1,0 +1,88 @@
+import type { PeerIdString } from '@quorate/client/api'
+import { savedServicesOf } from '@quorate/discovery'
+import type { ClusterPeer, Refusal } from '@quorate/ports'
+import { createClusterPeer } from '../../api/operations/cluster-peer.ts'
+import type { Workers } from '../../api/operations/workers.ts'
+import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
+import { createPeerHealth } from '../../cluster/monitor/health.ts'
+import { Copies } from '../../content/upload/copies.ts'
+import type { PeerParts } from '../../features/feature.ts'
+import { HandOver } from '../../pins/placement/hand-over.ts'
+import { createChecks } from './checks.ts'
+import { adviceOf, type PeerComponents, type PeerSources, repinGraceMs, storingIn } from './components.ts'
+import type { Holder } from './holder.ts'
+import type { ResolvingIpfsNode } from './ipfs-node.ts'
+
+/** Creates the operations that need no feature, and collects what the features build on. */
+export function createCore(
+  node: PeerComponents,
+  ipfs: ResolvingIpfsNode,
+  sources: PeerSources,
+  given: Holder & Pick<PeerParts, 'features' | 'refreshMetric'> & { readonly workers: Workers }
+): PeerParts {
+  const { tracker, calls, workers, features, refreshMetric } = given
+  const { config, network, logger, version } = node
+  const { id, libp2p, rpc } = network
+  const { peername } = config.cluster
+  const { connector, swarm } = ipfs
+  const { members, pins } = sources
+  const { lookUp } = sources.trash
+  const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
+  const checks = createChecks(node, ipfs, sources, tracker)
+  const health = createPeerHealth({
+    checks: (options, call) => checks.run(options, call),
+    id,
+    members,
+    report: sources.report,
+    bandwidth: () => network.bandwidth(),
+    connected: () => network.connected(),
+    connector,
+    rpc
+  })
+  const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
+  const blockerTo = checks.blockerTo.bind(checks)
+  const copies = new Copies(
+    { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
+    id
+  )
+  const { denyList, denyFiles, registry } = node.endpoints
+  const shared = { ...sources, tracker, connector, refusing: ipfs.refusing, denyList, rpc, copies, ipfsNodeOf }
+  const onlyStores = (): boolean => storingIn(network, id) !== undefined
+  const onRefused = (refusal: Refusal): void => features.hooks.onRefused(refusal)
+  const core = createClusterPeer(
+    { ...shared, health, directory, workers, onRefused, logger: logger('cluster') },
+    {
+      id,
+      peername,
+      version,
+      isRemoved: sources.isRemoved,
+      pausedFor: () => features.hooks.pausedFor(),
+      handOver: (peer, isDown) =>
+        new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
+      ...adviceOf(config),
+      followerMode: config.cluster.followerMode,
+      onlyStores,
+      waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
+      repinGraceMs: repinGraceMs(config),
+      onCollected: () => refreshMetric(config.informer.disk?.metricType ?? '')
+    }
+  )
+  return {
+    ...shared,
+    ...core,
+    // `createPeer` adds the operations of the features.
+    api: core.api as ClusterPeer,
+    features,
+    config,
+    id,
+    lookUp,
+    swarm,
+    resolver: ipfs.names,
+    denyFiles,
+    services: savedServicesOf(registry),
+    onlyStores,
+    metricTtlMs: 2 * config.cluster.monitorPingIntervalMs,
+    refreshMetric,
+    loggerFor: logger
+  }
+}

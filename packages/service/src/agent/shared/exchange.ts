@@ -1,0 +1,84 @@
+import type { ServiceConfig } from '@quorate/config'
+import type { ServiceRegistry } from '@quorate/discovery'
+import type { Informer } from '@quorate/ports'
+import { createPredecessorsInformer } from '../../cluster/members/predecessors.ts'
+import { MetricsExchange } from '../../cluster/monitor/exchange.ts'
+import { createCollectionInformer } from '../../cluster/monitor/informers/collection.ts'
+import { createDiskInformer } from '../../cluster/monitor/informers/disk.ts'
+import { createFailedDisksInformer } from '../../cluster/monitor/informers/failed-disks.ts'
+import { createPingInformer } from '../../cluster/monitor/informers/ping.ts'
+import { createPinqueueInformer } from '../../cluster/monitor/informers/pinqueue.ts'
+import { createPinProblemsInformer } from '../../cluster/monitor/informers/pins.ts'
+import { createPublicReachInformer } from '../../cluster/monitor/informers/public-reach.ts'
+import { createServicesInformer } from '../../cluster/monitor/informers/services.ts'
+import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'
+import { limitStoringMetric } from '../../cluster/monitor/storing-metrics.ts'
+import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import { type PeerComponents, type PeerSources, storingIn } from './components.ts'
+import type { IpfsNode } from './ipfs-node.ts'
+import { noteMetric } from './swarm-news.ts'
+
+export function createExchange(
+  { config, network, endpoints: { registry }, logger, isFirstJoin = () => false }: PeerComponents,
+  ipfs: IpfsNode,
+  sources: PeerSources,
+  tracker: LocalPinTracker
+): MetricsExchange {
+  const { id, rpc } = network
+  const { members, monitor } = sources
+  return new MetricsExchange(
+    {
+      rpc,
+      informers: [
+        ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
+        createPredecessorsInformer(
+          { id, folder: config.folder, members, connected: () => network.connected(), isFirstJoin },
+          2 * config.cluster.monitorPingIntervalMs
+        ),
+        ...(sources.informers ?? [])
+      ],
+      logger: logger('monitor'),
+      servers: () => members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : [])),
+      connected: () => network.connected(),
+      put: (peer, { ttlMs, ...given }) => {
+        const isStoring = storingIn(network, peer) !== undefined
+        const metric = isStoring ? limitStoringMetric(given) : given
+        // The sender would repeat all its metrics after a refusal.
+        if (metric === undefined) return true
+        const isStored = monitor.put(peer, metric, ttlMs)
+        noteMetric(ipfs.swarm, peer, metric, isStoring)
+        return isStored
+      }
+    },
+    id
+  )
+}
+
+function createInformers(
+  config: ServiceConfig,
+  { connector, swarm }: IpfsNode,
+  tracker: LocalPinTracker,
+  registry: ServiceRegistry,
+  missingCopiesCount: () => number | undefined
+): readonly Informer[] {
+  const { disk, tags, pinqueue } = config.informer
+  const ttlMs = 2 * config.cluster.monitorPingIntervalMs
+  return [
+    createPingInformer({
+      peername: config.cluster.peername,
+      ipfsId: () => swarm.id(),
+      ttlMs
+    }),
+    createServicesInformer(registry, ttlMs),
+    createPinProblemsInformer({ failedPinCount: () => tracker.failedPinCount(), missingCopiesCount }, ttlMs),
+    ...(config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'public'
+      ? [createPublicReachInformer(connector, ttlMs)]
+      : []),
+    ...(config.ipfsConnector.kind === 'embedded'
+      ? [createFailedDisksInformer(connector, ttlMs), createCollectionInformer(connector, ttlMs)]
+      : []),
+    ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
+    ...(tags === undefined ? [] : [createTagsInformer(tags)]),
+    ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)])
+  ]
+}

@@ -1,0 +1,122 @@
+/** Creates the tracker of a peer, and tells it and the IPFS node which copies must stay. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
+import { parseCid } from '@quorate/ipfs/dag'
+import type { Kept, Pins } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import type { OpenFeatures } from '../../features/feature.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
+import {
+  type CopiesConfirmedComponents,
+  reasonToAwaitCheck,
+  reasonToKeep
+} from '../../pins/placement/copies-confirmed.ts'
+import { createWantedPins } from '../../pins/placement/wanted-pins.ts'
+import { createTracker, type LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import { adviceOf, type PeerComponents, type PeerSources, storingIn } from './components.ts'
+import { type AllCopyCalls, connectCopyCalls } from './copy-calls.ts'
+import type { IpfsNode } from './ipfs-node.ts'
+
+/** What holds the copies of this peer. */
+export interface Holder {
+  readonly tracker: LocalPinTracker
+  readonly calls: AllCopyCalls
+}
+
+/** Creates the tracker, and tells it and the IPFS node which copies must stay. */
+export function createHolder(
+  { config, network, logger }: PeerComponents,
+  { connector, swarm }: IpfsNode,
+  sources: PeerSources,
+  { hooks }: OpenFeatures,
+  onProblemsChanged: () => void
+): Holder {
+  const { id, rpc } = network
+  const { clusterId, members, pins, trash, holdsPins } = sources
+  const storingOf = (peer: PeerIdString): StoringCopies | undefined => storingIn(network, peer)
+  let isCaughtUp = false
+  const caughtUp = async (options: AbortOptions): Promise<void> => {
+    if (!isCaughtUp) await pins.refresh('linearizable', options)
+    isCaughtUp = true
+  }
+  const folders = folderLayout(config.folder)
+  const { lookUp } = trash
+  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
+  const keepsUnless = async (
+    unchecked: CopiesConfirmedComponents['unchecked'],
+    cid: CidString,
+    signal: AbortSignal
+  ): Promise<string | Kept | undefined> =>
+    hooks.pausedFor() ??
+    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
+  // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
+  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
+    keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
+  connector.embedded?.setEmbedder({
+    missingPins: createWantedPins({
+      id,
+      clusterId,
+      holdsPins,
+      folders,
+      pinset: pins,
+      caughtUp,
+      reasonToKeep: keepsCopy,
+      keptPins: keptPinsOf(pins, connector, calls, () => tracker)
+    }),
+    onPinsLost: () => tracker.compare()
+  })
+  const tracker: LocalPinTracker = createTracker(
+    {
+      peerId: id,
+      peername: () => config.cluster.peername,
+      connector,
+      pinset: sources.ownPins,
+      folder: folders.tracker,
+      logger: logger('pintracker'),
+      ipfsId: () => swarm.id(),
+      reasonToKeep: (cid, signal, waitedMs) => {
+        const sinceMs = performance.now() - waitedMs
+        return keepsUnless((pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal), cid, signal)
+      },
+      lookUp: async (cid, options = {}) => {
+        await caughtUp(options)
+        return await trash.lookUp(cid, options)
+      },
+      ...adviceOf(config),
+      onProblemsChanged
+    },
+    {
+      ...config.pinTracker.stateless,
+      recoverIntervalMs: config.cluster.pinRecoverIntervalMs,
+      pinTimeoutMs: config.ipfsConnector.pinTimeoutMs,
+      unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
+    }
+  )
+  rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
+    await pins.refresh('linearizable', { signal })
+    await tracker.releaseKept()
+  })
+  return { tracker, calls }
+}
+
+/** The removed pins whose content a collection must leave alone. */
+function keptPinsOf(
+  pins: Pins,
+  { embedded }: IpfsNode['connector'],
+  calls: AllCopyCalls,
+  tracker: () => LocalPinTracker
+): LocalPinTracker['keptPins'] {
+  /** Whether the tracker has got the changes that were committed before this peer started. */
+  let isFollowed = false
+  return async function* (signal) {
+    if (!isFollowed) await pins.allFollowed({ signal })
+    isFollowed = true
+    yield* tracker().keptPins(signal)
+    // The notes of the tracker may be lost together with the pins of the node.
+    for await (const page of calls.keptRoots({ signal })) {
+      const areHere = await Promise.all(page.map(({ cid }) => embedded?.hasStored?.(parseCid(cid), { signal })))
+      yield page.filter((_root, at) => areHere[at] !== false)
+    }
+  }
+}
