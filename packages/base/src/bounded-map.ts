@@ -1,4 +1,4 @@
-/** A map with a limit of entries. Beyond it, the entry that was set longest ago is dropped. */
+/** A map with a maximum number of entries. When it is full, `set` evicts the entry that was least recently set. */
 
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #maxSize: number

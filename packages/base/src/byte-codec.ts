@@ -1,17 +1,21 @@
 /**
- * Reads and writes binary records and messages: little-endian integers, unsigned varints (LEB128, up to 2^53 - 1), and bytes and UTF-8 strings after
- * their length as a varint. Every message and command of consensus passes through it, so speed matters.
+ * Reads and writes binary records and messages. Integers are little-endian or unsigned varints (LEB128, up to 2^53 -
+ * 1). Byte arrays and UTF-8 strings are prefixed with their length as a varint. Every consensus message and command
+ * passes through this code, so speed matters.
  */
 
 const TWO_32 = 0x1_0000_0000
 
-/** The bytes are not a record of the expected kind. */
+/** Thrown when bytes cannot be decoded as the expected kind of record. */
 export class MalformedError extends Error {
   static override readonly name = 'MalformedError'
   override readonly name = 'MalformedError'
 }
 
-/** Appends to a buffer that doubles when full. Writing may continue after `finish`, and does not change the bytes that it has returned. */
+/**
+ * Encodes values into a buffer that doubles in size when it is full. Writing may continue after `finish`, and does not
+ * change the bytes that `finish` has returned.
+ */
 export class ByteWriter {
   #buffer: Buffer
   #length = 0
@@ -34,14 +38,18 @@ export class ByteWriter {
     this.#buffer = grown
   }
 
-  /** Writes the lowest eight bits. */
+  /** Writes the lowest eight bits of `value`. */
   u8(value: number): this {
     this.#reserve(1)
     this.#buffer[this.#length++] = value
     return this
   }
 
-  /** @throws {RangeError} when `value` does not fit, as `u32` and `u48` do */
+  /**
+   * Writes an unsigned 16-bit integer.
+   *
+   * @throws {RangeError} if `value` is out of range. `u32` and `u48` do the same
+   */
   u16(value: number): this {
     this.#reserve(2)
     this.#length = this.#buffer.writeUInt16LE(value, this.#length)
@@ -111,10 +119,15 @@ export class ByteWriter {
   }
 }
 
-/** Reads from the start of `bytes`. It compares every length with the remaining bytes before it allocates memory. Each method throws `MalformedError` if the bytes end too early. */
+/**
+ * Decodes the values that `ByteWriter` encodes, from the start of `bytes`. Each length is checked against the remaining
+ * input before memory is allocated. Every method throws `MalformedError` if the input ends too early.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array
-  /** The same memory. It is created for the first string, because most messages have none. */
+  /**
+   * A `Buffer` view of `#bytes`. It is created when the first string is read, because most messages contain no strings.
+   */
   #buffer: Buffer | undefined
   #offset = 0
 
@@ -146,7 +159,7 @@ export class ByteReader {
     return u32At(this.#bytes, at) + u16At(this.#bytes, at + 4) * TWO_32
   }
 
-  /** Skips a varint of up to 64 bits, such as a negative number of Protocol Buffers. */
+  /** Skips a varint of up to 64 bits, which is how Protocol Buffers encodes a negative number. */
   skipVarint(): void {
     for (let count = 0; count < 10; count++) if (this.u8() < 0x80) return
     throw new MalformedError(`the number before byte ${this.#offset} has more than ten bytes`)
@@ -155,7 +168,8 @@ export class ByteReader {
   varint(): number {
     let value = 0
     let factor = 1
-    // Eight bytes contain 56 bits. The check below ensures that the sum is exact.
+    // Eight bytes encode up to 56 bits, but a number is exact only up to 53 bits. The check in the loop rejects larger
+    // values.
     for (let count = 0; count < 8; count++) {
       const byte = this.u8()
       value += (byte & 0x7f) * factor
@@ -166,7 +180,7 @@ export class ByteReader {
     throw new MalformedError(`the number before byte ${this.#offset} is larger than 2^53 - 1`)
   }
 
-  /** Skips bytes and returns the position of the first one. */
+  /** Skips `count` bytes and returns the position of the first skipped byte. */
   skip(count: number): number {
     const start = this.#offset
     if (start + count > this.#bytes.length) throw tooShort(count, start, this.remaining)
@@ -174,7 +188,7 @@ export class ByteReader {
     return start
   }
 
-  /** Returns a view, not a copy. */
+  /** Reads `count` bytes. The result is a view of the input, not a copy. */
   raw(count: number): Uint8Array {
     return this.#bytes.subarray(this.skip(count), this.#offset)
   }
@@ -190,8 +204,8 @@ export class ByteReader {
   }
 
   /**
-   * Reads a number of items that have at least `minItemBytes` each. Rejects a number that cannot fit into the record, so that a forged one
-   * cannot cause a long loop.
+   * Reads the length of a list whose items take at least `minItemBytes` each. Rejects a length that cannot fit into the
+   * rest of the record, so that a forged length cannot cause a long loop.
    */
   count(minItemBytes: number): number {
     const count = this.varint()
@@ -208,7 +222,11 @@ export class ByteReader {
   }
 }
 
-/** @returns undefined if `read` finds the bytes malformed, or leaves some unread */
+/**
+ * Decodes a complete record with the function `read`.
+ *
+ * @returns undefined if `read` throws `MalformedError` or leaves bytes unread
+ */
 export function readWhole<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T | undefined {
   const reader = new ByteReader(bytes)
   try {

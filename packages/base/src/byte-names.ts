@@ -1,12 +1,16 @@
 /**
- * The names of files are bytes, which need not be UTF-8. In a string, each byte that is no part of a character is the lone surrogate U+DC00 + byte.
- * No UTF-8 decodes to those, so nothing is lost. @see https://peps.python.org/pep-0383/
+ * Converts file names between bytes and strings without loss. A file name need not be valid UTF-8. Each byte that is
+ * not part of a valid character is represented in the string by the lone surrogate U+DC00 + byte. Valid UTF-8 never
+ * decodes to a lone surrogate, so the conversion is reversible.
+ *
+ * @see https://peps.python.org/pep-0383/
  */
 
 import { isUtf8 } from 'node:buffer'
 
 const ESCAPE = 0xdc00
 
+/** Decodes a file name. Bytes that are not valid UTF-8 become lone surrogates. */
 export function nameOfBytes(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString()
   const pieces: string[] = []
@@ -20,10 +24,11 @@ export function nameOfBytes(bytes: Buffer): string {
   return pieces.join('')
 }
 
+/** Encodes a file name. This is the inverse of `nameOfBytes`. */
 export function bytesOfName(name: string): Buffer {
   if (name.isWellFormed()) return Buffer.from(name)
   const pieces = name.split(/([\udc80-\udcff]+)/u)
-  // Latin-1 takes the low byte of each code unit.
+  // Encoding as Latin-1 keeps the low byte of each code unit, which turns a lone surrogate back into its byte.
   return Buffer.from(
     pieces.map((piece, at) => (at % 2 === 0 ? Buffer.from(piece).toString('latin1') : piece)).join(''),
     'latin1'
@@ -38,7 +43,7 @@ export function unescapeName(name: string): string {
   return nameOfBytes(Buffer.from(bytes, 'latin1'))
 }
 
-/** `encodeURIComponent` for a name that may have such bytes. */
+/** Like `encodeURIComponent`, but also accepts a name that contains bytes that are not valid UTF-8. */
 export function escapeName(name: string): string {
   if (name.isWellFormed()) return encodeURIComponent(name)
   return bytesOfName(name)

@@ -1,25 +1,35 @@
 /**
- * Makes one call for the items of concurrent callers, where a call costs more than an item in it.
+ * Batches the items of concurrent callers into one call. This helps where the fixed cost of a call is higher than the
+ * cost of an item.
  *
- * Items are gathered until they are as many as those in progress, so half of the callers wait for a call while the other half gathers. An item never
- * waits for a call of others if at most one other item is in progress.
+ * A batch is sent once it has as many items as are already in progress. Under load, half of the callers therefore wait
+ * for a running call while the other half fills the next batch. If at most one item is in progress, a new item is sent
+ * without waiting for that call.
  */
 
-/** The longest time for which items are gathered. It matters only if items are in progress for longer, for example without a leader. */
+/**
+ * Maximum time that a batch waits for more items. It matters only when calls take longer than this, for example while
+ * there is no leader.
+ */
 const MAX_GATHER_MS = 25
 
 /**
- * @param items - returns the items whose callers still wait, so that another attempt can leave out the cancelled ones
+ * Makes the call for one batch.
+ *
+ * @param items - returns the items whose callers are still waiting, so that a retry can leave out cancelled items
  * @param signal - aborts when all callers have stopped waiting
  */
 type GroupCall<Item, Result> = (items: () => readonly Item[], signal: AbortSignal) => Promise<Result>
 
 export interface CallGroupsInit<Item> {
   readonly maxItems: number
-  /** A larger item gets a call of its own. */
+  /** Maximum size of a batch. An item that is larger than this is sent alone. */
   readonly maxBytes: number
   readonly bytesOf: (item: Item) => number
-  /** The number of callers that count as in progress although their call has ended, because they may soon return with another item. */
+  /**
+   * Returns the number of callers whose call has finished but who may soon add another item. They are counted as items
+   * in progress.
+   */
   readonly busyCount?: () => number
 }
 
@@ -29,17 +39,18 @@ interface Caller<Item, Result> {
 }
 
 class Group<Item, Result> {
-  /** In the order of their arrival. */
+  /** The callers that wait for this batch, in order of arrival. */
   readonly callers = new Set<Caller<Item, Result>>()
   readonly abandoned = new AbortController()
   bytes = 0
 }
 
+/** Collects items from concurrent callers into batches, and makes one call for each batch. */
 export class CallGroups<Item, Result = void> {
   readonly #call: GroupCall<Item, Result>
   readonly #init: CallGroupsInit<Item>
   #next = new Group<Item, Result>()
-  /** The number of items in calls that have not ended. */
+  /** Number of items in the calls that are still running. */
   #sentCount = 0
   #turnEnd: NodeJS.Immediate | undefined
   #timer: NodeJS.Timeout | undefined
@@ -50,9 +61,10 @@ export class CallGroups<Item, Result = void> {
   }
 
   /**
-   * Resolves to the result of a call that begins later and contains the item.
+   * Adds an item to the next batch, and resolves to the result of that batch's call. The call always starts after `add`
+   * was called.
    *
-   * @throws the error of that call, whichever item has caused it, or the reason of the signal
+   * @throws the error of the call, even if another item caused it, or the abort reason of the signal
    */
   async add(item: Item, signal: AbortSignal | undefined): Promise<Result> {
     signal?.throwIfAborted()
@@ -95,7 +107,7 @@ export class CallGroups<Item, Result = void> {
     if (group.callers.size > 0) void this.#callFor(group)
   }
 
-  /** Never rejects. */
+  /** Makes the call for a batch and passes the result or error to each caller. Never rejects. */
   async #callFor({ callers, abandoned }: Group<Item, Result>): Promise<void> {
     const { size } = callers
     this.#sentCount += size

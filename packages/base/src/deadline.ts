@@ -1,19 +1,23 @@
 /**
- * A time limit whose timer is removed when the work is done. `AbortSignal.timeout` keeps its timer until it expires, so thousands of calls a second
- * would leave tens of thousands of timers. And `AbortSignal.any` takes longer than a short call to another thread.
+ * A timeout whose timer is cleared as soon as the work is done. The built-in alternatives are too expensive.
+ * `AbortSignal.timeout` keeps its timer until it expires, so thousands of calls per second would leave tens of
+ * thousands of timers. `AbortSignal.any` takes longer than a short call to another thread.
  */
 
-/** The owner must dispose of it. */
+/** A timeout combined with an optional outer abort signal. The code that creates a deadline must dispose of it. */
 export class Deadline implements Disposable {
-  /** Aborts at the limit, or when the outer signal aborts, with the same reason. */
+  /**
+   * Aborts when the timeout expires or when the outer signal aborts. In the second case it has the outer signal's
+   * reason.
+   */
   readonly signal: AbortSignal
   readonly #timer: NodeJS.Timeout | undefined
   readonly #stopFollowing: () => void
   #isPaused = false
 
   /**
-   * @param limitMs - may be infinite
-   * @param timeoutError - creates the reason of the abort at the limit
+   * @param limitMs - the timeout, or `Infinity` for none
+   * @param timeoutError - creates the abort reason when the timeout expires
    */
   constructor(
     limitMs: number,
@@ -33,12 +37,12 @@ export class Deadline implements Disposable {
     }, limitMs)
   }
 
-  /** Stops the time limit, for example while the caller processes a part of the answer. */
+  /** Suspends the timeout, for example while the caller processes part of a response. */
   pause(): void {
     this.#isPaused = true
   }
 
-  /** Starts the time limit again, with the full time. */
+  /** Restarts the timeout with its full duration. */
   resume(): void {
     this.#isPaused = false
     this.#timer?.refresh()

@@ -1,10 +1,15 @@
-/** Works on `atOnce` items at a time. After a failure, no further items are taken. @throws the first error, when all work has ended */
+/**
+ * Calls `work` for each item, with at most `atOnce` calls running concurrently. After a failure, no further items are
+ * started.
+ *
+ * @throws the first error, after all running calls have finished
+ */
 export async function each<T>(
   items: Iterable<T> | AsyncIterable<T>,
   atOnce: number,
   work: (item: T) => Promise<unknown>
 ): Promise<void> {
-  // A lane that fails closes the generator for all.
+  // All loops share this generator. A loop that fails closes it, which stops the other loops too.
   const shared = (async function* () {
     yield* items
   })()

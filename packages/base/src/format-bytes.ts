@@ -1,4 +1,7 @@
-/** Formats and parses sizes in bytes. It has an entry of its own, because the web page uses it too. */
+/**
+ * Formats and parses sizes in bytes. This file is a separate entry point of the package, because the web page imports
+ * it too.
+ */
 
 const UNITS = {
   si: ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'],
@@ -9,9 +12,9 @@ const UNITS = {
 /**
  * Formats a size in one of three styles:
  *
- * - `si`, as IPFS Cluster prints sizes, with a decimal only below ten: `1.2 kB`, `59 kB`.
- * - `binary`, always with a decimal: `59.0 KiB`.
- * - `config`, as a value of the configuration that {@link parseSize} reads, with three significant digits: `59.4KB`.
+ * - `si` matches IPFS Cluster's output, with a decimal place only for values below ten: `1.2 kB`, `59 kB`.
+ * - `binary` uses powers of 1024, with one decimal place: `59.0 KiB`.
+ * - `config` gives a configuration value that {@link parseSize} accepts, with three significant digits: `59.4KB`.
  */
 export function formatBytes(bytes: number, style: keyof typeof UNITS = 'si'): string {
   const [step, units] = [style === 'binary' ? 1024 : 1000, UNITS[style]]

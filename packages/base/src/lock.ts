@@ -1,16 +1,21 @@
-/** Runs pieces of work one at a time, in the order of the calls. The callers limit how many wait. */
+/**
+ * Runs asynchronous tasks one at a time, in the order of the calls. The queue is unbounded, so callers must limit its
+ * length themselves.
+ */
 
 export class Lock {
   #last: Promise<unknown> = Promise.resolve()
 
-  /** A failure reaches only this caller. */
+  /**
+   * Runs `work` after all earlier tasks have finished. If it fails, only this call rejects, and later tasks still run.
+   */
   run<T>(work: () => T | Promise<T>): Promise<T> {
     const result = this.#last.then(work)
     this.#last = result.catch(() => undefined)
     return result
   }
 
-  /** Resolves when the work of all earlier calls has ended. Never rejects. */
+  /** Resolves when all tasks queued so far have finished. Never rejects. */
   async idle(): Promise<void> {
     await this.#last
   }

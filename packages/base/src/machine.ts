@@ -1,4 +1,4 @@
-/** The IP addresses of this machine, and what can be told about them without sending a packet. */
+/** Lists the IP addresses of this machine, and classifies addresses and host names without using the network. */
 
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
@@ -7,9 +7,9 @@ export interface MachineAddress {
   /** The name of the network interface. */
   readonly name: string
   readonly address: string
-  /** The length of the prefix of its network. */
+  /** The prefix length of the address's network, such as 24. */
   readonly bits?: number
-  /** Whether the default route uses the interface. It is known only on Linux. */
+  /** Whether the default route uses this interface. This is detected only on Linux. */
   readonly isDefault?: boolean
 }
 
@@ -39,7 +39,10 @@ function defaultInterfaces(): ReadonlySet<string> {
   ])
 }
 
-/** The names that container engines and hypervisors give to their bridges. Every such machine has the same address on them. */
+/**
+ * Whether an interface name belongs to the bridge of a container engine or hypervisor. Such a bridge has the same
+ * address on every machine.
+ */
 export const isContainerBridge = (name: string): boolean =>
   /^(?:(?:docker|podman|cni|cni-podman|virbr|lx[cd]br|incusbr)\d+|docker_gwbridge|br-[0-9a-f]{12})$/.test(name)
 
@@ -47,12 +50,18 @@ export const isLoopbackIp = (ip: string): boolean => /^127(?:\.\d+){3}$/.test(ip
 
 export const isLinkLocalIp = (ip: string): boolean => /^(?:169\.254\.|fe[89ab].:)/i.test(ip)
 
-/** RFC 1918, and RFC 6598 for carrier-grade NAT. */
+/** Whether an IPv4 address is in a private range (RFC 1918) or in the range for carrier-grade NAT (RFC 6598). */
 export const isPrivateIpv4 = (ip: string): boolean =>
   /^(?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.\d+\.\d+$/.test(ip)
 
-/** One label, or an ending that is reserved for local use, or common in local networks without being in the DNS of the internet. */
+/**
+ * Matches a host name without dots, and a name whose suffix is reserved for local use or is common in local networks
+ * and absent from public DNS.
+ */
 const LOCAL_NAME = /^[^.:]*$|\.(?:local|localhost|localdomain|internal|intranet|private|corp|home|lan|arpa|svc|consul)$/
 
-/** Whether a host is a name that the internet cannot resolve, by its form alone. False for an IP address. */
+/**
+ * Whether a host name looks like a local name that public DNS cannot resolve. No lookup is made. Returns false for an
+ * IP address.
+ */
 export const isLocalName = (host: string): boolean => LOCAL_NAME.test(host.toLowerCase().replace(/\.$/, ''))

@@ -1,7 +1,7 @@
 /**
- * Pauses that a signal can end, and pauses that grow after each failure. All packages pause through this file, except
- * `@quorate/client`, which imports no other package, and Raft's driver, whose clock is injected. The file has an entry
- * of its own, because the web page uses it too.
+ * Abortable sleeps and exponential backoff. All packages use this file to sleep, except `@quorate/client`, which
+ * imports no other package, and the Raft driver, whose clock is injected. This file is a separate entry point of the
+ * package, because the web page imports it too.
  */
 
 /**
@@ -25,9 +25,9 @@ export function pause(ms: number, signal?: AbortSignal, { ref = true } = {}): Pr
 }
 
 /**
- * A {@link pause} for work that must fail when it is aborted.
+ * Like {@link pause}, but rejects when the signal aborts.
  *
- * @throws an `AbortError` like that of Node's own functions, with the reason of the signal as its `cause`
+ * @throws an `AbortError`, as Node's own functions do, whose `cause` is the signal's abort reason
  */
 export async function pauseOrThrow(ms: number, signal: AbortSignal | undefined, { ref = true } = {}): Promise<void> {
   if (await pause(ms, signal, { ref })) return
@@ -35,11 +35,11 @@ export async function pauseOrThrow(ms: number, signal: AbortSignal | undefined, 
   throw Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' })
 }
 
-/** `min(firstMs * 2 ** doublings, longestMs)` */
+/** Returns the delay of an exponential backoff: `min(firstMs * 2 ** doublings, longestMs)`. */
 export const backoffMs = (firstMs: number, longestMs: number, doublings: number): number =>
   Math.min(firstMs * 2 ** Math.min(doublings, 64), longestMs)
 
-/** A pause that doubles each time, up to a limit. */
+/** Exponential backoff: a delay that doubles after each use, up to a maximum. */
 export class Backoff {
   readonly #firstMs: number
   readonly #longestMs: number
@@ -50,17 +50,21 @@ export class Backoff {
     this.#longestMs = longestMs
   }
 
-  /** The length of the next pause. */
+  /** The next delay, without advancing the backoff. */
   get ms(): number {
     return backoffMs(this.#firstMs, this.#longestMs, this.#count)
   }
 
-  /** @returns the length of this pause. The next one is longer */
+  /** Returns the next delay, and doubles the delay that follows it. */
   next(): number {
     return backoffMs(this.#firstMs, this.#longestMs, this.#count++)
   }
 
-  /** Makes the next pause. @returns false if the signal has aborted */
+  /**
+   * Sleeps for the next delay.
+   *
+   * @returns false if the signal has aborted
+   */
   wait(signal: AbortSignal | undefined): Promise<boolean> {
     return pause(this.next(), signal)
   }

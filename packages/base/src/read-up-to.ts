@@ -1,6 +1,8 @@
-/** Reads an answer of another machine into memory, with a limit. */
+/** Reads a response from another machine into memory, with a size limit. */
 
-/** @returns undefined if there are more bytes. The rest is not read then */
+/**
+ * Collects a stream into one buffer. Returns undefined, and stops reading, as soon as the stream exceeds `maxBytes`.
+ */
 export async function readUpTo(parts: AsyncIterable<Uint8Array> | null, maxBytes: number): Promise<Buffer | undefined> {
   const chunks: Uint8Array[] = []
   let bytes = 0

@@ -12,7 +12,11 @@ export class Semaphore {
     return this.#waiting.length
   }
 
-  /** @param isUrgent - it starts before the operations that wait */
+  /**
+   * Runs `work` as soon as a slot is free.
+   *
+   * @param isUrgent - if true, the work goes to the front of the queue
+   */
   async run<T>(work: () => Promise<T>, isUrgent = false): Promise<T> {
     const release = await this.acquire(isUrgent)
     try {
@@ -22,7 +26,9 @@ export class Semaphore {
     }
   }
 
-  /** Resolves to a function that ends the operation and must be called once. */
+  /**
+   * Waits for a free slot. Resolves to a function that releases the slot, which the caller must call when it is done.
+   */
   async acquire(isUrgent = false): Promise<() => void> {
     if (this.#free > 0) this.#free--
     else await new Promise<void>((resolve) => this.#waiting[isUrgent ? 'unshift' : 'push'](resolve))

@@ -1,18 +1,21 @@
-/** Work that runs beside its owner, and ends with it. */
+/** Background tasks that belong to a component and are stopped together with it. */
 
 import { pause } from './pause.ts'
 import { Activity, type BackgroundWorker, type WorkerStatus } from './workers.ts'
 
 type Work = (signal: AbortSignal) => Promise<unknown>
 
-/** The running work of one owner. Work handles its own errors: one that escapes before the stop is an unhandled rejection. */
+/**
+ * Tracks the background tasks of one component. Each task must handle its own errors. An error that escapes before
+ * `stop` is called becomes an unhandled rejection.
+ */
 export class Tasks {
   readonly #stopping = new AbortController()
   readonly #running = new Set<Promise<unknown>>()
-  /** Aborts at `stop`. */
+  /** Aborts when `stop` is called. */
   readonly signal: AbortSignal = this.#stopping.signal
 
-  /** Begins the work at once. Does nothing after `stop`. */
+  /** Starts a task immediately. Does nothing once `stop` has been called. */
   run(work: Work): void {
     if (this.signal.aborted) return
     const running = work(this.signal)
@@ -30,14 +33,14 @@ export class Tasks {
     })
   }
 
-  /** Resolves when all work has ended. */
+  /** Aborts all tasks, and resolves when they have finished. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     await Promise.all(this.#running)
   }
 }
 
-/** A worker that is one loop. A subclass may add more work to `tasks`. */
+/** Base class for a background worker that consists of one loop. A subclass may start further tasks through `tasks`. */
 export abstract class LoopWorker implements BackgroundWorker {
   protected readonly activity: Activity
   protected readonly tasks: Tasks = new Tasks()
@@ -46,7 +49,10 @@ export abstract class LoopWorker implements BackgroundWorker {
     this.activity = new Activity(name)
   }
 
-  /** Runs until the signal aborts. An error ends the worker, and is in its status. */
+  /**
+   * The worker's loop, which runs until the signal aborts. If it throws, the worker stops and its status shows the
+   * error.
+   */
   protected abstract run(signal: AbortSignal): Promise<unknown>
 
   start(): void {

@@ -1,9 +1,15 @@
 /** Helpers for caught values, which may be something other than an `Error`. */
 
-/** The message of a caught value, for a log line or another error. For an `AggregateError`, returns the messages of its errors. */
+/**
+ * The message of a caught value, for a log line or another error. For an `AggregateError`, returns the messages of its
+ * errors.
+ */
 export const errorMessage = (thrown: unknown): string => [...new Set(messagesOf(thrown))].join('; ')
 
-/** Says some errors of libp2p in words that help an operator. */
+/**
+ * Returns the messages of a caught value. Some cryptic libp2p messages are replaced with text that an operator can
+ * understand.
+ */
 function messagesOf(thrown: unknown): string[] {
   if (thrown instanceof AggregateError && thrown.errors.length > 0) return thrown.errors.flatMap(messagesOf)
   const message = thrown instanceof Error ? thrown.message : String(thrown)
@@ -13,14 +19,20 @@ function messagesOf(thrown: unknown): string[] {
   return [other === undefined ? message : `another peer, ${other}, answers at its address`]
 }
 
-/** How Noise and libp2p say that a machine has a new identity, or its address belongs to another machine now. */
+/**
+ * Matches the errors of Noise and libp2p for a dial that reached a different peer ID. Either the machine has a new
+ * identity, or the address was reassigned to another machine.
+ */
 const UNEXPECTED_PEER =
   /^Payload identity key (\S+) does not match expected remote identity key|^Expected remote peer \S+ but connected to (\S+)/
 
-/** How libp2p and Node say that an attempt took too long. */
+/** Matches the timeout errors of libp2p and Node.js. */
 const NO_ANSWER = /^The operation was aborted( due to timeout)?$/
 
-/** How libp2p says that none of the addresses may be dialled. Only a host's own addresses are refused. */
+/**
+ * Matches libp2p's error for a peer none of whose addresses may be dialled. The connection gater refuses only this
+ * host's own addresses, so that must be the cause.
+ */
 const OWN_ADDRESS = /^The connection gater denied all addresses/
 
 /** Returns the caught value as an `Error`, for interfaces that require one. */
@@ -29,7 +41,7 @@ export const asError = (thrown: unknown): Error => (thrown instanceof Error ? th
 /** The `code` of a caught value, such as `ENOENT`. */
 export const errorCode = (thrown: unknown): unknown => (thrown as { code?: unknown } | null | undefined)?.code
 
-/** The result of a parser; undefined if it throws. */
+/** Calls `read`, typically a parser, and returns its result. Returns undefined if it throws. */
 export function orUndefined<T>(read: () => T): T | undefined {
   try {
     return read()

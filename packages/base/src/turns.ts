@@ -1,9 +1,10 @@
 /**
- * Lets many uploads, downloads and long lists share the main thread with everything else. A hundred of them at full speed would otherwise hold up the
- * event loop for seconds, and the leader would lose its followers.
+ * Limits how much bulk work runs in each turn (iteration) of the event loop, so that uploads, downloads and long
+ * listings can share the main thread with everything else. A hundred of them at full speed would otherwise block the
+ * event loop for seconds, and the leader would lose contact with its followers.
  */
 
-/** No more pieces of work begin after this time in a turn of the event loop. */
+/** Time budget of one turn of the event loop. Once it is used up, further pieces of work wait for the next turn. */
 const TURN_MS = 10
 const ACCEPTING_TURN_MS = 3
 
@@ -11,18 +12,20 @@ const ACCEPTING_TURN_MS = 3
 let isAccepting = false
 
 /**
- * Keeps this turn of the event loop short. Node accepts only one connection in each turn, so with long turns a new client would wait for seconds behind
- * the others that connect.
+ * Reports that a connection was accepted, which shortens the time budget of the current turn of the event loop. Node
+ * accepts only one connection per turn. With long turns, a new caller would wait for seconds behind the other
+ * connecting callers.
  */
 export function noteConnection(): void {
   if (isAccepting) return
   isAccepting = true
-  // After the pieces that this turn releases.
+  // This runs after the pieces of work that are already scheduled for this turn.
   setImmediate(() => {
     isAccepting = false
   })
 }
 
+/** Spreads pieces of work over the turns of the event loop, so that no turn takes long. */
 export class Turns {
   readonly #maxPieces: number
   #turnBeganMs: number | undefined
@@ -30,17 +33,23 @@ export class Turns {
   #begun = 0
   readonly #waiting: (() => void)[] = []
 
-  /** @param maxPieces - the limit of pieces that begin in each turn. They may all ask before the first of them has taken any time */
+  /**
+   * @param maxPieces - maximum number of pieces of work that start in one turn. The time budget alone is not enough,
+   *   because many pieces can ask to start before the first has used any time
+   */
   constructor(maxPieces = 8) {
     this.#maxPieces = maxPieces
   }
 
-  /** Await this before each piece of work. Calls resolve in their order. If no other call waits and little was done in this turn, they resolve at once. */
+  /**
+   * Waits until the next piece of work may start. Await this before each piece. Calls resolve in order. A call resolves
+   * immediately if nothing else is waiting and the current turn still has budget.
+   */
   async next(): Promise<void> {
     if (!this.tryNext()) await new Promise<void>((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Whether a piece of work may begin at once. If not, the caller must await `next`. */
+  /** Tries to start a piece of work without waiting. If this returns false, the caller must await `next`. */
   tryNext(): boolean {
     this.#turnBeganMs ??= this.#begin()
     if (this.#waiting.length > 0 || this.#begun >= this.#maxPieces) return false
@@ -49,9 +58,13 @@ export class Turns {
     return true
   }
 
-  /** Gets and passes on items, each when it is its turn. @param size - of a piece of work, in items */
+  /**
+   * Yields the items of a stream, and waits for a turn before each piece of work.
+   *
+   * @param size - the number of items that make up one piece of work
+   */
   async *pace<T>(items: AsyncIterable<T>, size = 1): AsyncGenerator<T> {
-    // Waits for the first item too, because getting it may be most of the work.
+    // Wait before the first item too, because producing it may be most of the work.
     await this.next()
     let count = 0
     for await (const item of items) {
@@ -60,7 +73,11 @@ export class Turns {
     }
   }
 
-  /** Releases each piece in an immediate of its own. Node does the whole piece before the next immediate, which then knows how long the turn has taken. */
+  /**
+   * Starts a new turn and returns its start time. Each waiting piece of work is released in its own `setImmediate`
+   * callback. Node finishes that piece before it runs the next callback, so the next callback can see how much of the
+   * time budget is used.
+   */
   #begin(): number {
     this.#begun = 0
     setImmediate(() => {
@@ -77,5 +94,5 @@ export class Turns {
   }
 }
 
-/** The turns of this thread, which has one event loop for all clients. */
+/** The shared scheduler of this thread. All requests use it, because they share one event loop. */
 export const threadTurns = new Turns()

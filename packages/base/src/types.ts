@@ -1,10 +1,10 @@
-/** The shapes that all packages use for cancelling, logging and starting. */
+/** Interfaces that all packages use for cancellation, logging, and starting and stopping components. */
 
 export interface AbortOptions {
   readonly signal?: AbortSignal
 }
 
-/** The logger that each part of a peer gets. It adds the name of the part to each line. */
+/** The logger that each component of a peer receives. It adds the component's name to each line. */
 export interface Logger {
   debug(fields: object, message: string): void
   debug(message: string): void
@@ -16,7 +16,7 @@ export interface Logger {
   error(message: string): void
 }
 
-/** A logger of plain lines. Its methods must not throw. */
+/** A logger that takes only text, without structured fields. Its methods must not throw. */
 export interface TextLogger {
   debug(message: string): void
   info(message: string): void
@@ -24,7 +24,7 @@ export interface TextLogger {
   error(message: string): void
 }
 
-/** Started and stopped once. */
+/** A component that is started once and stopped once. It cannot be restarted. */
 export interface Startable {
   start(options?: AbortOptions): Promise<void>
   stop(): Promise<void>

@@ -1,10 +1,18 @@
-/** Waits that other code can end early. */
+/** Helpers for waiting that other code can interrupt. */
 
-/** Lets one loop wait until something has changed. A `wake` while nothing waits has no effect, so the loop checks its condition before each wait. */
+/**
+ * Lets a single loop sleep until something changes. Calling `wake` has no effect while the loop is not waiting, so the
+ * loop must check its condition before each wait.
+ */
 export class Wakeup {
   #end: ((isWoken: boolean) => void) | undefined
 
-  /** Never rejects. @param ref - whether the timer keeps the process alive @returns false at the time limit, or if the signal has aborted */
+  /**
+   * Waits until `wake` is called. Never rejects.
+   *
+   * @param ref - whether the timer keeps the process alive
+   * @returns true if woken, and false if `limitMs` has passed or the signal has aborted
+   */
   wait(limitMs?: number, signal?: AbortSignal, { ref = true } = {}): Promise<boolean> {
     if (signal?.aborted === true) return Promise.resolve(false)
     return new Promise((resolve) => {
@@ -27,7 +35,12 @@ export class Wakeup {
   }
 }
 
-/** Stops waiting for work that goes on, for example because others share it. @throws the error of the work, or the reason of the signal */
+/**
+ * Waits for `work`, but rejects as soon as the signal aborts. The work itself is not cancelled, so other callers can
+ * keep waiting for it.
+ *
+ * @throws the error of the work, or the abort reason of the signal
+ */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work
   return new Promise((resolve, reject) => {

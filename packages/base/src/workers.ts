@@ -1,45 +1,56 @@
-/** The interface of all background work, which `quorate-ctl workers` lists, and a helper that records what a worker does. */
+/**
+ * Defines the interface of the background workers that `quorate-ctl workers` lists, and a helper that records a
+ * worker's status.
+ */
 
 import { errorMessage } from './thrown.ts'
 
 /**
+ * The state of a background worker:
+ *
  * - `working`: a run is in progress.
- * - `idle`: it waits for the next run.
- * - `failing`: the last run has failed, and none has succeeded since.
+ * - `idle`: the worker is waiting for its next run.
+ * - `failing`: the last run failed, and no run has succeeded since.
  * - `standby`: another peer does this work.
- * - `off`: the configuration turns it off.
- * - `unknown`: it cannot be asked.
+ * - `off`: the worker is disabled in the configuration.
+ * - `unknown`: the worker's status could not be obtained.
  */
 export type WorkerState = 'working' | 'idle' | 'failing' | 'standby' | 'off' | 'unknown'
 
-/** Plain data, so that it can be sent between threads. Times are milliseconds since the Unix epoch. */
+/**
+ * The status of a worker. It is plain data, so that it can be sent between threads. Times are milliseconds since the
+ * Unix epoch.
+ */
 export interface WorkerStatus {
   readonly name: string
   readonly state: WorkerState
-  /** What it does or waits for, in words. May be empty. */
+  /** A description of what the worker is doing or waiting for. May be empty. */
   readonly detail: string
-  /** Of the current run, or else of the last one. `total` is missing if it is not known. */
+  /** The progress of the current run, or of the last run if none is in progress. `total` is absent if it is unknown. */
   readonly progress?: { readonly done: number; readonly total?: number; readonly unit: string }
   /** When a run last succeeded. */
   readonly finishedAtMs?: number
-  /** It stays after a later run has succeeded. */
+  /** The most recent error. It is kept even after a later run has succeeded. */
   readonly lastError?: { readonly message: string; readonly atMs: number }
 }
 
-/** Work that a process does without being asked. Started and stopped once. */
+/** Work that a process does on its own in the background. A worker is started once and stopped once. */
 export interface BackgroundWorker {
-  /** Returns at once. A failure of the work is in the status. */
+  /** Starts the work and returns immediately. Failures are reported through `status`. */
   start(): void
-  /** Resolves when the work has ended. */
+  /** Stops the work, and resolves when it has finished. */
   stop(): Promise<void>
-  /** Answers from memory. */
+  /** Returns the current status without doing any I/O. */
   status(): WorkerStatus
 }
 
-/** Records the runs of one worker, which are not concurrent. */
+/** Records the status of one worker as its runs begin, progress and finish. Runs must not overlap. */
 export class Activity {
   #status: WorkerStatus
-  /** Kept outside of `#status`, because `advance` is called for each block or pin. */
+  /**
+   * The progress counter. It is separate from `#status` to avoid copying that object, because `advance` is called for
+   * every block or pin.
+   */
   #done = 0
   #isFailing = false
 
@@ -47,7 +58,11 @@ export class Activity {
     this.#status = { name, state: 'idle', detail: '' }
   }
 
-  /** A run begins. @param unit - what `advance` counts, such as `pins checked` */
+  /**
+   * Records the start of a run.
+   *
+   * @param unit - what `advance` counts, such as `pins checked`
+   */
   begin(unit: string, total?: number): void {
     this.#done = 0
     const progress = { done: 0, unit, ...(total !== undefined && { total }) }
@@ -58,25 +73,28 @@ export class Activity {
     this.#done += count
   }
 
-  /** The run has succeeded. */
+  /** Records that the run has succeeded. */
   finish(detail = ''): void {
     this.#isFailing = false
     this.#status = { ...this.#status, state: 'idle', detail, finishedAtMs: Date.now() }
   }
 
-  /** The run has failed. The state is `failing` until one succeeds, also during further attempts. */
+  /**
+   * Records that the run has failed. The state remains `failing` until a run succeeds, even while a retry is in
+   * progress.
+   */
   fail(error: unknown): void {
     this.#isFailing = true
     this.#status = { ...this.#status, state: 'idle', detail: '' }
     this.noteError(error)
   }
 
-  /** Records an error that does not end a run. */
+  /** Records an error without marking the run as failed. */
   noteError(error: unknown): void {
     this.#status = { ...this.#status, lastError: { message: errorMessage(error), atMs: Date.now() } }
   }
 
-  /** No run is in progress, for this reason. */
+  /** Records that no run is in progress, with the reason in `detail`. */
   wait(state: 'idle' | 'standby' | 'off', detail: string): void {
     if (state !== 'idle') this.#isFailing = false
     this.#status = { ...this.#status, state, detail }

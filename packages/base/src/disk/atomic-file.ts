@@ -1,6 +1,7 @@
 /**
- * `writeFileAtomically` for a file that an operator may also handle. It follows a symbolic link, sets permissions, allows concurrent writers, leaves no
- * temporary file after a failure, and uses the reserve of the folder if the disk is full.
+ * Atomically replaces a file that an operator may also manage by hand. In addition to what `writeFileAtomically` does,
+ * it follows a symbolic link, sets permissions, allows concurrent writers, and removes its temporary file after a
+ * failure. If the disk is full, it uses the folder's reserved space (see `folder-reserve.ts`).
  */
 
 import { randomBytes } from 'node:crypto'
@@ -11,9 +12,11 @@ import { withRoom } from './folder-reserve.ts'
 import { thisSystem } from './operating-system.ts'
 
 /**
- * @param path if this is a symbolic link, its target is replaced and the link stays
- * @param options.mode permissions of the file; secrets have 0600
- * @param options.keepMode keep the permissions of an existing file
+ * Creates or atomically replaces a file.
+ *
+ * @param path if this is a symbolic link, its target is replaced and the link is kept
+ * @param options.mode the permissions of the file, which are 0600 for secrets
+ * @param options.keepMode whether an existing file keeps its permissions
  */
 export async function replaceFile(
   path: string,
@@ -26,7 +29,7 @@ export async function replaceFile(
   const fileSystem = creatingWith(mode, present !== undefined)
   const [folder, name, bytes] = [dirname(file), basename(file), Buffer.from(content)]
   await withRoom(path, bytes.length, async () => {
-    // The random name keeps concurrent writers apart.
+    // The name is random so that concurrent writers do not use the same temporary file.
     const temporaryName = `${name}.${randomBytes(6).toString('hex')}.tmp`
     try {
       await writeFileAtomically(fileSystem, folder, name, bytes, temporaryName)
@@ -37,12 +40,12 @@ export async function replaceFile(
   })
 }
 
-/** The machine's file system, with these permissions for new files. */
+/** Returns the real file system, changed so that it creates files with the permissions `mode`. */
 const creatingWith = (mode: number, ignoresUmask: boolean): FileSystem =>
   fileSystemOf({
     ...thisSystem,
     async open(path, flags, modeOfNewFile) {
-      // A folder is opened without a mode, to sync it.
+      // A call without a mode opens a folder in order to sync it, and creates no file.
       if (modeOfNewFile === undefined) return thisSystem.open(path, flags)
       const handle = await thisSystem.open(path, flags, mode)
       try {

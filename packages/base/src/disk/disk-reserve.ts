@@ -1,12 +1,14 @@
 /**
- * Reserves disk space for writes that must not fail, in a ballast file, and watches the free space. The owner learns how much space there is, so
- * that it can refuse new work when there is none to spare.
+ * Reserves disk space for writes that must not fail. The space is occupied by a *ballast* file, which is shrunk when a
+ * write needs room. The reserve also monitors the free space and reports it, so that the application can refuse new
+ * work when the disk is nearly full.
  *
- * The program that has filled the disk usually takes all space that becomes free. So `spend` frees only as much as one write needs, just before that
- * write, and takes the rest back right after it. Once the disk has space again, the ballast grows to its full size and normal work resumes.
+ * A program that has filled the disk usually takes any space that becomes free. So `spend` frees only as much as one
+ * write needs, just before that write, and takes the rest back right after it. Once the disk has space again, the
+ * ballast grows to its full size and normal work resumes.
  *
- * The ballast is random bytes, because a file system that compresses would store zeros in almost no space. It is not synced: a ballast that a crash
- * cut short is completed.
+ * The ballast consists of random bytes, because a compressing file system would store zeros in almost no space. It is
+ * not synced. If a crash truncates it, it is filled up again later.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -19,44 +21,68 @@ import { systemTimers, type Timers } from './system-timers.ts'
 
 const BALLAST_FILE = 'ballast'
 const LARGEST_BALLAST_BYTES = 64 * 1024 * 1024
-/** On a small volume the reserve is this fraction of the volume. */
+/** The default reserve is at most 1/16 of the volume. */
 const VOLUME_PART = 16
 const STEP_BYTES = 1024 * 1024
 const DEFAULT_INTERVAL_MS = 1000
-/** The ballast grows only while this part of the reserve stays free. See also `releasesEarly`. */
+/**
+ * The ballast grows only while this fraction of the reserve's size remains free on the disk. With `releasesEarly`, the
+ * ballast is deleted when less is free.
+ */
 const RELEASE_PART = 0.25
-/** A write needs this much beside its bytes, because files have whole blocks, and the file system has its own records. */
+/**
+ * Extra space that a write needs beyond its own bytes, because files occupy whole blocks and the file system writes
+ * metadata.
+ */
 const MARGIN_BYTES = 32 * 1024
 /** A write gets space from the ballast if less than this would be free after it. */
 const TIGHT_BYTES = 1024 * 1024
-/** If the last check found this much more than a write needs, the write begins without another check. */
+/**
+ * If the last check found at least this much spare space beyond what a write needs, the write starts without checking
+ * again.
+ */
 const PLENTY_BYTES = 64 * 1024 * 1024
-/** After the space ran out, this many times the reserve must be free before it counts as available again. */
+/**
+ * After space has run out, it is reported as available again only when the free space reaches this multiple of the
+ * reserve's size.
+ */
 const RELIEF = 1.25
 
-/** How much disk space is left for the log: with `low` there is some, with `none` a write may fail at any time. */
+/**
+ * How much disk space is left. `low` means that the disk is nearly full, and `none` means that a write may fail at any
+ * time.
+ */
 export type SpaceLeft = 'enough' | 'low' | 'none'
 
-/** Looks after the room on the disk of the log; the driver starts and stops it. */
+/** Monitors the free space on the disk that stores the Raft log. The Raft driver starts and stops it. */
 export interface DiskWatch {
-  /** @param onSpace - told at once, and at each change */
+  /** @param onSpace - called immediately with the current level, and again whenever the level changes */
   start(onSpace: (space: SpaceLeft) => void): void
   stop(): Promise<void>
 }
 
 export interface DiskReserveInit {
-  /** The folder of the log, or of the other files that the reserve is for. */
+  /**
+   * The folder in which the ballast file is created. It must be on the same disk as the files that the reserve
+   * protects.
+   */
   readonly folder: string
-  /** Size of the ballast file, and of the space that should stay free beside it, in bytes. @default 64 MiB, or a sixteenth of a smaller volume */
+  /**
+   * Size of the ballast file in bytes. The same amount should also remain free on the disk.
+   *
+   * @default 64 MiB, or 1/16 of the volume if that is less
+   */
   readonly ballastBytes?: number
   /**
-   * Whether the ballast file is deleted when the disk is nearly full. This helps writers that do not call `spend`, but any program may take the space.
+   * Whether to delete the ballast file when the disk is nearly full. This helps writers that do not call `spend`, but
+   * any other program may take the freed space.
+   *
    * @default true
    */
   readonly releasesEarly?: boolean
   /** Time between two checks of the free space. @default 1000 */
   readonly intervalMs?: number
-  /** @default timers of Node that do not keep the process alive */
+  /** @default Node.js timers that do not keep the process alive */
   readonly clock?: Timers
   /** @default the file system of the machine */
   readonly fileSystem?: FileSystem
@@ -64,34 +90,46 @@ export interface DiskReserveInit {
 }
 
 export interface SpendOptions {
-  /** If the reserve is used up, tries again after each check of the free space, until the reserve is stopped. @default false */
+  /**
+   * Whether to wait for space if the reserve is used up. The write is then retried after each check of the free space,
+   * until the reserve is stopped.
+   *
+   * @default false
+   */
   readonly waits?: boolean
   /**
-   * The write is large, and deletes at least as much as it adds. It leaves a quarter of the reserve to other writes, and the space that it frees fills
-   * the reserve. @default false
+   * Marks a large write that deletes at least as much data as it adds. Such a write must leave a quarter of the reserve
+   * for other writes. The space that it frees is used to refill the reserve.
+   *
+   * @default false
    */
   readonly frees?: boolean
 }
 
 export interface DiskReserve extends DiskWatch {
   /**
-   * Calls `write`, with space from the ballast file if the disk is full. Also works before `start` and after `stop`, but does not wait then.
+   * Calls `write`, and frees space from the ballast file for it if the disk is full. This also works before `start` and
+   * after `stop`, but the option `waits` is then ignored.
    *
-   * @param bytes - about how much space `write` needs
-   * @param write - is called again if it fails because the disk is full, so it must undo or repeat what it has begun
-   * @throws the error of `write`: that the disk is full only if the reserve is used up
+   * @param bytes - an estimate of the space that `write` needs
+   * @param write - is retried if it fails because the disk is full, so it must be able to undo or repeat a partial
+   *   write
+   * @throws the error of `write`. A disk-full error is passed on only if the reserve is used up
    */
   spend<T>(bytes: number, write: () => Promise<T>, options?: SpendOptions): Promise<T>
-  /** Deletes the ballast file, because the disk is full. @returns whether there was one */
+  /**
+   * Deletes the ballast file to make room on a full disk.
+   *
+   * @returns whether a ballast file existed
+   */
   release(): Promise<boolean>
 }
 
 /**
  * Creates the reserve for the volume of `folder`. It creates its file when the node starts it.
  *
- * @example
- * const disk = openDiskReserve({ folder })
- * const raft = await openRaft({ storage: openSegmentLog({ folder, reserve: disk }), disk, snapshots, transport, stateMachine }, init)
+ * @example const disk = openDiskReserve({ folder }) const raft = await openRaft({ storage: openSegmentLog({ folder,
+ *   reserve: disk }), disk, snapshots, transport, stateMachine }, init)
  */
 export function openDiskReserve(init: DiskReserveInit): DiskReserve {
   return new Reserve(init)
@@ -105,15 +143,15 @@ class Reserve implements DiskReserve {
   #space: SpaceLeft = 'enough'
   /** The free space at the last check. */
   #freeBytes = 0
-  /** The full size of the ballast file, from the first check on. */
+  /** The target size of the ballast file. It is 0 until the first check. */
   #fullBytes = 0
-  /** The number of running writes that have space from the ballast. */
+  /** Number of running writes that have borrowed space from the ballast. */
   #loans = 0
   #state: 'new' | 'started' | 'stopped' = 'new'
-  /** Resolves after the next check, or at `stop`. */
+  /** Resolves after the next check of the free space, or when `stop` is called. */
   #checked = Promise.withResolvers<void>()
   #cancel: (() => void) | undefined
-  /** Checks, creation and deletion run one after the other. */
+  /** Serializes the checks of the free space and all changes to the ballast file. */
   readonly #lock = new Lock()
 
   constructor(init: DiskReserveInit) {
@@ -152,7 +190,8 @@ class Reserve implements DiskReserve {
       this.#tell('none')
       if (!isTight) continue
       if (lent === wanted) {
-        // If the space is still there, it was too little. Otherwise another program was faster.
+        // The write failed although it got all the space that it asked for. If most of that space was still free
+        // afterwards, the estimate was too small. Otherwise another program took the space first.
         if (regained > lent / 2) wanted *= 2
         continue
       }
@@ -194,14 +233,17 @@ class Reserve implements DiskReserve {
     })
   }
 
-  /** Infinity if it is unknown, because a write must not fail for that reason. */
+  /**
+   * Returns the free space in bytes. Returns `Infinity` if it cannot be determined, because that must not make a write
+   * fail.
+   */
   async #readFree(): Promise<number> {
     const volume = await this.#fileSystem.space?.(this.#init.folder).catch(() => undefined)
     return volume?.freeBytes ?? Number.POSITIVE_INFINITY
   }
 
   async #look(): Promise<void> {
-    // The space that is free now belongs to a write.
+    // Do not grow the ballast into space that was just freed for a running write.
     if (this.#loans > 0) return
     const volume = await this.#fileSystem.space?.(this.#init.folder)
     const part = volume === undefined ? LARGEST_BALLAST_BYTES : Math.floor(volume.totalBytes / VOLUME_PART)
@@ -215,7 +257,8 @@ class Reserve implements DiskReserve {
       return
     }
     if (missing < 0) await this.#shrink(-missing)
-    // A ballast that is deleted early must not cause that itself.
+    // With `releasesEarly`, grow only if plenty of space remains. Otherwise the growth itself would trigger the
+    // deletion of the ballast.
     else if (missing > 0 && (releasesEarly ? this.#freeBytes >= missing + reserve : spare > 0)) {
       const grown = await this.#grow(Math.min(missing, spare))
       missing -= grown
@@ -225,7 +268,7 @@ class Reserve implements DiskReserve {
     this.#tell(missing > 0 || this.#freeBytes < least ? 'none' : this.#freeBytes < 2 * reserve ? 'low' : 'enough')
   }
 
-  /** @returns how many bytes became free */
+  /** Shrinks the ballast to make room for a write. Returns the number of bytes freed. */
   async #lend(bytes: number, frees: boolean): Promise<number> {
     const leastBytes = frees ? Math.floor(RELEASE_PART * this.#fullBytes) : 0
     const lent = await this.#shrink(bytes, leastBytes).catch((error: unknown) => this.#cannot('use', error))
@@ -235,7 +278,7 @@ class Reserve implements DiskReserve {
     return lent
   }
 
-  /** @returns how many bytes were still free */
+  /** Grows the ballast again after a write. Returns the number of bytes regained. */
   #takeBack(lent: number, frees: boolean): Promise<number> {
     this.#loans--
     return this.#grow(lent, frees ? this.#fullBytes : 0).catch((error: unknown) => this.#cannot('refill', error))
@@ -246,7 +289,7 @@ class Reserve implements DiskReserve {
     return 0
   }
 
-  /** @returns whether there was a ballast file */
+  /** Deletes the ballast file. Returns whether it existed. */
   async #giveUp(): Promise<boolean> {
     const bytes = (await this.#fileSystem.size(this.#path)) ?? 0
     await this.#fileSystem.remove(this.#path)
@@ -255,7 +298,7 @@ class Reserve implements DiskReserve {
     return bytes > 0
   }
 
-  /** @returns by how many bytes the file became shorter */
+  /** Truncates the ballast by up to `bytes`, but not below `leastBytes`. Returns the number of bytes removed. */
   async #shrink(bytes: number, leastBytes = 0): Promise<number> {
     const size = (await this.#fileSystem.size(this.#path)) ?? 0
     if (size <= leastBytes) return 0
@@ -268,7 +311,10 @@ class Reserve implements DiskReserve {
     return Math.min(size - leastBytes, bytes)
   }
 
-  /** Adds `moreBytes`, and at least reaches `leastBytes`. Stops when the disk is full. @returns by how many bytes the file became longer */
+  /**
+   * Extends the ballast by `moreBytes`, or to a size of `leastBytes` if that is larger. Stops early if the disk is
+   * full. Returns the number of bytes added.
+   */
   async #grow(moreBytes: number, leastBytes = 0): Promise<number> {
     const found = await this.#fileSystem.size(this.#path)
     const size = found ?? 0

@@ -1,4 +1,7 @@
-/** Checks whether a file or a folder exists. Fails if this cannot be found out, because data without access is not missing. */
+/**
+ * Checks whether a file or folder exists. Rejects if that cannot be determined, for example without permission, because
+ * inaccessible data must not be treated as missing.
+ */
 
 import { access } from 'node:fs/promises'
 

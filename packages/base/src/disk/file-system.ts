@@ -1,13 +1,15 @@
 /**
- * The few file operations that the storage needs. The implementation below uses Node's thread pool. The tests have another one, which stops at any
- * operation and loses what was not synced.
+ * The few file operations that the storage code needs. The implementation in this file uses Node's thread pool. Tests
+ * use another implementation, which can simulate a crash at any operation and loses unsynced data.
  *
- * What survives a power cut: a write, if the file was opened `durable` or after `sync`; a name (of a file created, renamed or removed) after
- * `syncFolder` of its folder. Syncing a file does not make its name durable. Unsynced writes may reach the disk in any order, in part, or not at all.
+ * A write survives a power failure if the file was opened as `durable`, or once `sync` has completed. The creation,
+ * renaming or removal of a file survives once `syncFolder` has completed for its folder. Syncing a file does not make
+ * its name durable. Unsynced writes may reach the disk in any order, in part, or not at all.
  *
- * On Linux, durable files use O_DSYNC, which takes one trip through the thread pool for a commit instead of two. Measured on ext4 and NVMe with one record of
- * 280 bytes per commit: 5,300 commits/s, against 4,900 with write and fdatasync. Other systems sync after each write: Windows has no O_DSYNC, and on
- * macOS it leaves the data in the cache of the drive, which Node's `datasync` flushes.
+ * On Linux, durable files use O_DSYNC, so a commit takes one trip through the thread pool instead of two. On ext4 and
+ * NVMe, with one record of 280 bytes per commit, this gave 5,300 commits/s, compared with 4,900 for write and
+ * fdatasync. Other systems sync after each write. Windows has no O_DSYNC. On macOS, O_DSYNC leaves the data in the
+ * drive's cache, whereas Node's `datasync` flushes that cache.
  */
 
 import * as fs from 'node:fs'
@@ -16,7 +18,7 @@ import { dirname, resolve } from 'node:path'
 import { StorageFailedError } from './errors.ts'
 import { type DiskSpace, type OperatingSystem, spaceOf, syncFolder, thisSystem } from './operating-system.ts'
 
-/** A file open for writing. One call at a time. */
+/** A file that is open for writing. Calls must not overlap. */
 export interface WritableFile {
   /** Writes all `buffers` one after the other from `position`. The bytes must not change until the promise resolves. */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>
@@ -26,32 +28,40 @@ export interface WritableFile {
 }
 
 /**
- * - `create`: must not exist yet.
- * - `update`: must exist; its content stays.
+ * How a file is opened for writing:
+ *
+ * - `create`: the file must not exist yet.
+ * - `update`: the file must exist, and keeps its content.
  */
 export type OpenMode = 'create' | 'update'
 
 export interface FileSystem {
-  /** Creates a folder and its parents, and makes each name durable. Existing folders are not an error. */
+  /** Creates a folder and its parents, and syncs each new directory entry. It is not an error if the folder exists. */
   makeFolder(path: string): Promise<void>
-  /** The names in a folder, sorted; undefined if there is no such folder. */
+  /** Returns the sorted names in a folder, or undefined if the folder does not exist. */
   list(path: string): Promise<string[] | undefined>
-  /** A whole file; undefined if there is no such file. */
+  /** Reads a whole file. Returns undefined if the file does not exist. */
   readFile(path: string): Promise<Uint8Array | undefined>
-  /** Up to `bytes` bytes from `position`, fewer at the end of the file; undefined if there is no such file. */
+  /**
+   * Reads `bytes` bytes starting at `position`, or fewer if the file ends earlier. Returns undefined if the file does
+   * not exist.
+   */
   readAt(path: string, position: number, bytes: number): Promise<Uint8Array | undefined>
-  /** Size in bytes; undefined if there is no such file. */
+  /** Returns the size of a file in bytes, or undefined if the file does not exist. */
   size(path: string): Promise<number | undefined>
-  /** @param durable - each write is durable when it resolves */
+  /** @param durable - if true, each write resolves only when its data is safely on disk */
   open(path: string, mode: OpenMode, durable: boolean): Promise<WritableFile>
-  /** Replaces what is at `to`, atomically. */
+  /** Renames a file, and atomically replaces any file at `to`. */
   rename(from: string, to: string): Promise<void>
-  /** Removes a file. Not an error if there is none. */
+  /** Removes a file. It is not an error if the file does not exist. */
   remove(path: string): Promise<void>
-  /** Removes an empty folder. Not an error if there is none. */
+  /** Removes an empty folder. It is not an error if the folder does not exist. */
   removeFolder(path: string): Promise<void>
   syncFolder(path: string): Promise<void>
-  /** Size and free space of the volume of a folder, in bytes, as available to this process; undefined if unknown. */
+  /**
+   * Returns the total and free space of the folder's volume, as available to this process, or undefined if they are
+   * unknown.
+   */
   space?(path: string): Promise<DiskSpace | undefined>
 }
 
@@ -91,7 +101,8 @@ class NodeWritableFile implements WritableFile {
       const written = await writev(this.#handle.fd, rest, at)
       at += written
       const next = skipBytes(rest, written)
-      // A device at its end may report no written bytes and no error. Trying again forever would hang the node.
+      // A device that has no room left may write zero bytes without reporting an error. Retrying forever would hang the
+      // node.
       if (written === 0 && next.length > 0) throw new StorageFailedError(`Could not write any data at ${at}`)
       rest = next
     }
@@ -110,7 +121,7 @@ class NodeWritableFile implements WritableFile {
   }
 }
 
-/** `buffers` without their first `count` bytes; empty buffers at the front are dropped. */
+/** Returns `buffers` without their first `count` bytes. Empty buffers at the front are dropped. */
 function skipBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
   let left = count
   let first = 0
@@ -124,7 +135,7 @@ const openFlags = (mode: OpenMode, kernelSyncs: boolean): number =>
   (mode === 'create' ? fs.constants.O_CREAT | fs.constants.O_EXCL : 0) |
   (kernelSyncs ? fs.constants.O_DSYNC : 0)
 
-/** Syncs after every write, for platforms on which the kernel cannot do it. */
+/** A file that is synced after every write, for platforms on which O_DSYNC cannot be used. */
 class SyncingFile extends NodeWritableFile {
   override async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     await super.write(buffers, position)
@@ -134,8 +145,9 @@ class SyncingFile extends NodeWritableFile {
 
 async function makeFolder(path: string, system: OperatingSystem): Promise<void> {
   const made = await fsp.mkdir(path, { recursive: true, mode: 0o700 })
-  // Each new name is stored in its parent folder, so a crash could lose the whole branch. The last folder is synced even if it existed, because the
-  // process that created it may have died before its sync.
+  // A folder's name is stored in its parent, so every parent must be synced, or a crash could lose the whole new
+  // branch. The name of the innermost folder is synced even if it already existed, because the process that created it
+  // may have died before syncing it.
   const top = made === undefined ? resolve(path) : resolve(made)
   for (let folder = resolve(path); ; folder = dirname(folder)) {
     await syncFolder(dirname(folder), system)
@@ -144,8 +156,9 @@ async function makeFolder(path: string, system: OperatingSystem): Promise<void> 
 }
 
 /**
- * Bad sectors are damage like any other, which the caller repairs from a copy or from other nodes. So each page that the disk cannot read becomes bytes
- * that no checksum accepts. They are not zeros, because zeros may also be a write that a crash cut short.
+ * Reads part of a file, and tolerates bad sectors. Each page that the disk cannot read is filled with 0xff, so that its
+ * checksum fails. The caller then repairs it like any other corruption, from a copy or from other nodes. Zeros are not
+ * used, because they can also result from a write that a crash interrupted.
  */
 async function readAt(path: string, position: number, bytes: number): Promise<Uint8Array | undefined> {
   const handle = await unlessMissing(fsp.open(path, fs.constants.O_RDONLY))
@@ -175,6 +188,7 @@ async function readAt(path: string, position: number, bytes: number): Promise<Ui
   }
 }
 
+/** Creates a `FileSystem` that opens, syncs and measures through the given operating system. */
 export const fileSystemOf = (system: OperatingSystem): FileSystem => ({
   makeFolder: (path) => makeFolder(path, system),
   list: async (path) => (await unlessMissing(fsp.readdir(path)))?.sort(),
@@ -203,8 +217,9 @@ export const fileSystemOf = (system: OperatingSystem): FileSystem => ({
 export const nodeFileSystem: FileSystem = fileSystemOf(thisSystem)
 
 /**
- * Writes a file so that after a crash it has either the old content or the new: writes under a temporary name, syncs, renames, syncs the folder.
- * Replaces a temporary file that an earlier crash or failure left.
+ * Writes a file so that it has either the old or the new content after a crash. The content is written under a
+ * temporary name and synced. Then the file is renamed and the folder is synced. A temporary file left by an earlier
+ * crash or failure is replaced.
  *
  * @param content - the bytes, or their parts in order
  */
@@ -215,7 +230,7 @@ export async function writeFileAtomically(
   content: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   temporaryName = `${name}.tmp`
 ): Promise<void> {
-  // In the same folder, because a rename cannot cross file systems.
+  // The temporary file is in the same folder, because a rename cannot cross file systems.
   const temporary = `${folder}/${temporaryName}`
   await fileSystem.remove(temporary)
   const file = await fileSystem.open(temporary, 'create', false)

@@ -1,8 +1,10 @@
 /**
- * Keeps the databases and small files of a folder writable when another program has filled the disk, so that a peer can still start, unpin and collect
- * garbage. Each thread keeps its own reserves.
+ * Keeps the databases and small files of a folder writable when another program has filled the disk, so that a peer can
+ * still start, unpin and collect garbage. Space is reserved for the folder in a ballast file (see `disk-reserve.ts`).
+ * Each thread has its own reserves.
  *
- * A writer finds the reserve by the path that it writes to. Without one, as in most commands and tests, it simply writes.
+ * A writer's reserve is looked up by the path that it writes to. If no reserve covers the path, as in most commands and
+ * tests, the write runs without one.
  */
 
 import { mkdirSync, statSync } from 'node:fs'
@@ -12,17 +14,18 @@ import { type DiskReserve, openDiskReserve, type SpendOptions } from './disk-res
 import { spaceOf } from './operating-system.ts'
 
 const LARGEST_RESERVE_BYTES = 32 * 1024 * 1024
-/** On a small volume the reserve is this part of it. */
+/** A reserve takes at most this fraction of its volume. */
 const VOLUME_PART = 1 / 32
 
-/** The reserves of this thread, by their folders with a separator at the end. */
+/** The reserves of this thread. The key is the absolute path of the folder, with a trailing separator. */
 const reserves = new Map<string, { readonly reserve: DiskReserve; readonly bytes: number }>()
 
 /**
- * Keeps the file `ballast` in `folder`, until the result is disposed. The file stays for the next start.
+ * Reserves disk space for writes in `folder`, in a file named `ballast`, until the result is disposed of. The file
+ * remains on disk for the next start.
  *
- * @param stopping - from then on, no write waits for space
- * @param ballastFolder - another folder for the file, on the same disk
+ * @param stopping - once this signal aborts, writes fail instead of waiting for space
+ * @param ballastFolder - where to put the ballast file. It must be on the same disk as `folder`
  */
 export function keepReserve(
   folder: string,
@@ -48,7 +51,10 @@ export function keepReserve(
   }
 }
 
-/** Returns `beside` if it can be made on the disk of `folder`, so that the reserve does not count in the size of `folder`. Otherwise returns `folder`. */
+/**
+ * Chooses the folder for the ballast file. Returns `beside` if that folder can be created on the same disk as `folder`,
+ * so that the ballast does not add to the size of `folder`. Otherwise returns `folder`.
+ */
 export function ballastFolderFor(folder: string, beside: string): string {
   try {
     mkdirSync(beside, { recursive: true })
@@ -64,15 +70,22 @@ function reserveOf(path: string): ReturnType<typeof reserves.get> {
   return undefined
 }
 
-/** The full size of the reserve for `path`. Undefined if there is none. */
+/** Returns the full size of the reserve that covers `path`, or undefined if no reserve covers it. */
 export const reserveBytes = (path: string): number | undefined => reserveOf(path)?.bytes
 
-/** Calls `write`, which needs about `bytes` at `path`. If the disk is full, calls it again with space from the reserve (`DiskReserve.spend`). */
+/**
+ * Calls `write`, which needs about `bytes` at `path`. If the disk is full, calls it again with space from the reserve
+ * (`DiskReserve.spend`).
+ */
 export function withRoom<T>(path: string, bytes: number, write: () => Promise<T>, options?: SpendOptions): Promise<T> {
   return reserveOf(path)?.reserve.spend(bytes, write, options) ?? write()
 }
 
-/** For work that does harm if it runs out of space. @throws {Error} with the code `ENOSPC` if less than `bytes` is free */
+/**
+ * Checks the free space before work that would cause damage if it ran out of space.
+ *
+ * @throws {Error} with the code `ENOSPC` if less than `bytes` is free
+ */
 export function assertFree(folder: string, bytes: number): void {
   const space = spaceOf(folder)
   if (space === undefined || space.freeBytes >= bytes) return

@@ -1,5 +1,6 @@
 /**
- * Durable writes: syncs, atomic files, a reserve for a full disk, and safe writes to LevelDB.
+ * Helpers for durable writes: syncing, atomic file replacement, reserved space for a full disk, and safe writes to
+ * LevelDB.
  *
  * @packageDocumentation
  */

@@ -1,9 +1,12 @@
 /**
- * Opens and writes LevelDB databases so that a failure of the system does not become damage. LevelDB has three such traps:
+ * Opens and writes LevelDB databases so that an operating system error cannot cause data loss. It works around three
+ * problems of LevelDB:
  *
- * - If it cannot open its log, for example for lack of file descriptors, it starts without the log and deletes it. A repair does the same with tables.
- * - After a failed write it continues its log behind the incomplete record. It confirms further writes, but the next start drops them.
- * - If it runs out of space while it writes a table, it rejects all writes until it is opened again.
+ * - If LevelDB cannot open its log, for example for lack of file descriptors, it starts without the log and deletes it.
+ *   A repair does the same with tables.
+ * - After a failed write, LevelDB keeps appending to its log after the incomplete record. It acknowledges these later
+ *   writes, but drops them at the next start.
+ * - If LevelDB runs out of space while writing a table, it rejects all writes until it is reopened.
  */
 
 import { closeSync, openSync, readdirSync, statSync } from 'node:fs'
@@ -14,7 +17,10 @@ import { isDiskFull } from './errors.ts'
 import { assertFree, withRoom } from './folder-reserve.ts'
 import { flushDriveCache } from './operating-system.ts'
 
-/** The part of a `Level` that is used here. The library's own type would be missing for users of `@quorate/raft`, which contains this package. */
+/**
+ * The part of the `Level` interface that this file uses. The library's own type is not imported, because this package
+ * is bundled into `@quorate/raft`, whose users do not have that library.
+ */
 interface LevelDatabase {
   readonly location: string
   readonly status: 'opening' | 'open' | 'closing' | 'closed'
@@ -31,15 +37,24 @@ interface Compactable {
   compactRange(start: string, end: string): Promise<void>
 }
 
-/** LevelDB needs five file descriptors to start. The others are for what other threads open meanwhile. */
+/**
+ * Number of file descriptors that must be available before a database is opened. LevelDB needs five. The rest is a
+ * margin for files that other threads open in the meantime.
+ */
 const SPARE_DESCRIPTORS = 32
-/** The files that LevelDB writes again when it starts: its logs, as a table, and the list of its tables. */
+/**
+ * Matches the files that LevelDB rewrites at startup: its logs, which become a table, and the manifest that lists its
+ * tables.
+ */
 const REWRITTEN = /^MANIFEST-|\.log$/
 const READ = /^MANIFEST-|^CURRENT$|\.(log|ldb|sst)$/
 
 /** The databases whose log may end with an incomplete record. */
 const broken = new WeakSet<LevelDatabase>()
-/** The databases that `repairLog` has closed. One that its owner has closed stays closed. */
+/**
+ * The databases that `repairLog` has closed and must reopen. A database that the application has closed is not
+ * reopened.
+ */
 const reopening = new WeakSet<LevelDatabase>()
 
 function namesIn(folder: string): readonly string[] {
@@ -57,7 +72,12 @@ function rewrittenBytes(folder: string): number {
     .reduce((sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0), 0)
 }
 
-/** @throws the error of the system if LevelDB may be unable to open a file of the closed database in `folder` */
+/**
+ * Checks that enough file descriptors are available, and that every file of the closed database in `folder` can be
+ * opened.
+ *
+ * @throws the operating system's error if the check fails
+ */
 function assertOpenable(folder: string): void {
   const spare: number[] = []
   try {
@@ -73,9 +93,12 @@ function assertOpenable(folder: string): void {
   for (const name of namesIn(folder)) if (READ.test(name)) closeSync(openSync(join(folder, name), 'r'))
 }
 
-/** Closes the database, and calls `start`, which opens or repairs it, once the system allows LevelDB to read and write all that it must. */
+/**
+ * Opens or repairs a database safely. Closes the database, checks that its files are readable and that there is enough
+ * disk space, and then calls `start`, which does the opening or repair.
+ */
 export async function startSafely(db: LevelDatabase, start: () => Promise<void>): Promise<void> {
-  // Without this, a new one opens by itself.
+  // A newly constructed `Level` would otherwise open automatically, before the checks.
   await db.close()
   const folder = db.location
   const bytes = rewrittenBytes(folder)
@@ -88,8 +111,8 @@ export async function startSafely(db: LevelDatabase, start: () => Promise<void>)
 }
 
 /**
- * Calls `write`, which writes about `bytes` to the database, with space from the reserve if the disk is full. Only one call for a database at a time.
- * If the database must be opened again, its running iterators fail.
+ * Calls `write`, which writes about `bytes` to the database. Uses reserved space if the disk is full. Calls for the
+ * same database must not overlap. If the database has to be reopened after a failed write, its open iterators fail.
  */
 export function writeSafely(
   db: LevelDatabase,
@@ -109,7 +132,10 @@ export function writeSafely(
   return withRoom(db.location, bytes, attempt, options)
 }
 
-/** Begins a new log if a write has failed. */
+/**
+ * Makes LevelDB start a new log file if an earlier write has failed, so that later writes do not follow an incomplete
+ * record.
+ */
 export async function repairLog(db: LevelDatabase): Promise<void> {
   if (!broken.has(db)) return
   const folder = db.location
@@ -122,7 +148,7 @@ export async function repairLog(db: LevelDatabase): Promise<void> {
       } catch (error) {
         if (!isDiskFull(error)) throw error
       }
-      // A closed database cannot be read either.
+      // Close the database only if there is enough space to reopen it. While it is closed, reads fail too.
       assertFree(folder, bytes)
       reopening.add(db)
       await db.close()
@@ -138,29 +164,33 @@ export async function repairLog(db: LevelDatabase): Promise<void> {
 /**
  * Resolves once every earlier completed write is on disk.
  *
- * A write with `sync` does not ensure this. It syncs only the current log file, and LevelDB starts a new log file whenever its write buffer
- * is full, without syncing the old one. A compaction does ensure it, even for an empty key range: it first writes the buffer to a table,
- * which LevelDB syncs, and waits for an older buffer that is still being written. A failed compaction reports no error, but LevelDB then
- * rejects the next write.
+ * A write with `sync` does not ensure this. It syncs only the current log file, and LevelDB starts a new log file
+ * whenever its write buffer is full, without syncing the old one. A compaction does ensure it, even for an empty key
+ * range: it first writes the buffer to a table, which LevelDB syncs, and waits for an older buffer that is still being
+ * written. A failed compaction reports no error, but LevelDB then rejects the next write.
  */
 export async function makeDurable({ db }: LevelDatastore): Promise<void> {
   await writeSafely(db, rewrittenBytes(db.location), () => writeTable(db))
 }
 
 async function writeTable(db: LevelDatabase): Promise<void> {
-  // The type of `Level` also covers browsers, where databases have no compaction.
+  // The cast is needed because the type `Level` also covers browsers, where databases have no compaction.
   await (db as unknown as Compactable).compactRange('/~', '/~~')
   await db.batch([{ type: 'del', key: '/~' }], { sync: true })
   await flushDriveCache(db.location)
 }
 
-/** What the system says about a file that is missing, has a bad sector, or is shorter than LevelDB has written it. The last two are from Windows. */
+/**
+ * Matches the operating system's messages for a file that is missing, has a bad sector, or is shorter than LevelDB
+ * wrote it. The last two messages come from Windows.
+ */
 const WRONG_FILE =
   /: (no such file or directory|input\/output error|i\/o error|invalid argument|the system cannot find the file specified|data error \(cyclic redundancy check\))\W*$/i
 
 /**
- * Returns true if the database itself is damaged: LevelDB reports it, a file is missing or has a bad sector, or a record is invalid. Returns false for
- * everything else, such as a wrong format, another process, or an error of the system.
+ * Returns true if an error means that the database itself is damaged: LevelDB reports corruption, a file is missing or
+ * has a bad sector, or a record is invalid. Returns false for all other errors, such as a wrong format, a lock held by
+ * another process, or another operating system error.
  */
 export function isDamage(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
@@ -174,10 +204,15 @@ export function isDamage(error: unknown): boolean {
   return false
 }
 
-/** @throws {Error} if another process uses the folder or the database is damaged. Its causes have the error codes of LevelDB */
+/**
+ * Opens the database of a datastore with `startSafely`.
+ *
+ * @throws {Error} if another process uses the folder or the database is damaged. LevelDB's error codes are in the chain
+ *   of causes
+ */
 export async function openDatabase(store: LevelDatastore, folder: string): Promise<void> {
   try {
-    // Not with `open` of the datastore, which hides the reason of a failure.
+    // The datastore's own `open` is not used, because it hides the reason for a failure.
     await startSafely(store.db, () => store.db.open())
   } catch (error) {
     throw new Error(`Cannot open the database in ${folder}: ${reasonsOf(error)}`, { cause: error })

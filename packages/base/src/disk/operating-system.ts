@@ -1,6 +1,7 @@
 /**
- * What differs between operating systems when data is made durable and free space is counted. `file-system.ts` and the stores of an application use
- * these functions, so that each difference is handled in one place. Tests pass another `OperatingSystem`.
+ * Handles the differences between operating systems in syncing data and measuring free space. `file-system.ts` and the
+ * application's stores use these functions, so that each difference is handled in one place. Tests pass their own
+ * `OperatingSystem`.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -17,7 +18,7 @@ export interface OperatingSystem {
     readonly bavail: number
     readonly blocks: number
   }
-  /** Asks a program of the system for `frsize`. Undefined if that is not possible. */
+  /** Runs the `stat` program to get the file system's block size (`frsize`). Returns undefined if that fails. */
   askFrsize(path: string): number | undefined
 }
 
@@ -53,12 +54,13 @@ export interface DiskSpace {
 const PAGE_BYTES = 4096
 
 /**
- * The space on the volume of `path`. Undefined if the file system does not report it, as some network file systems do.
+ * Returns the total and free space of the volume that contains `path`. Returns undefined if the file system does not
+ * report them, as with some network file systems.
  *
- * Blocks are counted in `frsize`. On Linux, `bsize` is only the best size of a transfer: 1 MiB for the shared folders of Docker Desktop, whose blocks
- * have 4 KiB.
+ * The block counts are in units of `frsize`. On Linux, `bsize` is only the preferred transfer size. For example, it is
+ * 1 MiB for the shared folders of Docker Desktop, whose blocks are 4 KiB.
  *
- * @throws the error of the system, for example if `path` does not exist
+ * @throws the operating system's error, for example if `path` does not exist
  */
 export function spaceOf(path: string, system: OperatingSystem = thisSystem): DiskSpace | undefined {
   const { bsize, frsize, bavail, blocks } = system.statfs(path)
@@ -68,25 +70,26 @@ export function spaceOf(path: string, system: OperatingSystem = thisSystem): Dis
   return { freeBytes: bavail * blockBytes, totalBytes: blocks * blockBytes }
 }
 
-/** Makes the names in a folder durable: those of files that were created, renamed or removed. */
+/** Syncs a folder, so that the creation, renaming and removal of its files survive a crash. */
 export async function syncFolder(folder: string, system: OperatingSystem = thisSystem): Promise<void> {
-  // Windows answers with EPERM. NTFS writes names to its journal.
+  // On Windows, syncing a folder fails with EPERM. NTFS records directory changes in its journal instead.
   if (system.platform === 'win32') return
   await sync(folder, 'r', system).catch((error: NodeJS.ErrnoException) => {
-    // Some file systems cannot sync a folder. A name cannot be made more durable there.
+    // Some file systems cannot sync a folder. Nothing more can be done there, so the error is ignored.
     if (error.code !== 'EINVAL' && error.code !== 'ENOTSUP') throw error
   })
 }
 
-/** Makes the content of a file durable that was written without a sync. */
+/** Syncs the content of a file that was written earlier without a sync. */
 export function syncFile(path: string, system: OperatingSystem = thisSystem): Promise<void> {
   // Windows syncs only a file that is open for writing.
   return sync(path, system.platform === 'win32' ? 'r+' : 'r', system)
 }
 
 /**
- * Call this after native code has synced files in `folder` with `fsync`, as LevelDB does. On macOS, that call leaves the data in the cache of the
- * drive. Every sync of Node uses `F_FULLFSYNC` there, which has the drive write its whole cache.
+ * Flushes the drive's write cache on macOS. Call this after native code, such as LevelDB, has synced files in `folder`
+ * with `fsync`, which leaves the data in that cache. Node's own syncs use `F_FULLFSYNC` on macOS, which flushes the
+ * whole cache.
  */
 export async function flushDriveCache(folder: string, system: OperatingSystem = thisSystem): Promise<void> {
   if (system.platform === 'darwin') await syncFolder(folder, system)

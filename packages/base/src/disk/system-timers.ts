@@ -1,7 +1,10 @@
-/** Timers of Node that do not keep the process alive. Tests pass other `Timers`. */
+/**
+ * An interface for timers that tests can replace, and its implementation with Node.js timers that do not keep the
+ * process alive.
+ */
 
 export interface Timers {
-  /** Calls `callback` once after `delayMs`. The result cancels the call. */
+  /** Calls `callback` once after `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, callback: () => void): () => void
 }
 
