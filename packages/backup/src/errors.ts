@@ -1,13 +1,18 @@
-/** Errors about what a target contains. Errors of the folder or bucket itself are in `targets/`. */
+/**
+ * Errors about the contents of a target (a backup folder or bucket). Errors in accessing the folder or bucket itself
+ * are defined in `targets/target-error.ts`.
+ */
 
 import { errorCode } from '@quorate/base'
 
 /**
- * - `not-a-target`: it is empty, or has other files
- * - `newer-format`: a later release has written it
- * - `no-such-backup`: no backup, or more than one, has this ID
+ * The reason for a `BackupError`:
+ *
+ * - `not-a-target`: the folder or bucket is empty, or contains files that are not backups
+ * - `newer-format`: the target was written by a later release
+ * - `no-such-backup`: the given ID matches no backup, or more than one
  * - `damaged`: a file is missing or does not match its checksum
- * - `locked`: another command uses the target, or has taken the lock of this one
+ * - `locked`: another command is using the target, or has removed this command's lock
  * - `bad-request`: the options are invalid
  */
 export type BackupErrorCode = 'not-a-target' | 'newer-format' | 'no-such-backup' | 'damaged' | 'locked' | 'bad-request'
@@ -23,11 +28,11 @@ export class BackupError extends Error {
   }
 }
 
-/** True for damage of one file, whether the format or the decryption has found it. */
+/** True if the error means that one file is damaged, whether a format check or the decryption detected the damage. */
 export const isDamage = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'damaged'
 
-/** True if a file is in cold storage. It is intact, but cannot be read at present. */
+/** True if the error means that a file is in cold storage. Such a file is intact, but cannot be read at present. */
 export const isArchived = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'archived'
 
-/** True if the disk or the bucket has no room for a file. */
+/** True if the error means that the disk or bucket has no space for a file. */
 export const isFull = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'full'

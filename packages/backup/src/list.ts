@@ -1,4 +1,4 @@
-/** Lists the backups of a target. It writes nothing. */
+/** Lists the backups in a target (a backup folder or bucket) without writing anything. */
 
 import { each } from '@quorate/base'
 import { isDamage } from './errors.ts'
@@ -8,21 +8,31 @@ import { type BackupInfo, infoOf, listBackupIds, manifestPath, readManifest } fr
 import type { Target } from './ports.ts'
 
 export interface BackupList {
-  /** The finished backups, the oldest first. */
+  /** The finished backups, oldest first. */
   readonly backups: readonly BackupInfo[]
-  /** The name of the cluster of each backup, by the ID of the backup. It differs from `cluster` if several clusters have had that ID. */
+  /**
+   * Maps each backup ID to the name of its cluster. The name is the cluster ID, with a suffix such as `/2` if an
+   * earlier cluster had the same ID.
+   */
   readonly clusters: ReadonlyMap<string, string>
   /** Backups whose manifest cannot be read. */
   readonly damaged: readonly { readonly id: string; readonly message: string }[]
 }
 
-/** @throws {BackupError} `not-a-target` or `newer-format` */
+/**
+ * Checks the format of the target, and lists its backups.
+ *
+ * @throws {BackupError} `not-a-target` or `newer-format`
+ */
 export async function listBackups(target: Target, signal: AbortSignal): Promise<BackupList> {
   await checkFormat(target, signal)
   return await readBackups(target, signal)
 }
 
-/** Like `listBackups`, also if the file that marks the target is damaged. */
+/**
+ * Lists the backups like `listBackups`, but skips the format check. It therefore works even if the target's marker file
+ * is damaged.
+ */
 export async function readBackups(target: Target, signal: AbortSignal): Promise<BackupList> {
   const backups: BackupInfo[] = []
   const damaged: { id: string; message: string }[] = []
@@ -34,7 +44,8 @@ export async function readBackups(target: Target, signal: AbortSignal): Promise<
       damaged.push({ id, message: error.message })
     }
   })
-  // A prune may have removed a backup meanwhile.
+  // A manifest that could not be read may just have been removed by a concurrent prune. Report it as damaged only if it
+  // is still listed.
   const left = damaged.length === 0 ? [] : await listBackupIds(target, signal)
   backups.sort((a, b) => a.timeMs - b.timeMs || a.id.localeCompare(b.id))
   return {

@@ -1,44 +1,74 @@
-/** What a backup needs from outside: a place for its files, and a cluster. */
+/**
+ * The interfaces through which this package reaches the outside: the target that stores the backup files, the cluster
+ * that is backed up, and the cluster that is restored into.
+ */
 
 import type { CID } from 'multiformats/cid'
 
-/** A file of a target. */
+/** One file in the listing of a target. */
 export interface TargetEntry {
-  /** With `/` between the folders. */
+  /** The path within the target, with `/` as the separator. */
   readonly path: string
-  /** As stored, which is more than the content in an encrypted target. */
+  /** The stored size. In an encrypted target, this is larger than the content. */
   readonly bytes: number
-  /** By the clock of the target. */
+  /** The modification time, according to the target's clock. */
   readonly modifiedMs: number
 }
 
-/** A folder or a bucket. Its files are small enough for memory, and are never changed in part. Errors name the target, the file and the cause. */
+/**
+ * A folder or a bucket that stores backups. Its files are small enough to fit in memory, and are always written as a
+ * whole. Error messages name the target, the file and the cause.
+ */
 export interface Target extends AsyncDisposable {
-  /** For messages. It contains no secret. */
+  /** The name of the target, for use in messages. It contains no secret. */
   readonly name: string
-  /** Only such a target gets the keys of names. @default false */
+  /**
+   * Whether the files are encrypted. The private keys of IPNS names are saved only in an encrypted target.
+   *
+   * @default false
+   */
   readonly isEncrypted?: boolean
-  /** The file appears whole or not at all, and survives a loss of power when this resolves. The caller may then overwrite the memory of the parts. */
+  /**
+   * Writes a file atomically. Once the promise resolves, the file survives a power failure, and the caller may reuse
+   * the memory of `parts`.
+   */
   put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void>
   /**
-   * Undefined if there is no such file. The caller may change the bytes. An error with the code `damaged` means that the file exists, but has no valid content.
+   * Reads a file, or returns undefined if it does not exist. The caller may modify the returned bytes. An error with
+   * the code `damaged` means that the file exists but its content is invalid.
    *
-   * @param room - memory that the result may use
+   * @param room - a buffer that the target may use for the result instead of allocating one
    */
   get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined>
-  /** All files below a folder, such as `locks`, or `''` for the whole target, in any order. It has every file whose `put` has resolved. */
+  /**
+   * Lists all files below a folder such as `locks`, in any order. The folder `''` stands for the whole target. The
+   * listing includes every file whose `put` has resolved.
+   */
   list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
-  /** Resolves also if there is no such file. */
+  /** Deletes a file. Succeeds even if the file does not exist. */
   delete(path: string, signal: AbortSignal): Promise<void>
-  /** The `bytes` that `list` gives for a file with so much content. @default the same number */
+  /** Returns the size that `list` reports for a file with `contentBytes` bytes of content. @default `contentBytes` */
   storedBytes?(contentBytes: number): number
-  /** Writes a file of 0 stored bytes, which fits on most full targets. `get` may call it damaged. @default `put` without parts */
+  /**
+   * Writes a file with a stored size of 0 bytes, which succeeds on most targets even when they are full. `get` may
+   * report such a file as damaged.
+   *
+   * @default `put` without parts
+   */
   putEmpty?(path: string, signal: AbortSignal): Promise<void>
-  /** Deletes what interrupted writes have left outside the listed files. A large `put` that is running may fail. @returns the bytes freed */
+  /**
+   * Deletes temporary data from interrupted writes, which `list` does not show. This may cause a large concurrent `put`
+   * to fail.
+   *
+   * @returns the number of bytes freed
+   */
   deleteLeftovers?(signal: AbortSignal): Promise<number>
   /**
-   * Whether a deleted file is only hidden and still takes its space, as in a bucket with versions. Undefined if the target does not tell. Ask after the
-   * deletions, because their answers tell it too. It writes nothing, and fails only at an abort. A target without this function frees the space.
+   * Returns whether deleted files are only hidden and still take up space, as in a versioned bucket. Returns undefined
+   * if the target does not reveal this. If a target lacks this method, deleting a file frees its space.
+   *
+   * Call it after deleting files, because the responses to deletions can also provide the answer. It writes nothing,
+   * and fails only if it is aborted.
    */
   hidesDeleted?(signal: AbortSignal): Promise<boolean | undefined>
 }
@@ -48,54 +78,76 @@ export interface Block {
   readonly bytes: Uint8Array
 }
 
-/** The pinset at one index of the log. */
+/** A snapshot of the pinset at one index of the cluster's log. */
 export interface PinsetSnapshot extends AsyncDisposable {
   readonly cluster: string
   readonly index: number
   readonly count: number
   /** Two snapshots with the same version have the same pins. */
   readonly version: string
-  /** Each pin as a line of `state export` without the line feed, many at a time. The pin of an owner has its own line, with `owner`. It can be read once. */
+  /**
+   * Yields the pins in batches, each pin as a line of `state export` without the line feed. An owner's pin has a line
+   * of its own, with the field `owner`. The lines can be read only once.
+   */
   lines(): AsyncIterable<readonly string[]>
 }
 
-/** What a backup can contain besides pins and content. Its JSON is that of the cluster. */
+/**
+ * The optional kinds of data that a backup can contain besides pins and content. The data is stored as the JSON that
+ * the cluster returns.
+ */
 export type ExtraKind = 'names' | 'services' | 'tokens'
 
 export interface BackupSource {
   pinset(signal: AbortSignal): Promise<PinsetSnapshot>
-  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified, and belong to the caller. */
+  /**
+   * Fetches blocks from whichever peers have them. Yields one result per CID, in any order. `bytes` is undefined if the
+   * cluster does not have the block. The bytes are not verified, and the caller may modify or free them.
+   */
   blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
-  /** The number of the cluster's own IPNS names. */
+  /** Returns the number of the cluster's own IPNS names. */
   nameCount?(signal: AbortSignal): Promise<number>
-  /** JSON for each owner, and for each of their pins that waits to be fetched. */
+  /**
+   * Returns one JSON value for each owner, and one for each of their pending pins, whose content has not been fetched
+   * yet.
+   */
   owners?(signal: AbortSignal): Promise<readonly unknown[]>
-  /** JSON for each list of versions and each follow, and the lines with the denied content. */
+  /**
+   * Returns one JSON value for each series of versions and for each followed name, plus the values that list the denied
+   * content.
+   */
   series?(signal: AbortSignal): Promise<readonly unknown[]>
 }
 
 export type PinOutcome = 'restored' | 'present' | { readonly refused: string }
 
 export interface RestorePinsOptions {
-  /** Also pins what lacks blocks, and does not wait for its copies. */
+  /** If true, pins with missing blocks are pinned too, and the call does not wait for their copies. */
   readonly allowIncomplete?: boolean
   /** Called for each pin that is restored with a limitation, such as fewer copies than it asks for. */
   readonly onNote?: (note: string) => void
-  /** May be called with the bytes of a block that the destination needs no more. */
+  /**
+   * The destination may call this with the bytes of a block that it has finished using, so that the memory can be
+   * reused.
+   */
   readonly onUnused?: (bytes: Uint8Array) => void
 }
 
 export interface RestoreDestination {
-  /** Whether this error of `restore` may mean that a block does not match its CID. Without this function, the caller verifies each block first. */
+  /**
+   * Returns whether an error thrown by `restore` could mean that a block does not match its CID. If the destination
+   * lacks this method, the caller verifies every block before sending it.
+   */
   mayBeDamage?(error: unknown): boolean
-  /** For each pin, whether the cluster has it together with its content. */
+  /** Returns, for each line, whether the cluster has both that pin and its content. */
   has(lines: readonly string[], signal: AbortSignal): Promise<readonly boolean[]>
   /**
-   * Stores the blocks, verified, and then pins with new allocations. The blocks are safe from collection until the pins have their copies. A pin that
-   * the cluster has keeps its options, and gets the content that it lacks.
+   * Verifies and stores the blocks, and then creates the pins with new allocations. The blocks are protected from
+   * garbage collection until the pins have their copies. A pin that already exists keeps its options and receives any
+   * content that it is missing.
    *
-   * @param blocks - all that the pins need, in any order
+   * @param blocks - all blocks that the pins need, in any order
    */
   restore(
     lines: readonly string[],
@@ -103,15 +155,34 @@ export interface RestoreDestination {
     signal: AbortSignal,
     options?: RestorePinsOptions
   ): Promise<readonly PinOutcome[]>
-  /** @returns a sentence for each thing that was left out, such as a revoked token */
+  /**
+   * Restores the names, the services or the tokens.
+   *
+   * @returns a sentence for each item that was left out, such as a revoked token
+   */
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
-  /** Adds the owners and waiting pins that are missing. A destination without it gets no backup with owners. @returns as `restoreExtra` */
+  /**
+   * Adds the owners and the pending pins that the cluster does not have yet. If the destination lacks this method,
+   * restoring a backup with owners fails.
+   *
+   * @returns a sentence for each item that was left out
+   */
   restoreOwners?(rows: readonly unknown[], signal: AbortSignal): Promise<readonly string[]>
-  /** Adds the denials that are missing. A destination without it gets no backup with denials. @returns the CIDs that the cluster had erased before */
+  /**
+   * Adds the entries of the list of denied content that the cluster does not have yet. If the destination lacks this
+   * method, restoring a backup with denied content fails.
+   *
+   * @returns `erased`, the CIDs that the cluster had already erased before this call, and `notes` for the user
+   */
   restoreDenials?(
     lines: readonly unknown[],
     signal: AbortSignal
   ): Promise<{ readonly erased: readonly string[]; readonly notes: readonly string[] }>
-  /** Lists restored pins as versions and follows again. @param isPartial - only some pins were restored. @returns as `restoreExtra` */
+  /**
+   * Registers the restored pins again as versions of a series or as the content of followed names.
+   *
+   * @param isPartial - true if only some of the backup's pins were restored
+   * @returns a sentence for each item that was left out
+   */
   restoreSeries?(series: readonly unknown[], isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -1,4 +1,7 @@
-/** Credentials of AWS and requests to its metadata services, for S3 targets and for the service's lookup of EC2 instances. */
+/**
+ * Finds AWS credentials and queries the AWS metadata services. Used for backups in S3, and by the service when it looks
+ * up EC2 instances.
+ */
 
 export {
   type FoundCredentials,

@@ -1,4 +1,4 @@
-/** Reads credentials of AWS from variables and from the shared files in `~/.aws`. */
+/** Reads AWS credentials from environment variables and from the shared files in `~/.aws`. */
 
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -11,12 +11,12 @@ export interface AwsCredentials {
   readonly accessKeyId: string
   readonly secretAccessKey: string
   readonly sessionToken: string | undefined
-  /** Undefined if their source does not say. */
+  /** When the credentials expire. Undefined if no expiry time came with them. */
   readonly expiresAtMs?: number | undefined
 }
 
 export interface FoundCredentials extends AwsCredentials {
-  /** Where they were found, for messages. */
+  /** Describes where the credentials were found, for use in messages. */
   readonly origin: string
 }
 
@@ -36,7 +36,10 @@ export const keysInProfile = (profile: Profile, origin: string): FoundCredential
     ...['aws_access_key_id', 'aws_secret_access_key', 'aws_session_token'].map((key) => profile.get(key))
   )
 
-/** The key that shows that only the tools of AWS can get the credentials of this profile. */
+/**
+ * Returns the first setting of the profile, such as `role_arn`, that obtains credentials in a way that only the AWS
+ * tools support. Returns undefined if the profile has no such setting.
+ */
 export const indirectKey = (profile: Profile): string | undefined =>
   ['role_arn', 'credential_process', 'sso_session', 'sso_start_url'].find((key) => profile.has(key))
 
@@ -48,7 +51,10 @@ function complete(origin: string, ...values: (string | undefined)[]): FoundCrede
 
 const readTextFile = async (path: string): Promise<string> => decodeText(await readFile(path))
 
-/** The trimmed text of the file that a variable names. Undefined if the variable is not set. */
+/**
+ * Reads the file whose path is in the environment variable `variable`, and returns its trimmed text. Returns undefined
+ * if the variable is not set.
+ */
 export async function readNamedFile(env: Environment, variable: string): Promise<string | undefined> {
   const file = env[variable]?.trim()
   if (!file) return undefined
@@ -61,7 +67,10 @@ export async function readNamedFile(env: Environment, variable: string): Promise
 
 export const profileName = (env: Environment): string => env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE || 'default'
 
-/** The keys of the profile in both shared files. Those in `credentials` win. */
+/**
+ * Reads the settings of the selected profile from the shared files `config` and `credentials`. If both files have a
+ * setting, the value in `credentials` takes precedence.
+ */
 export async function readProfile(env: Environment): Promise<Profile> {
   const name = profileName(env)
   const inHome = (file: string): string => join(env.HOME || homedir(), '.aws', file)
@@ -70,10 +79,13 @@ export async function readProfile(env: Environment): Promise<Profile> {
   return new Map([...section(config, name), ...section(config, `profile ${name}`), ...section(credentials, name)])
 }
 
-/** A service often runs without access to a home folder, and then uses its role. So a file that cannot be read counts as empty. */
+/**
+ * Reads a shared AWS file, and treats an unreadable file as empty. A service often runs without access to a home
+ * folder, and then uses its IAM role instead.
+ */
 const readSharedFile = (path: string): Promise<string> => readTextFile(path).catch(() => '')
 
-/** The keys of one section of an INI file. */
+/** Returns the key-value pairs in one section of an INI file. */
 function section(text: string, name: string): (readonly [string, string])[] {
   const pairs: (readonly [string, string])[] = []
   let isInside = false

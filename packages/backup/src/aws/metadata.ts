@@ -1,19 +1,25 @@
 /**
- * Asks the metadata services of AWS for credentials and the region: that of a container (ECS, EKS Pod Identity), and that of an instance, in
- * version 2.
+ * Gets credentials and the region from the AWS metadata services: the container metadata service (ECS, EKS Pod
+ * Identity) and version 2 of the instance metadata service (IMDSv2).
  */
 
 import { endpointUrl } from '@quorate/base'
 import { type AwsCredentials, readNamedFile } from './local-credentials.ts'
 import { type AwsContext, type AwsRequest, awsRequest, type Environment } from './request.ts'
 
-/** The services are on the same machine. Outside AWS, nothing answers at their addresses. */
+/**
+ * The timeout is short because the metadata services run on the same machine. Outside AWS, nothing answers at their
+ * addresses.
+ */
 const TIMEOUT_MS = 3_000
 const CONTAINER = 'the container metadata service'
 const INSTANCE = 'the instance metadata service'
 const ROLES_PATH = 'meta-data/iam/security-credentials/'
 
-/** Undefined outside a container with a role. The full address comes first, so that it can replace the fixed host. */
+/**
+ * Returns the URL that serves the container's credentials, or undefined if the process is not in a container with a
+ * role. The variable with the full URL takes precedence, so that it can override the fixed host.
+ */
 export function containerCredentialsUrl(env: Environment): string | undefined {
   const { AWS_CONTAINER_CREDENTIALS_FULL_URI: full, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path } = env
   if (full) return endpointUrl(full, 'AWS_CONTAINER_CREDENTIALS_FULL_URI')
@@ -26,7 +32,7 @@ export function instanceMetadataUrl(env: Environment): string {
   return mode?.toLowerCase() === 'ipv6' ? 'http://[fd00:ec2::254]' : 'http://169.254.169.254'
 }
 
-/** The credentials of the role of the container, or else of the instance. */
+/** Fetches the credentials of the container's IAM role or, if there is no such role, of the EC2 instance's role. */
 export async function roleCredentials(context: AwsContext): Promise<AwsCredentials> {
   const url = containerCredentialsUrl(context.env)
   let text: string
@@ -49,7 +55,7 @@ export async function roleCredentials(context: AwsContext): Promise<AwsCredentia
   }
 }
 
-/** The region of the container, or else of the instance. */
+/** Fetches the AWS region in which this ECS container runs or, outside ECS, the region of this EC2 instance. */
 export async function ownRegion(context: AwsContext): Promise<string> {
   const container = context.env.ECS_CONTAINER_METADATA_URI_V4
   if (container) {
@@ -61,7 +67,11 @@ export async function ownRegion(context: AwsContext): Promise<string> {
   return parseAnswer(await read('dynamic/instance-identity/document'), INSTANCE, 'region').region
 }
 
-/** Opens a session. @returns reads a path below `/latest/` */
+/**
+ * Opens a session with the instance metadata service.
+ *
+ * @returns a function that reads a path below `/latest/`
+ */
 async function instanceReader(context: AwsContext): Promise<(path: string, ifMissing?: string) => Promise<string>> {
   if (context.env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === 'true')
     throw new Error(`AWS_EC2_METADATA_DISABLED turns ${INSTANCE} off`)
@@ -78,7 +88,12 @@ async function ask(request: Omit<AwsRequest, 'timeoutMs'>, context: AwsContext, 
   throw new Error((status === 404 ? ifMissing : undefined) ?? `${request.name} answered with status ${status}`)
 }
 
-/** @returns the fields whose values are texts. The error of the parser is dropped, because it quotes the answer */
+/**
+ * Parses the JSON response of a metadata service. The JSON parser's error is discarded, because it would quote the
+ * response, which may contain secrets.
+ *
+ * @returns the fields whose values are strings
+ */
 function parseAnswer<Key extends string>(
   text: string,
   service: string,
@@ -89,7 +104,7 @@ function parseAnswer<Key extends string>(
     const entries = Object.entries(JSON.parse(text) as object)
     fields = Object.fromEntries(entries.filter(([, value]) => typeof value === 'string'))
   } catch {
-    // Reported below.
+    // The check of the required fields below reports the failure.
   }
   if (required.some((key) => !fields[key]))
     throw new Error(`the answer of ${service} does not have the expected fields`)

@@ -1,23 +1,26 @@
-/** Sends one HTTP request to EC2 or to a metadata service, with limits of time and size. It uses no proxy. */
+/**
+ * Sends one HTTP request to EC2 or to a metadata service, with a timeout and a limit on the response size. No proxy is
+ * used.
+ */
 
 import { readUpTo } from '@quorate/base'
 import { formatDuration } from '@quorate/client/api'
 
-/** A page of instances has about 10 kB for each. */
+/** Maximum size of a response. A page of EC2's instance list takes about 10 kB per instance. */
 const MAX_ANSWER_BYTES = 8 << 20
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
 export interface AwsContext {
-  /** The variables of the process. An empty one counts as not set. */
+  /** The environment variables of the process. An empty variable is treated as not set. */
   readonly env: Environment
   readonly signal: AbortSignal
-  /** Replaces the time limit of each request. */
+  /** Overrides the timeout of every request. */
   readonly timeoutMs?: number
 }
 
 export interface AwsRequest extends Pick<RequestInit, 'method' | 'headers' | 'body'> {
-  /** The service, for messages. */
+  /** The name of the AWS service, for use in messages. */
   readonly name: string
   readonly url: string
   readonly timeoutMs: number
@@ -28,7 +31,11 @@ export interface AwsAnswer {
   readonly text: string
 }
 
-/** Follows no redirect, because the headers have credentials. @throws {Error} that names the host, and nothing of the path, headers or body */
+/**
+ * Sends the request and reads the whole response. Redirects are not followed, because the headers contain credentials.
+ *
+ * @throws {Error} if the request fails. The message names the host, but never quotes the path, the headers or the body
+ */
 export async function awsRequest(request: AwsRequest, context: AwsContext): Promise<AwsAnswer> {
   const { name, url, timeoutMs: usualMs, ...init } = request
   const { signal, timeoutMs = usualMs } = context
@@ -41,7 +48,8 @@ export async function awsRequest(request: AwsRequest, context: AwsContext): Prom
   } catch (error) {
     signal.throwIfAborted()
     if (timeout.aborted) throw new Error(`${where} did not answer within ${formatDuration(timeoutMs)}`)
-    // Network errors have a cause. The others quote an invalid header, which may be a token.
+    // Only network errors have a `cause`. The other errors of `fetch` quote an invalid header, which may be a token, so
+    // their message must not be shown.
     const cause: NodeJS.ErrnoException | undefined =
       error instanceof Error && error.cause instanceof Error ? error.cause : undefined
     throw new Error(`cannot ask ${where}: ${cause?.message || cause?.code || 'a token has invalid characters'}`)

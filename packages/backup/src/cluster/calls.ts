@@ -1,16 +1,25 @@
-/** What the source and the destination do when a call to the cluster fails. */
+/**
+ * Retries and error handling for the calls that a backup (`source.ts`) and a restore (`destination.ts`) make to the
+ * cluster.
+ */
 
 import { retry } from '@quorate/base'
 import { ApiError, type Denial, errorCodes, type QuorateClient, TransportError } from '@quorate/client'
 
-/** Longer than an election, or the restart of a peer. */
+/** How long a failed call is retried. This is longer than a leader election or the restart of a peer takes. */
 const PATIENCE_MS = 30_000
 
-/** The peer, or the servers of a client, run a release without this call. */
+/**
+ * True if the error means that the call is unknown to the release that the peer runs. If the peer is a client, its
+ * servers may be the ones that run the older release.
+ */
 export const isUnknownCall = (error: unknown): error is ApiError =>
   error instanceof ApiError && (error.code === 'route-not-found' || error.code === 'bad-request')
 
-/** Undefined if the caller is no admin, or if the peer or the servers of a client run a release without the list. */
+/**
+ * Reads the cluster's list of denied content. Returns undefined if the caller is not an admin, or if the peer (or, for
+ * a client, its servers) runs a release without that list.
+ */
 export async function readDenials(client: QuorateClient, signal: AbortSignal): Promise<readonly Denial[] | undefined> {
   try {
     return await Array.fromAsync(client.denials.list({ signal, eachCid: true }))
@@ -22,11 +31,14 @@ export async function readDenials(client: QuorateClient, signal: AbortSignal): P
   }
 }
 
-/** A peer that has never answered is not awaited, because its address is probably wrong. */
+/**
+ * Makes calls to one peer, and retries temporary failures. Connection failures are retried only after the peer has
+ * answered at least once, because before that the address is probably wrong.
+ */
 export class ClusterCalls {
   #hasAnswered = false
 
-  /** For calls that are safe to repeat. */
+  /** Makes a call and retries it after temporary failures. The call must be safe to repeat. */
   repeated<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const isTemporary = (error: unknown): boolean => this.isTemporary(error)
     const init = { signal, firstPauseMs: 100, longestPauseMs: 2000, timeoutMs: PATIENCE_MS, isTemporary }
@@ -40,7 +52,9 @@ export class ClusterCalls {
       return answer
     } catch (error) {
       const code = error instanceof ApiError ? error.code : undefined
-      // An older peer refuses a large body before it looks for the route. The first request has no body that is too large for this release.
+      // Both errors can mean that the peer runs an older release, which rejects a large body before it looks up the
+      // route. The first request is never too large for the current release, so `too-large` before any successful
+      // response points to an older peer.
       if (code !== 'route-not-found' && (code !== 'too-large' || this.#hasAnswered)) throw error
       const message =
         'the peer lacks a route for backups, because it runs an older release. Upgrade it, or ask another peer'

@@ -1,4 +1,4 @@
-/** Restores into a cluster, through the HTTP API of one of its peers. */
+/** Restores a backup into a cluster through the HTTP API of one of its peers. */
 
 import { orUndefined } from '@quorate/base'
 import {
@@ -13,11 +13,17 @@ import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { Block, RestoreDestination } from '../ports.ts'
 import { ClusterCalls, isUnknownCall, readDenials } from './calls.ts'
 
-/** @param client - without a time limit, because the streams may be long. It needs the role `admin` */
+/**
+ * Creates the destination through which a restore writes to the cluster.
+ *
+ * @param client - an API client with the role `admin`. It must have no timeout, because streamed requests can take a
+ *   long time
+ */
 export function clusterDestination(client: QuorateClient): RestoreDestination {
   const calls = new ClusterCalls()
   return {
-    // A peer that refuses a request may close the connection before its answer is read.
+    // A transport error may also indicate a damaged block: a peer that rejects a request may close the connection
+    // before its response has been read.
     mayBeDamage: (error) =>
       error instanceof ApiError ? error.code === 'bad-request' : error instanceof TransportError,
     async has(lines, signal) {
@@ -84,7 +90,10 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
   }
 }
 
-/** Undefined if the line cannot be read. The peer says why when it gets the line. */
+/**
+ * Extracts the CID and the owner from a line of a pin file. Returns undefined if the line cannot be parsed. The peer
+ * reports the reason later, when the line is sent to it.
+ */
 function pinOf(line: string): { cid: Uint8Array; owner: string | undefined } | undefined {
   return orUndefined(() => {
     const { cid, owner } = JSON.parse(line) as { cid: string; owner?: string }
@@ -92,7 +101,7 @@ function pinOf(line: string): { cid: Uint8Array; owner: string | undefined } | u
   })
 }
 
-/** Cuts rows into the bodies of requests. There is at least one. */
+/** Splits the rows into request bodies that fit the size limit. Always yields at least one body. */
 function* bodiesOf(rows: readonly unknown[]): Generator<readonly unknown[]> {
   let [body, bytes]: [unknown[], number] = [[], 2]
   for (const row of rows) {

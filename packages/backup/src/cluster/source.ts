@@ -1,4 +1,4 @@
-/** Reads a cluster for a backup, through the HTTP API of one of its peers. */
+/** Reads the pins and the content of a cluster for a backup, through the HTTP API of one of its peers. */
 
 import { freeBytes } from '@quorate/base'
 import {
@@ -18,11 +18,16 @@ type Answer = { readonly cid: CID; readonly bytes: Uint8Array | undefined }
 
 const keyOf = (cid: Uint8Array): string => Buffer.from(cid).toString('latin1')
 
-/** @param client - without a time limit, because the streams may be long. It needs the role `read`, and `admin` for extras */
+/**
+ * Creates the source from which a backup reads the cluster.
+ *
+ * @param client - an API client with the role `read`, or `admin` if names, services or tokens are backed up. It must
+ *   have no timeout, because streamed responses can take a long time
+ */
 export function clusterSource(client: QuorateClient): BackupSource {
   const calls = new ClusterCalls()
 
-  /** After a failure, this asks again for the blocks that have not arrived. */
+  /** Fetches the wanted blocks. After a temporary failure, it requests only the blocks that have not arrived yet. */
   async function* read(wanted: Map<string, CID>, signal: AbortSignal): AsyncGenerator<readonly Answer[]> {
     async function* request(): AsyncGenerator<readonly Answer[]> {
       const cids = [...wanted.values()].map(({ bytes }) => bytes)
@@ -74,7 +79,8 @@ export function clusterSource(client: QuorateClient): BackupSource {
       const lines = await calls
         .repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
         .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error)))
-      // These lines lack the reasons, which only an admin can read.
+      // The lines about denied content omit the reason for each denial, because only an admin may read it. Replace them
+      // with the full list if this caller is allowed to read that.
       const denials = lines.some(isDenialsLine) && (await calls.repeated(() => readDenials(client, signal), signal))
       return denials ? [...lines.filter((line) => !isDenialsLine(line)), ...linesOfDenials(denials)] : lines
     },
@@ -87,7 +93,8 @@ export function clusterSource(client: QuorateClient): BackupSource {
         try {
           return (await client.names.list({ signal })).length
         } catch (error) {
-          // An older peer has no such route, and an older server refuses the call of a newer client. Neither may cost a backup.
+          // An older peer has no route for names, and an older server rejects this call from a newer client. Neither
+          // case should make the backup fail.
           if (error instanceof ApiError && error.code !== 'rate-limited') return 0
           throw error
         }

@@ -1,6 +1,8 @@
 /**
- * Stores the blocks that the pins need and the target lacks. All pins share one walk, so the requests are large also if each DAG is tiny. A stored block is
- * never fetched: its links are in the graph.
+ * Walks the DAGs of the pins and stores every block that the target (the backup folder or bucket) does not have yet.
+ *
+ * All pins share one walk, so each request asks for many blocks even if every DAG is tiny. A block that is already
+ * stored is never fetched again, because its links are known from the `BlockGraph`.
  */
 
 import { freeBytes, threadTurns } from '@quorate/base'
@@ -12,10 +14,13 @@ import type { CarWriter } from '../format/car-writer.ts'
 import type { BackupSource, Block } from '../ports.ts'
 
 const BLOCKS_PER_REQUEST = 2048
-/** While the blocks of one request are hashed, the cluster reads those of the others. */
+/**
+ * Number of concurrent requests. While this process hashes the blocks of one response, the cluster reads the blocks for
+ * the others.
+ */
 const REQUESTS_AT_ONCE = 3
 
-/** The states of a node, besides 0 for one that no pin has needed yet. */
+/** The states of a graph node during the walk. The initial state 0 means that no pin has needed the node yet. */
 const [NEEDED, ABSENT, CORRUPT, UNKNOWN_HASH, TOO_LARGE] = [1, 2, 3, 4, 5] as const
 
 export const UNREADABLE_LINKS = 'its links cannot be read, because it is malformed or its codec is not supported'
@@ -41,7 +46,11 @@ export class ContentWalk {
     this.#parts = components
   }
 
-  /** Recursive pins must come before direct ones, because each node is visited once. */
+  /**
+   * Stores the missing blocks of the given roots, and of their descendants if `followsLinks` is true. Call this for
+   * recursive pins before direct pins: each node is visited only once, so the links of a node that was first visited
+   * for a direct pin would never be followed.
+   */
   async store(roots: readonly number[], followsLinks: boolean, outer: AbortSignal): Promise<void> {
     const { graph } = this.#parts
     const failed = new AbortController()
@@ -84,13 +93,14 @@ export class ContentWalk {
       signal.throwIfAborted()
       const node = graph.node(cid.bytes)
       if (bytes === undefined || !wanted.delete(node)) continue
-      // The same bytes may have arrived under another codec.
+      // The same bytes may already have been stored under a CID with another codec.
       if (graph.holder(node) !== NONE) continue
       const block = { cid, bytes }
       this.#states[node] = judge(block)
       if (this.#states[node] !== NEEDED) continue
       const links = storedLinks(cid, bytes)
-      // The walk does not need to know which file gets the block. If that write fails, the backup fails.
+      // The location recorded here is a placeholder, because the walk does not need to know which file receives the
+      // block. Recording the block before it is written is safe, because a failed write fails the whole backup.
       graph.add(graph.cars.length, { cid: cid.bytes, offset: 0, length: bytes.length, links })
       await writer.add(block, links)
       onStored(bytes.length)
@@ -100,12 +110,12 @@ export class ContentWalk {
     for (const node of wanted) this.#states[node] = ABSENT
   }
 
-  /** Why the block or the links of a node are lacking. */
+  /** Explains why the block of a node, or its list of links, is missing from the backup. */
   reasonOf(node: number): string {
     return REASONS[this.#states[node]!] ?? UNREADABLE_LINKS
   }
 
-  /** Of the stored blocks that the pins need. */
+  /** Returns the number and the total size of the stored blocks that the pins need. */
   totals(): { blockCount: number; bytes: number } {
     const { graph } = this.#parts
     const counted = new Uint8Array(graph.size)

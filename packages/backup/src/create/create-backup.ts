@@ -1,4 +1,7 @@
-/** Makes a backup: the pin files, then the blocks that the target lacks, and last the manifest. */
+/**
+ * Creates a backup in a target (a folder or bucket). It writes the pin files, which list the pins, then the blocks that
+ * the target does not have yet, and finally the manifest, which makes the backup visible.
+ */
 
 import { denialsOfLine, isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
@@ -30,7 +33,7 @@ export interface CreateComponents {
 }
 
 export interface CreateProgress {
-  /** It reads the pins, then the indexes of the target, then the new blocks. */
+  /** The current phase. A backup reads the pins, then the target's index files, and then the new blocks. */
   readonly phase: 'pins' | 'index' | 'blocks'
   readonly pinCount: number
   readonly totalPinCount: number
@@ -39,35 +42,40 @@ export interface CreateProgress {
 }
 
 export interface CreateOptions extends LockOptions {
-  /** @default none */
+  /** What to back up in addition to pins and content: names, services or tokens. @default none */
   readonly extras?: readonly ExtraKind[] | undefined
-  /** Called for each new block. */
+  /** Called with the current progress, including once for each newly stored block. */
   readonly onProgress?: ((progress: CreateProgress) => void) | undefined
-  /** Ends CAR files early. @default 8 MiB */
+  /** Size at which a CAR file is closed and a new one is started. @default 8 MiB */
   readonly carBytes?: number | undefined
 }
 
 export interface CreateResult {
   readonly backup: BackupInfo
-  /** The first 100,000 of `backup.missingCount`. */
+  /** The pins whose content is incomplete. At most 100,000 are listed; `backup.missingCount` has the full number. */
   readonly missing: readonly MissingPin[]
   readonly newBlockCount: number
   readonly newBytes: number
-  /** The pins are those of the backup before, so they were not read. */
+  /** True if the pins are the same as in the previous backup, so they were not read again. */
   readonly isUnchanged: boolean
-  /** The paths of the damaged files that it has met. */
+  /** The paths of the damaged files that this backup came across. */
   readonly damaged: readonly string[]
-  /** A sentence for each damaged file that it has met, for a wrong clock, and for denials without their reasons. */
+  /**
+   * Warnings for the user: one for each damaged file, one if a clock is wrong, and one if the list of denied content
+   * was saved without its reasons.
+   */
   readonly warnings: readonly string[]
 }
 
-/** The part of a manifest that depends only on the pins and the CAR files. */
+/** The fields of a manifest that depend only on the pins and the CAR files. */
 type Content = Pick<ManifestContent, 'pinFiles' | 'blockCount' | 'bytes' | 'missing' | 'missingCount' | 'carsChecksum'>
 
 /**
- * Content that the cluster lacks does not make it fail: the backup is then incomplete. After a failure, the next call uses the files that were written.
+ * Creates a backup of the cluster in the target. If the cluster cannot provide some content, the call still succeeds
+ * and the backup is marked incomplete. If the call fails, the next call reuses the files that were already written.
  *
- * @throws {BackupError} `not-a-target`, `newer-format` or `locked`, and `bad-request` for names in a target that is not encrypted; and the errors of the source and the target
+ * @throws {BackupError} `not-a-target`, `newer-format` or `locked`; or `bad-request` if names are to be saved in an
+ *   unencrypted target. Errors of the source and the target are passed on
  */
 export async function createBackup(
   components: CreateComponents,
@@ -93,7 +101,8 @@ export async function createBackup(
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
   const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
-  // Before the pinset, so that a waiting pin that is fetched meanwhile is in one of the two.
+  // Read the owners before the pinset. If an owner's pending pin becomes a real pin between the two reads, it then
+  // appears in at least one of them.
   const owners = (await source.owners?.(signal)) ?? []
   if (owners.length > 0) extras.owners = owners
 
@@ -134,15 +143,23 @@ export async function createBackup(
   return { backup, missing, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
 }
 
-/** It never equals the checksum of release 0.8.0 or before, which overlooks shortened files, so that its `isComplete` is not taken over. */
+/**
+ * Computes the manifest's `carsChecksum` from the paths and sizes of the files. The result never equals a checksum
+ * written by release 0.8.0 or earlier. Those releases overlook truncated files, so a new backup must not inherit
+ * `isComplete` from their backups.
+ */
 function checksumOf(cars: readonly string[], pinFiles: readonly string[], sizes: ReadonlyMap<string, number>): string {
   const paths = [...cars, ...cars.map(indexPathOf), ...pinFiles].sort()
   return sha256(['with sizes', ...paths.map((path) => `${path} ${sizes.get(path)}`)].join('\n'))
 }
 
 /**
- * Prune keeps the content of a pending manifest. If the lock is still there after that file is written, no prune has run since this backup began, and each
- * later one sees the file. So the backup is whole, even if this process is paused before the last write.
+ * Finishes the backup: writes the manifest to `pending/`, confirms the lock, and then writes the manifest to
+ * `backups/`.
+ *
+ * Prune keeps the content of every pending manifest. If the lock still exists after the pending manifest has been
+ * written, no prune has run since this backup began, and every later prune sees that manifest. So no content of the
+ * backup can be pruned, even if this process is paused before the last write.
  */
 async function commit(target: Target, lock: Lock, content: ManifestContent, signal: AbortSignal): Promise<BackupInfo> {
   const { manifest, file } = encodeManifest(content)
@@ -150,17 +167,17 @@ async function commit(target: Target, lock: Lock, content: ManifestContent, sign
   await target.put(pending, [file], signal)
   await lock.confirm(signal)
   await target.put(manifestPath(manifest.id), [file], signal)
-  // The backup is finished, also if the target refuses this. Prune deletes the file then.
+  // The backup is finished even if this deletion fails. In that case, prune deletes the pending manifest later.
   await target.delete(pending, signal).catch(() => undefined)
   return infoOf(manifest)
 }
 
-/** A backup of pins that have changed. */
+/** Reads the pins and stores their content. Used when the previous backup cannot simply be reused. */
 class Run {
   progress: CreateProgress
   readonly damage = new Map<string, Error>()
   readonly #onDamage = (path: string, error: Error): void => void this.damage.set(path, error)
-  /** The stored sizes by path. */
+  /** The stored size of each file in the target, by path. */
   readonly #sizes: Map<string, number>
   readonly #parts: CreateComponents
   readonly #options: CreateOptions
@@ -189,7 +206,10 @@ class Run {
     this.#options.onProgress?.(this.progress)
   }
 
-  /** All pins are read first, so that the peer need not keep its snapshot for hours. */
+  /**
+   * Writes the pin files and collects the pins' roots. All pins are read before any content, so that the peer does not
+   * have to keep its pinset snapshot open for hours.
+   */
   async readPins(snapshot: PinsetSnapshot, known: readonly string[]): Promise<void> {
     const onPins = (pins: readonly PinRoot[]): void => {
       for (const pin of pins) {
@@ -248,7 +268,8 @@ class Run {
         missing.push({ cid: pin.cid, name: pin.name, ...lack })
     }
     for (const root of this.#sharded.roots) note(root)
-    // The names are read again, because they would take much memory.
+    // Read the pin files again to get the names of incomplete pins. Keeping all names in memory would take too much
+    // space.
     for (const path of isComplete ? [] : this.#pinFiles) {
       for (const pin of (await readPinFile(target, path, signal)).map(pinRoot)) if (pin.needs !== 'nothing') note(pin)
     }

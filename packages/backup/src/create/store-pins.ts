@@ -1,4 +1,4 @@
-/** Writes the pin files of a new backup, except those that the target has already. */
+/** Writes the pin files of a new backup, which list its pins. Files that the target already has are reused. */
 
 import { damaged, PINS_PATH, storedBytes } from '../format/layout.ts'
 import { PinFileCutter, type PinRoot, packPinFile, pinRoot } from '../format/pin-list.ts'
@@ -7,15 +7,19 @@ import type { PinsetSnapshot, Target } from '../ports.ts'
 const FILES_AT_ONCE = 4
 
 export interface PinFiles {
-  /** Those that the target has or should have, and that are not retired. */
+  /**
+   * Paths of the reusable pin files: the files that the target has or should have, except those marked as damaged or
+   * about to be deleted.
+   */
   readonly known: readonly string[]
-  /** The stored sizes by path. It gets those of the files that are written. */
+  /** The stored size of each file, by path. `storePins` adds the sizes of the files that it writes. */
   readonly sizes: Map<string, number>
   readonly onDamage: (path: string, error: Error) => void
 }
 
 /**
- * A file that is missing or has the wrong size is written again under its name, so that the earlier backups which need it are whole again.
+ * Splits the snapshot into pin files and stores them. If a known file is missing or has the wrong size, it is written
+ * again under the same name. This also repairs the earlier backups that need the file.
  *
  * @returns the paths of the pin files, in order
  */

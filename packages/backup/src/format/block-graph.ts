@@ -1,10 +1,13 @@
 /**
- * All blocks of a target with their links, in typed arrays: about 80 bytes for each block, and 4 for each link.
+ * An in-memory graph of all blocks in a target (a backup folder or bucket) and their links. It is stored in typed
+ * arrays, and takes about 80 bytes per block and 4 bytes per link.
  *
- * A node is a multihash with a codec, and is known by a number. The same bytes have links as DAG-PB and none as raw bytes, so these are two nodes. The
- * version of a CID makes no difference. A node exists as soon as anything refers to it, also if its block is not stored.
+ * A node of the graph stands for a multihash together with a codec, and is identified by a number. The same bytes have
+ * links when read as DAG-PB but none when read as raw bytes, so these are two different nodes. The CID version is
+ * ignored. A node exists as soon as anything refers to it, even if its block is not stored.
  *
- * No file says that a DAG is complete. This follows from the CAR files that exist, so it is also right after an interruption or the loss of a file.
+ * No file records that a DAG is complete. Completeness is derived from the CAR files that exist, so the result is still
+ * correct after an interrupted backup or the loss of a file.
  */
 
 import { randomInt } from 'node:crypto'
@@ -13,17 +16,17 @@ import { DAG_PB, IDENTITY, isLeafCodec } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import type { IndexEntry } from './block-index.ts'
 
-/** In place of a node or a file. */
+/** The number that means "no node" or "no CAR file". */
 export const NONE = -1
-/** In place of all codecs without links. */
+/** The codec value that stands for every codec whose blocks have no links. */
 const LEAF = -1
 const UNREADABLE = -1
 
-/** The fields of a node in `#nodes`. */
+/** The position of each field within a node's record in `#nodes`. `FIELDS` is the length of a record. */
 const [CID_END, HASH, CODEC, CAR, OFFSET, LENGTH, FIRST_LINK, LINK_COUNT, FIELDS] = [0, 1, 2, 3, 4, 5, 6, 7, 8]
 
 export interface Location {
-  /** A position in `BlockGraph.cars`. */
+  /** The CAR file, as an index into `BlockGraph.cars`. */
   readonly car: number
   readonly offset: number
   readonly length: number
@@ -38,19 +41,25 @@ export class BlockGraph {
   #cidBytes = 0
   #links = new Int32Array(1024)
   #linkCount = 0
-  /** A hash table of node + 1, at most half full. Nodes with the same multihash begin their search at the same slot. */
+  /**
+   * A hash table with linear probing, kept at most half full. Each slot contains a node number plus 1, or 0 if it is
+   * empty. Nodes with the same multihash start probing at the same slot.
+   */
   #slots = new Int32Array(2048)
-  /** The author of a DAG chooses its links, and must not know which of them collide. */
+  /**
+   * Random seed of the hash function. The author of a DAG chooses its links, and must not be able to predict which
+   * links collide in the hash table.
+   */
   readonly #seed = randomInt(2 ** 31)
-  /** Only for blocks that are in several files. */
+  /** The additional locations of blocks that are stored in more than one file, by node. */
   readonly #copies = new Map<number, Location[]>()
 
-  /** The nodes are the numbers below this one. */
+  /** The number of nodes. Nodes are numbered from 0 to `size - 1`. */
   get size(): number {
     return this.#size
   }
 
-  /** Finds or adds the node of a binary CID. */
+  /** Returns the node for a binary CID, and adds the node if it does not exist yet. */
   node(cid: Uint8Array): number {
     const start = multihashStart(cid, 0)
     const codec = codecOf(cid)
@@ -81,7 +90,10 @@ export class BlockGraph {
     return node
   }
 
-  /** Records a stored block. If it has a location already, this one is a further copy. */
+  /**
+   * Records where a block is stored. If the block already has a location, the new location is recorded as an additional
+   * copy.
+   */
   add(car: number, { cid, offset, length, links }: IndexEntry): void {
     const node = this.node(cid)
     if (this.#get(node, CAR) !== NONE) {
@@ -107,17 +119,22 @@ export class BlockGraph {
     return this.#cids.subarray(this.#cidStart(node), this.#get(node, CID_END))
   }
 
-  /** True if the codec has no links. */
+  /** True if the node's codec cannot contain links. */
   isLeaf(node: number): boolean {
     return this.#get(node, CODEC) === LEAF
   }
 
-  /** The node under which the best copy of the block is stored, or `NONE`. A node without links can use the same bytes under any codec. */
+  /**
+   * Returns the node under which the preferred copy of this node's block is stored, or `NONE` if the block is not
+   * stored. The result can differ from `node`, because a leaf can use the same bytes stored under any codec.
+   */
   holder(node: number): number {
     return this.#holders(node)[0] ?? NONE
   }
 
-  /** Where the block is, in the order of `cars`. Empty if it is not stored. */
+  /**
+   * Returns every location of the node's block, in the order of `cars`. The list is empty if the block is not stored.
+   */
   locations(node: number): Location[] {
     const locations: Location[] = []
     for (const holder of this.#holders(node)) {
@@ -142,7 +159,10 @@ export class BlockGraph {
     return holders.length > 1 ? holders.sort((a, b) => this.#get(a, CAR) - this.#get(b, CAR) || a - b) : holders
   }
 
-  /** Undefined if the block is not stored, or its links cannot be read. */
+  /**
+   * Returns the nodes that this node links to. Returns undefined if the block is not stored or its links cannot be
+   * read.
+   */
   links(node: number): Int32Array | undefined {
     const count = this.#get(node, LINK_COUNT)
     if ((this.#get(node, CAR) === NONE && this.holder(node) === NONE) || count === UNREADABLE) return undefined
@@ -151,18 +171,25 @@ export class BlockGraph {
   }
 
   /**
-   * Returns a function that finds the first node of a DAG whose block or links are lacking, or `NONE` if the DAG is complete. All its calls together visit
-   * each node once. No block may be added afterwards.
+   * Returns a function that checks a DAG for completeness. Given a root, the function returns the first node whose
+   * block is missing or whose links are unreadable, or `NONE` if the DAG is complete. Results are cached, so all calls
+   * together visit each node once. No block may be added to the graph afterwards.
    *
-   * @param isLost - whether a stored block counts as lacking
+   * @param isLost - returns true for a stored block that must be treated as missing
    */
   gapFinder(isLost: (node: number) => boolean = () => false): (root: number) => number {
     return this.finder((node) => this.links(node) === undefined || isLost(node))
   }
 
-  /** The same for the first node that passes a test. */
+  /**
+   * Returns a function that walks the DAG below a root and returns the first node for which `isFound` is true, or
+   * `NONE`. Results are cached across calls, so each node is visited once.
+   */
   finder(isFound: (node: number) => boolean): (root: number) => number {
-    /** The gap + 2, or 0 before the visit. A node counts as complete during its visit, so that a forged cycle ends. */
+    /**
+     * The cached result for each node plus 2, or 0 if the node has not been visited. While a node is being visited its
+     * result is `NONE`, so that the walk terminates even if a forged index contains a cycle.
+     */
     let gaps = new Int32Array(this.#size)
     return (root) => {
       gaps = withRoom(gaps, this.#size)
@@ -221,7 +248,10 @@ export class BlockGraph {
 
 const NO_LINKS = new Int32Array(0)
 
-/** A CID of version 0 is a multihash of SHA-256. One of version 1 begins with the version and the codec. */
+/**
+ * Returns the offset of the multihash in the binary CID that begins at `start`. A CIDv0 is just a SHA-256 multihash. In
+ * a CIDv1, the version and the codec come first.
+ */
 function multihashStart(bytes: Uint8Array, start: number): number {
   if (bytes[start] === 0x12) return start
   let at = start + 1
@@ -229,7 +259,10 @@ function multihashStart(bytes: Uint8Array, start: number): number {
   return at + 1
 }
 
-/** The same for all CIDs of a block. */
+/**
+ * Returns the multihash of a binary CID as a map key. All CIDs of a block have the same key, whatever their version or
+ * codec.
+ */
 export const multihashKey = (cid: Uint8Array): string =>
   Buffer.from(cid.buffer, cid.byteOffset, cid.length).toString('latin1', multihashStart(cid, 0))
 
@@ -241,7 +274,10 @@ function codecOf(cid: Uint8Array): number {
   return isLeafCodec({ code }) ? LEAF : Math.min(code, 2 ** 31 - 1)
 }
 
-/** The same array, or a longer copy. The unused part takes no memory until it is written. */
+/**
+ * Returns `array` if it has at least `length` elements, and otherwise a longer copy. The unused part of the copy takes
+ * no physical memory until it is written.
+ */
 export function withRoom<T extends Int32Array | Uint8Array>(array: T, length: number): T {
   if (length <= array.length) return array
   const longer = new (array.constructor as new (length: number) => T)(Math.max(length, array.length * 2))

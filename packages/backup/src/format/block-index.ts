@@ -1,4 +1,7 @@
-/** The index of one CAR file: where its blocks are, and their links. With the links, a DAG can be walked without reading its content. */
+/**
+ * Encodes and decodes the index of one CAR file. The index lists the position and the links of each block, so that a
+ * DAG can be walked without reading its content.
+ */
 
 import { createHash } from 'node:crypto'
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -7,17 +10,20 @@ import type { CID } from 'multiformats/cid'
 
 const CHECKSUM_BYTES = 32
 
-/** CIDs are in their binary form. */
+/** The index entry of one block. All CIDs are in binary form. */
 export interface IndexEntry {
   readonly cid: Uint8Array
-  /** Of the content of the block, in the CAR file. */
+  /** The byte offset of the block's data in the CAR file. */
   readonly offset: number
   readonly length: number
-  /** Undefined if they cannot be read. */
+  /** The CIDs that the block links to. Undefined if the links cannot be read. */
   readonly links: readonly Uint8Array[] | undefined
 }
 
-/** The links of a block. An identity CID contains its block, so its own links take its place. Undefined if the codec is unknown or the block malformed. */
+/**
+ * Returns the links of a block as the index stores them. An identity CID contains its block inline, so a link to one is
+ * replaced by the links of that inline block. Returns undefined if the codec is unknown or the block is malformed.
+ */
 export function storedLinks(cid: CID, bytes: Uint8Array): Uint8Array[] | undefined {
   if (isLeafCodec(cid)) return []
   try {
@@ -43,21 +49,25 @@ export class IndexWriter {
     for (const link of links ?? []) this.#writer.bytes(link)
   }
 
-  /** The parts of the file. */
+  /** Returns the index file for the CAR file at path `car`, in two parts: the entries and the checksum. */
   finish(car: string): Uint8Array[] {
     const body = this.#writer.finish()
     return [body, checksum(car, body)]
   }
 }
 
-/** It includes the path of the CAR file, so that an index cannot pass for that of another file. */
+/**
+ * Computes the checksum of an index. It covers the path of the CAR file, so that an index cannot be mistaken for the
+ * index of another file.
+ */
 const checksum = (car: string, body: Uint8Array): Buffer => createHash('sha256').update(car).update(body).digest()
 
 /**
- * Calls `found` for each entry.
+ * Validates an index file, and calls `found` for each entry.
  *
- * @param fits - gets the length that the CAR file must have
- * @returns false, without any call of `found`, if the index is damaged or does not fit
+ * @param fits - receives the length that the CAR file must have according to the index, and returns whether the file
+ *   has that length
+ * @returns false if the index is damaged or `fits` returns false. In that case, `found` is never called
  */
 export function decodeIndex(
   car: string,
@@ -67,7 +77,8 @@ export function decodeIndex(
 ): boolean {
   const body = file.subarray(0, -CHECKSUM_BYTES)
   if (!checksum(car, body).equals(file.subarray(-CHECKSUM_BYTES))) return false
-  // The entries are read twice, because those of one file would take much memory together.
+  // Read the entries twice, first to validate them and then to report them. Keeping all entries of a file in memory
+  // would take too much space.
   let carBytes = 0
   try {
     readEntries(body, ({ cid, offset, length, links }) => {
@@ -85,7 +96,7 @@ export function decodeIndex(
 }
 
 function readEntries(body: Uint8Array, found: (entry: IndexEntry) => void): void {
-  // Views of a plain array are cheaper than those of a Buffer.
+  // Creating views of a plain Uint8Array is cheaper than creating views of a Buffer.
   const reader = new ByteReader(new Uint8Array(body.buffer, body.byteOffset, body.length))
   while (reader.remaining > 0) {
     const cid = reader.bytes()

@@ -1,8 +1,11 @@
 /**
  * Writes and reads CAR files of version 1 (https://ipld.io/specs/transport/car/carv1/).
  *
- * The checksum in the name covers all bytes but the content of the blocks, which their CIDs cover. So each byte is hashed only once.
- * `@ipld/car` is not used, because this needs those bytes, and must save the intact blocks of a damaged file.
+ * The checksum in a file's name covers only the framing: every byte except the data of the blocks. The data is already
+ * covered by the blocks' CIDs, so each byte is hashed only once.
+ *
+ * `@ipld/car` is not used, because this module needs access to the framing bytes and must recover the intact blocks of
+ * a damaged file.
  */
 
 import { createHash } from 'node:crypto'
@@ -16,19 +19,22 @@ import { type IndexEntry, IndexWriter, storedLinks } from './block-index.ts'
 import { CAR_PATH, damaged, indexPathOf, randomName, readFile } from './layout.ts'
 
 export const MAX_CAR_BYTES = 16 * 1024 * 1024
-/** The largest section that the CAR reader of Kubo takes is 8 MiB. Nodes exchange only blocks of up to 2 MiB. */
+/**
+ * Maximum size of a block in a backup. Kubo's CAR reader accepts sections of up to 8 MiB. IPFS nodes only exchange
+ * blocks of up to 2 MiB.
+ */
 export const MAX_STORED_BLOCK_BYTES = 8 * 1024 * 1024 - 1024
 const MAX_VARINT_BYTES = 4
 
-/** One file, in memory. */
+/** Builds one CAR file and its index in memory. */
 export class CarBuilder {
   readonly buffer: Buffer
   readonly #index = new IndexWriter()
-  /** Where the content of each block begins and ends. */
+  /** The start and end offset of each block's data, in pairs. */
   readonly #bounds: number[] = []
   #length = 0
 
-  /** The first block is the root, because some readers refuse a file without one. */
+  /** Writes the CAR header. The first block is named as the root, because some readers reject a file without a root. */
   constructor(buffer: Buffer, first: CID) {
     this.buffer = buffer
     this.#append(new ByteWriter().bytes(encode({ roots: [first], version: 1 })).finish())
@@ -57,7 +63,12 @@ export class CarBuilder {
     this.#length += bytes.length
   }
 
-  /** The index is written first, so that it need not be rebuilt after an interruption. @returns the lengths of both files, by path */
+  /**
+   * Writes the index and the CAR file to the target. The index is written first, so that an interruption never leaves a
+   * CAR file whose index must be rebuilt.
+   *
+   * @returns the lengths of both files, by path
+   */
   async put(target: Target, signal: AbortSignal): Promise<Map<string, number>> {
     const file = this.buffer.subarray(0, this.#length)
     const path = `blocks/${frameChecksum(file, this.#bounds)}-${randomName()}.car`
@@ -82,13 +93,15 @@ export interface StoredBlock extends Block {
 }
 
 export interface CarContent {
-  /** Those that match their CIDs. They share the memory of the file. */
+  /** The blocks that match their CIDs. Their bytes are views into the file's buffer. */
   readonly blocks: readonly StoredBlock[]
-  /** Says what is wrong, if the file is missing or any byte of it has changed. */
+  /**
+   * An error that describes the damage if the file is missing or any byte has changed. Undefined if the file is intact.
+   */
   readonly damage: Error | undefined
 }
 
-/** Reads a file, and checks all of it. */
+/** Reads a CAR file, and verifies every block and the checksum in the file's name. */
 export async function readCar(target: Target, path: string, signal: AbortSignal): Promise<CarContent> {
   let file: Buffer
   try {
@@ -117,12 +130,12 @@ export async function readCar(target: Target, path: string, signal: AbortSignal)
   return { blocks, damage: reason === undefined ? undefined : damaged(target, path, reason) }
 }
 
-/** False also if the hash function is unknown. */
+/** True if the block's bytes match its CID. A block with an unknown hash function is not considered intact. */
 export function isIntact({ cid, bytes }: Block): boolean {
   return orUndefined(() => matchesCid(cid, bytes)) ?? false
 }
 
-/** The bytes of the index of a file with these blocks. */
+/** Builds the index file for the CAR file at `path`, which contains `blocks`. */
 export function buildIndex(path: string, blocks: readonly StoredBlock[]): Buffer {
   const index = new IndexWriter()
   for (const { cid, bytes, offset } of blocks)

@@ -1,17 +1,26 @@
-/** Packs blocks into CAR files, and writes each full one while the next is filled. Create and prune use it. */
+/**
+ * Packs blocks into CAR files. Each full file is written in the background while the next one is filled. Used when
+ * creating and when pruning backups.
+ */
 
 import type { Block, Target } from '../ports.ts'
 import type { IndexEntry } from './block-index.ts'
 import { CarBuilder, MAX_CAR_BYTES } from './car-file.ts'
 import { storedBytes } from './layout.ts'
 
-/** One is filled while the others are written. They are used again, because new memory would wait long for garbage collection. */
+/**
+ * Number of file buffers. One buffer is filled while the others are being written. Buffers are reused, because
+ * discarded ones would take up memory for a long time until they are garbage-collected.
+ */
 const BUFFERS = 3
-/** Half of what the format allows, because a restore and the cipher keep whole files in memory. */
+/**
+ * Default size of a CAR file. It is half of the format's maximum, because restoring and encrypting keep whole files in
+ * memory.
+ */
 const USUAL_CAR_BYTES = MAX_CAR_BYTES / 2
 
 export class CarWriter implements AsyncDisposable {
-  /** The stored sizes of the CAR files and indexes that are durable, by path. */
+  /** The stored size of each CAR file and index that has been written durably, by path. */
   readonly written = new Map<string, number>()
   readonly #target: Target
   readonly #carBytes: number
@@ -21,14 +30,18 @@ export class CarWriter implements AsyncDisposable {
   readonly #errors: unknown[] = []
   #open: CarBuilder | undefined
 
-  /** @param carBytes - a file ends when it has this size */
+  /** @param carBytes - the size at which a file is closed and written */
   constructor(target: Target, carBytes: number | undefined, signal: AbortSignal) {
     this.#target = target
     this.#carBytes = carBytes ?? USUAL_CAR_BYTES
     this.#signal = signal
   }
 
-  /** Copies the block. Waits while all buffers are in use. Calls may overlap. @throws the error of an earlier write */
+  /**
+   * Copies a block into the current CAR file. Waits while all buffers are in use. Concurrent calls are allowed.
+   *
+   * @throws the error of an earlier write that failed
+   */
   async add(block: Block, links: IndexEntry['links']): Promise<void> {
     for (;;) {
       if (this.#errors.length > 0) throw this.#errors[0]
@@ -41,7 +54,7 @@ export class CarWriter implements AsyncDisposable {
     if (this.#open.length >= this.#carBytes) this.#write()
   }
 
-  /** Resolves when all blocks are durable. */
+  /** Writes the current file, and resolves when all added blocks are stored durably. */
   async flush(): Promise<void> {
     this.#write()
     await Promise.all(this.#writing)
@@ -65,7 +78,7 @@ export class CarWriter implements AsyncDisposable {
     this.#writing.add(writing)
   }
 
-  /** Waits for the writes that have begun. */
+  /** Waits for the writes that are in progress. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#writing)
   }

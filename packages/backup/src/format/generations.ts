@@ -1,6 +1,9 @@
 /**
- * Tells the clusters of a target apart. Their IDs are not enough: a cluster that is formed again from the same `init_peerset` has the ID of the lost one.
- * Its log begins again, so its first backup has a lower index than the backup before.
+ * Groups the backups in one folder or bucket by the cluster that they come from.
+ *
+ * The cluster ID is not enough for this. A cluster that is bootstrapped again from the same `init_peerset` has the same
+ * ID as the lost cluster. Its log starts from the beginning, though, so its first backup has a lower log index than the
+ * previous backup.
  */
 
 import { type BackupInfo, isAhead } from './manifest.ts'
@@ -12,8 +15,11 @@ export type Dated = Pick<
   Partial<Pick<BackupInfo, 'extraKinds'>>
 
 /**
- * @param backups - the oldest first
- * @returns the backups of each cluster in that order, by its name: its ID, with `/2`, `/3` and so on for later clusters with the same ID
+ * Groups backups by cluster.
+ *
+ * @param backups - sorted oldest first
+ * @returns each cluster's backups in the same order, keyed by the cluster's name. The name is the cluster ID, followed
+ *   by `/2`, `/3` and so on for later clusters with the same ID
  */
 export function byCluster<T extends Dated>(backups: readonly T[], nowMs: number = Date.now()): Map<string, T[]> {
   const latest = new Map<string, { backup: T; generation: number }>()
@@ -26,7 +32,10 @@ export function byCluster<T extends Dated>(backups: readonly T[], nowMs: number 
   })
 }
 
-/** Two backups that run at the same time may be out of order. That makes no difference if they have the same content. */
+/**
+ * True if the later backup comes from a cluster whose log has started again. Two concurrent backups of one cluster may
+ * be out of order, so a lower log index is ignored if both have the same number of pins and bytes.
+ */
 function beginsAgain(earlier: Dated, later: Dated): boolean {
   if (later.pinCount !== earlier.pinCount) return later.index <= earlier.index
   return later.index < earlier.index && later.bytes !== earlier.bytes

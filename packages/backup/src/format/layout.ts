@@ -1,7 +1,12 @@
 /**
- * The names of the files of a target, and the file that marks it. Only paths that match these patterns are ever read or deleted.
+ * The layout of a target, which is the folder or bucket that contains backups. This module defines the file names, and
+ * the marker file that identifies a target. Only paths that match these patterns are ever read or deleted.
  *
- * The name of a file contains its checksum and a random part, so a name is never used twice. A late deletion thus cannot hit a newer file.
+ * A file's name contains its checksum and a random part, so no name is used twice. A delayed deletion therefore cannot
+ * remove a newer file.
+ *
+ * A file is *retired* by writing a small mark for it in `retired/`. The mark says that the file is damaged or about to
+ * be deleted, so new backups must not rely on it.
  *
  * @see docs/reference/backup-format.md
  */
@@ -11,7 +16,10 @@ import { each, orUndefined } from '@quorate/base'
 import { BackupError, isFull } from '../errors.ts'
 import type { Target } from '../ports.ts'
 
-/** Files of a few kilobytes are read several at once, because each request to a bucket waits for the network. */
+/**
+ * Number of concurrent operations on small files (a few kilobytes). Each request to a bucket mostly waits for the
+ * network.
+ */
 export const SMALL_FILES_AT_ONCE = 16
 
 export const FORMAT_VERSION = 1
@@ -24,7 +32,10 @@ export const PINS_PATH = /^pins\/([0-9a-f]{64})-[0-9a-f]{16}\.jsonl\.gz$/
 export const MANIFEST_PATH = /^(?:backups|pending)\/(\d{8}-\d{6}-([0-9a-f]{16}))\.json$/
 const RETIRED_PATH = /^retired\/(blocks|pins|backups)\.(.+)\.[0-9a-f]{16}$/
 
-/** What an empty disk or a file manager leaves in a folder. */
+/**
+ * Files that a freshly formatted disk or a file manager leaves in a folder. A folder with only such files is considered
+ * empty.
+ */
 const HARMLESS = /^(?:lost\+found\/|\.DS_Store$|Thumbs\.db$|desktop\.ini$)/
 
 export const sha256 = (bytes: Uint8Array | string): string => hash('sha256', bytes)
@@ -35,25 +46,37 @@ export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer,
 export const damaged = (target: Target, path: string, reason: string): BackupError =>
   new BackupError(`${path} in ${target.name} is damaged: ${reason}`, 'damaged')
 
-/** @throws {BackupError} `damaged` if the file does not exist */
+/**
+ * Reads a file that must exist.
+ *
+ * @throws {BackupError} `damaged` if the file does not exist
+ */
 export async function readFile(target: Target, path: string, signal: AbortSignal, room?: Buffer): Promise<Buffer> {
   const bytes = await target.get(path, signal, room)
   if (bytes === undefined) throw new BackupError(`${path} is missing in ${target.name}`, 'damaged')
   return asBuffer(bytes)
 }
 
-/** @throws {BackupError} unless the target has backups in a format that this release reads */
+/**
+ * Checks the marker file of a target.
+ *
+ * @throws {BackupError} if the marker is missing or damaged, or names a format that this release cannot read
+ */
 export async function checkFormat(target: Target, signal: AbortSignal): Promise<void> {
   if (await isPrepared(target, signal)) return
   throw new BackupError(`${target.name} has no backups: there is no file ${MARKER_PATH}`, 'not-a-target')
 }
 
-/** Marks an empty target. @throws {BackupError} if it has other files, or a newer format */
+/**
+ * Writes the marker file into an empty target. Does nothing if the target already has a valid marker.
+ *
+ * @throws {BackupError} if the target contains unrelated files, or has a newer format
+ */
 export async function prepareTarget(target: Target, signal: AbortSignal): Promise<void> {
   if (await isPrepared(target, signal)) return
   for await (const { path } of target.list('', signal)) {
     if (HARMLESS.test(path)) continue
-    // Another backup may have prepared it meanwhile.
+    // A concurrent backup may have written the marker since the first check.
     if (await isPrepared(target, signal)) return
     throw new BackupError(
       `${target.name} is not empty, and is no target of backups: it has ${JSON.stringify(path)}, but no ${MARKER_PATH}. Choose an empty folder`,
@@ -76,13 +99,13 @@ async function isPrepared(target: Target, signal: AbortSignal): Promise<boolean>
   throw damaged(target, MARKER_PATH, `it must contain ${MARKER.trim()}`)
 }
 
-/** Undefined unless the bytes are a JSON object. */
+/** Parses the bytes as a JSON object. Returns undefined if they are anything else. */
 export function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {
   const value: unknown = orUndefined(() => JSON.parse(new TextDecoder().decode(bytes)))
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
 }
 
-/** The sorted paths in a folder that match a pattern. */
+/** Returns the paths in a folder that match a pattern, sorted. */
 export async function listPaths(
   target: Target,
   folder: string,
@@ -94,7 +117,7 @@ export async function listPaths(
   return paths.sort()
 }
 
-/** The stored sizes of the files in some folders, by path. */
+/** Returns the stored size of every file in the given folders, by path. */
 export async function listSizes(
   target: Target,
   folders: readonly string[],
@@ -107,13 +130,19 @@ export async function listSizes(
   return sizes
 }
 
-/** The size that the list of a target has for an intact file with so much content. */
+/**
+ * Returns the size that `target.list` reports for an intact file with `bytes` bytes of content. Encryption makes the
+ * stored file larger than its content.
+ */
 export const storedBytes = (target: Target, bytes: number): number => target.storedBytes?.(bytes) ?? bytes
 
 export const putEmpty = (target: Target, path: string, signal: AbortSignal): Promise<void> =>
   target.putEmpty?.(path, signal) ?? target.put(path, [], signal)
 
-/** Writes a file whose existence is all that counts. A full target gets it without the text. */
+/**
+ * Writes a file whose existence matters more than its text, such as a lock. If the target is full, an empty file is
+ * written instead.
+ */
 export async function putFlag(target: Target, path: string, text: string, signal: AbortSignal): Promise<void> {
   try {
     await target.put(path, [Buffer.from(`${text}\n`)], signal)
@@ -123,7 +152,11 @@ export async function putFlag(target: Target, path: string, text: string, signal
   }
 }
 
-/** The files that are damaged or about to be deleted, each with the paths of its marks. A new backup never relies on them. */
+/**
+ * Lists the retired files, which are damaged or about to be deleted. A new backup never relies on them.
+ *
+ * @returns the paths of each retired file's marks, by the path of the file
+ */
 export async function listRetired(target: Target, signal: AbortSignal): Promise<Map<string, string[]>> {
   const retired = new Map<string, string[]>()
   for (const mark of await listPaths(target, 'retired', RETIRED_PATH, signal)) {
@@ -133,7 +166,11 @@ export async function listRetired(target: Target, signal: AbortSignal): Promise<
   return retired
 }
 
-/** @returns the path of the mark */
+/**
+ * Marks a file as retired, so that new backups do not rely on it.
+ *
+ * @returns the path of the mark
+ */
 export async function retire(target: Target, path: string, reason: string, signal: AbortSignal): Promise<string> {
   const mark = `retired/${path.replace('/', '.')}.${randomName()}`
   await putFlag(target, mark, reason, signal)
@@ -141,8 +178,9 @@ export async function retire(target: Target, path: string, reason: string, signa
 }
 
 /**
- * Makes the next backup store the content of these files again. Prune then deletes them. A damaged index is deleted at once, because it can be rebuilt.
- * Other paths are ignored.
+ * Records that files are damaged. CAR files and pin files are retired, so the next backup stores their content again
+ * and prune then deletes them. A damaged index is deleted immediately, because it can be rebuilt. Other paths are
+ * ignored.
  */
 export async function reportDamage(target: Target, paths: readonly string[], signal: AbortSignal): Promise<void> {
   const retired = await listRetired(target, signal)

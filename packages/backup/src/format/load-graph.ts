@@ -1,4 +1,7 @@
-/** Reads the indexes of a target into a `BlockGraph`. A missing or damaged index is rebuilt from its CAR file. */
+/**
+ * Loads the index files of a target (a backup folder or bucket) into a `BlockGraph`. A missing or damaged index is
+ * rebuilt from its CAR file.
+ */
 
 import { each, Semaphore } from '@quorate/base'
 import { isDamage } from '../errors.ts'
@@ -19,15 +22,29 @@ import {
 } from './layout.ts'
 
 export interface LoadOptions {
-  /** Writes the indexes that it rebuilds, and retires the damaged CAR files that it meets. @default false */
+  /**
+   * If true, rebuilt indexes are written to the target, and damaged CAR files are retired (marked so that new backups
+   * do not rely on them).
+   *
+   * @default false
+   */
   readonly repair?: boolean
-  /** The stored sizes by path. A CAR file is read if its size is not the one that its index gives. A repaired index gets its new size here. */
+  /**
+   * The stored size of each file, by path. If a CAR file's size differs from the size that its index implies, the CAR
+   * file itself is read. When an index is repaired, its new size is recorded in this map.
+   */
   readonly sizes?: Map<string, number>
-  /** Gets each index that is missing or damaged, and each damaged CAR file that was read in its place. */
+  /**
+   * Called for each missing or damaged index, and for each CAR file that was read instead of its index and turned out
+   * to be damaged.
+   */
   readonly onDamage?: (path: string, error: Error) => void
 }
 
-/** Loads all CAR files, for reading. A block in a retired file comes after its other copies. */
+/**
+ * Loads the indexes of all CAR files. Retired files (damaged or about to be deleted) are loaded last, so that copies of
+ * a block in other files are preferred.
+ */
 export async function loadGraph(target: Target, options: LoadOptions, signal: AbortSignal): Promise<BlockGraph> {
   const retired = await listRetired(target, signal)
   const cars = await listPaths(target, 'blocks', CAR_PATH, signal)
@@ -38,7 +55,10 @@ export async function loadGraph(target: Target, options: LoadOptions, signal: Ab
   return graph
 }
 
-/** With `repair`, a CAR file that turns out to be damaged is left out. Otherwise its intact blocks are added. */
+/**
+ * Adds the blocks of the given CAR files to the graph. If a CAR file turns out to be damaged, its intact blocks are
+ * added, unless `repair` is set. With `repair`, the whole file is left out.
+ */
 export async function loadIndexes(
   target: Target,
   graph: BlockGraph,

@@ -1,11 +1,15 @@
 /**
- * Keeps prune apart from all other commands, with nothing but files. A command writes its lock and then lists the others, so of two commands at least one
- * sees the other.
+ * Prevents a prune from running at the same time as any other command on a target (a backup folder or bucket), using
+ * only files. A command first writes its own lock file and then lists the other locks. So if two commands start
+ * together, at least one sees the other.
  *
- * A holder renews a second file. If it stops doing so, or its process is gone, another command deletes the lock before it goes on. The lock is never
- * written again, so a holder that still finds it knows that no other command has taken over. Clocks only decide how long a command waits.
+ * While it runs, a command regularly rewrites a second file, `.alive`, as a heartbeat. If the heartbeat stops or the
+ * process has exited, another command deletes the lock before it proceeds. The lock file itself is written only once,
+ * so a command that still finds its lock knows that no other command has taken over. Clocks affect only how long a
+ * command waits.
  *
- * @see docs/decisions/0050-backups-are-car-files.md for a holder that is paused right after that check
+ * @see docs/decisions/0050-backups-are-car-files.md for what happens if a command is paused just after it has checked
+ *   its lock
  */
 
 import { readlinkSync } from 'node:fs'
@@ -20,25 +24,37 @@ const RENEWALS_PER_LEASE = 6
 const RELEASE_MS = 5000
 const LOCK_PATH = /^(locks\/(create|read|prune)-[0-9a-f]{16})\.(json|alive)$/
 
-/** `read` is for restore and verify. */
+/** The kind of command that takes a lock. Restore and verify both use `read`. */
 export type LockKind = 'create' | 'read' | 'prune'
 
 export interface LockOptions {
-  /** How long to wait for other commands. The default outlasts the lock of a machine that has crashed. @default 150000 ms */
+  /**
+   * How long to wait for conflicting commands. The default is long enough for the lock of a crashed machine to expire.
+   *
+   * @default 150000 ms
+   */
   readonly lockWaitMs?: number | undefined
-  /** Called once if the command has to wait, with words such as "a prune (process 17 on host1)". */
+  /**
+   * Called once if the command has to wait. The argument describes the other command, for example "a prune (process 17
+   * on host1)".
+   */
   readonly onWait?: ((holder: string) => void) | undefined
 }
 
 export interface Lock extends AsyncDisposable {
-  /** @throws {BackupError} `locked` if another command has removed the lock */
+  /**
+   * Checks that the lock file still exists.
+   *
+   * @throws {BackupError} `locked` if another command has removed the lock
+   */
   confirm(signal: AbortSignal): Promise<void>
 }
 
 /**
- * A reader that cannot write its lock goes on without one, so that a full or read-only target can be restored.
+ * Takes a lock on the target, and waits for conflicting commands to finish. If a `read` lock cannot be written, the
+ * command proceeds without a lock, so that a full or read-only target can still be restored.
  *
- * @throws {BackupError} `locked`
+ * @throws {BackupError} `locked` if the target is still in use after `lockWaitMs`
  */
 export async function lockTarget(
   target: Target,
@@ -65,7 +81,7 @@ export async function lockTarget(
     if (performance.now() >= endMs)
       throw new BackupError(`${target.name} is in use by ${holder}. Try again when it has ended`, 'locked')
     if (attempt === 0) onWait?.(holder)
-    // The random part keeps two commands from meeting again and again.
+    // The jitter prevents two commands from colliding on every attempt.
     await pauseOrThrow(backoffMs(20, 3000, attempt) * (0.5 + Math.random()), signal)
   }
 }
@@ -93,7 +109,7 @@ class HeldLock implements Lock {
 
   async #renew(): Promise<void> {
     this.#wasRenewed = true
-    // A failure matters only if the lock is removed, which `confirm` finds.
+    // A failed heartbeat matters only if another command then removes the lock, and `confirm` detects that.
     await putFlag(this.#target, `${this.name}.alive`, '', this.#released.signal).catch(() => undefined)
     this.#renewing = undefined
   }
@@ -106,7 +122,7 @@ class HeldLock implements Lock {
     )
   }
 
-  /** A lock that cannot be deleted expires. */
+  /** Releases the lock. Failures are ignored, because a lock that cannot be deleted expires by itself. */
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer)
     this.#released.abort()
@@ -117,7 +133,10 @@ class HeldLock implements Lock {
   }
 }
 
-/** A lock also counts if it is damaged, or empty because the target was full. */
+/**
+ * Reads a lock file, or returns undefined if it does not exist. A lock is valid even if its file is damaged, or is
+ * empty because the target was full.
+ */
 const readLock = (target: Target, name: string, signal: AbortSignal): Promise<Uint8Array | undefined> =>
   target.get(`${name}.json`, signal).catch((error) => {
     if (isDamage(error)) return new Uint8Array()
@@ -126,7 +145,10 @@ const readLock = (target: Target, name: string, signal: AbortSignal): Promise<Ui
 
 const COMMANDS: Readonly<Record<string, string>> = { create: 'a backup', read: 'a restore or check', prune: 'a prune' }
 
-/** Describes a live lock that excludes this one, and deletes those that are stale. */
+/**
+ * Looks for an active lock that conflicts with this command's lock, and deletes stale conflicting locks along the way.
+ * Returns a description of the other command, or undefined if there is no conflict.
+ */
 async function findHolder(
   target: Target,
   own: string,
@@ -143,7 +165,8 @@ async function findHolder(
   if (nowMs === undefined) return 'a command that has removed the lock of this one'
   for (const [name, other] of locks) {
     if (name === own || (kind !== 'prune' && other.kind !== 'prune')) continue
-    // A time far ahead is from a clock that was set back since. That lock would never expire.
+    // Use the absolute difference. A timestamp far in the future means that the clock has been set back since, and such
+    // a lock would otherwise never expire.
     if (Math.abs(nowMs - other.renewedMs) <= LEASE_MS) {
       const file = await readLock(target, name, signal)
       const { host, pid, processes } = (file && parseObject(file)) ?? {}
@@ -159,7 +182,10 @@ async function findHolder(
 
 const printable = (host: string): string => host.slice(0, 100).replace(/[^\w.-]/g, '?')
 
-/** Containers may share the name of their host, but not its process IDs. */
+/**
+ * Identifies this process's PID namespace. Containers may have the same host name as their host while having separate
+ * process IDs.
+ */
 function processSpace(): string {
   return orUndefined(() => readlinkSync('/proc/self/ns/pid')) ?? ''
 }
@@ -167,7 +193,7 @@ function processSpace(): string {
 function hasEnded(pid: unknown): boolean {
   if (typeof pid !== 'number' || pid <= 0) return false
   try {
-    // Signal 0 only asks whether the process exists.
+    // Signal 0 only tests whether the process exists.
     process.kill(pid, 0)
     return false
   } catch (error) {

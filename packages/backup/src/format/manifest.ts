@@ -1,4 +1,8 @@
-/** The file that makes a backup: it names the pin files, and says what was missing. The ID of a backup is its time and the checksum of this file. */
+/**
+ * Reads and writes manifests. A manifest is the file that defines one backup: it lists the files with the backup's
+ * pins, and the pins whose content was missing. The ID of a backup consists of its time and the checksum of its
+ * manifest.
+ */
 
 import { BackupError, isDamage } from '../errors.ts'
 import type { ExtraKind, Target } from '../ports.ts'
@@ -14,62 +18,71 @@ import {
   sha256
 } from './layout.ts'
 
-/** A pin whose content is not all in the backup. */
+/** A pin whose content is not completely stored in the backup. */
 export interface MissingPin {
   readonly cid: string
   readonly name: string
-  /** The first block that is lacking. */
+  /** The CID of the first missing block. */
   readonly block: string
-  /** A clause, such as "no peer has it". */
+  /** Why the block is missing, as a clause such as "no peer has it". */
   readonly reason: string
 }
 
-/** More pins with missing content are only counted. */
+/** Maximum number of incomplete pins that a manifest lists. Any further ones appear only in `missingCount`. */
 export const MAX_NAMED_PINS = 100_000
 
 export interface BackupInfo {
-  /** For example `20260314-020000-9f86d081884c7d65`. */
+  /** The ID of the backup, for example `20260314-020000-9f86d081884c7d65`. */
   readonly id: string
   /** When the pinset was read. */
   readonly timeMs: number
   readonly cluster: string
-  /** The index of the log. */
+  /** The index in the cluster's log at which the pinset was read. */
   readonly index: number
   readonly pinCount: number
-  /** All blocks that it needs, also those that it shares with other backups. */
+  /** The number of blocks that the backup needs, including blocks shared with other backups. */
   readonly blockCount: number
   readonly bytes: number
-  /** It has the content of every pin: `missingCount === 0`. */
+  /** True if the backup has the full content of every pin: `missingCount === 0`. */
   readonly isComplete: boolean
   readonly missingCount: number
   readonly extraKinds: readonly ExtraKind[]
-  /** The number of names that the cluster had, if the backup was made without them. */
+  /** The number of IPNS names that the cluster had. Set only if the backup was made without those names. */
   readonly namesLeftOut?: number
 }
 
 export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 'extraKinds'> {
-  /** The `version` of the snapshot. */
+  /** The `version` of the `PinsetSnapshot` from which the backup was made. */
   readonly pinsetVersion: string
-  /** A checksum of the paths and sizes of its pin files, and of all usable CAR files and their indexes. While it is the same, no file has gone or was cut. */
+  /**
+   * A checksum over the paths and sizes of this backup's pin files and of all usable CAR files and their indexes. If a
+   * later backup computes the same checksum, none of these files has been lost or truncated.
+   */
   readonly carsChecksum: string
   readonly pinFiles: readonly string[]
   readonly missing: readonly MissingPin[]
-  /** `series` is in every backup of a cluster with versions, follows or denials, and `owners` in every one of a cluster with owners. */
+  /**
+   * The data saved besides pins and content. `series` is always present if the cluster has versions, follows or denied
+   * content. `owners` is always present if the cluster has owners.
+   */
   readonly extras: Readonly<Partial<Record<ExtraKind | 'series' | 'owners', unknown>>>
 }
 
 export interface Manifest extends BackupInfo, ManifestContent {}
 
-/** Clocks that differ by less are not worth a special case. */
+/** Tolerated difference between the clocks of two machines. Smaller differences need no special handling. */
 const CLOCK_SLACK_MS = 3_600_000
 
-/** The backup is dated in the future, so its clock or this one is wrong. */
+/**
+ * True if the backup is dated more than an hour in the future. This means that either the clock of the machine that
+ * made it or the local clock is wrong.
+ */
 export const isAhead = ({ timeMs }: Pick<BackupInfo, 'timeMs'>, nowMs: number): boolean =>
   timeMs > nowMs + CLOCK_SLACK_MS
 
 type Sized = Pick<BackupInfo, 'pinCount' | 'bytes'>
 
-/** The later backup has less than half of the pins or of the bytes. */
+/** True if the later backup has less than half as many pins, or less than half as many bytes, as the earlier one. */
 export const hasShrunk = (earlier: Sized, later: Sized): boolean =>
   later.pinCount * 2 < earlier.pinCount || later.bytes * 2 < earlier.bytes
 
@@ -121,7 +134,11 @@ const areMissingPins = (value: unknown): value is MissingPin[] =>
   Array.isArray(value) &&
   value.every((pin) => isObject(pin) && [pin.cid, pin.name, pin.block, pin.reason].every(isText))
 
-/** @throws {BackupError} `damaged` */
+/**
+ * Reads and validates a manifest.
+ *
+ * @throws {BackupError} `damaged` if the file is missing, does not match its checksum, or has an invalid field
+ */
 export async function readManifest(target: Target, path: string, signal: AbortSignal): Promise<Manifest> {
   const file = await readFile(target, path, signal)
   if (sha256(file).slice(0, 16) !== MANIFEST_PATH.exec(path)?.[2])
@@ -149,14 +166,21 @@ export async function readManifest(target: Target, path: string, signal: AbortSi
   })
 }
 
-/** The IDs of all finished backups, in the order of their seconds. */
+/**
+ * Returns the IDs of all finished backups, oldest first. An ID has the time only to the second, so backups from the
+ * same second are in arbitrary order.
+ */
 export async function listBackupIds(target: Target, signal: AbortSignal): Promise<string[]> {
   const retired = await listRetired(target, signal)
   const paths = await listPaths(target, 'backups', MANIFEST_PATH, signal)
   return paths.filter((path) => !retired.has(path)).map(idOf)
 }
 
-/** Finds the ID that begins or whose checksum begins with the text. @throws {BackupError} `no-such-backup` */
+/**
+ * Expands an abbreviated backup ID. `text` may be a prefix of the whole ID or a prefix of its checksum part.
+ *
+ * @throws {BackupError} `no-such-backup` unless exactly one ID matches
+ */
 export function resolveId(target: Target, ids: readonly string[], text: string): string {
   const found = ids.filter((id) => text !== '' && (id.startsWith(text) || id.slice(-16).startsWith(text)))
   if (found.length === 1) return found[0]!
@@ -165,7 +189,8 @@ export function resolveId(target: Target, ids: readonly string[], text: string):
 }
 
 /**
- * Reads a backup by its ID or the beginning of it. Without one, or for `latest`, it reads the newest, whether that is complete or not.
+ * Reads the manifest of the backup whose ID or ID prefix is `text`. If `text` is undefined or `latest`, it reads the
+ * newest backup, even if that backup is incomplete.
  *
  * @throws {BackupError} `no-such-backup` or `damaged`
  */
@@ -183,7 +208,7 @@ export async function findBackup(target: Target, text: string | undefined, signa
   return newest!
 }
 
-/** Like `findBackup` for the newest. Undefined if there is none, or if it is damaged. */
+/** Reads the manifest of the newest backup. Returns undefined if there is no backup or that manifest is damaged. */
 export async function newestBackup(target: Target, signal: AbortSignal): Promise<Manifest | undefined> {
   try {
     return await findBackup(target, undefined, signal)

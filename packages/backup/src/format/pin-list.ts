@@ -1,6 +1,8 @@
 /**
- * The pins of a backup, as lines of `state export` in several files. A file ends after a line that its CID selects, so a change of one pin changes one file,
- * and backups share the others.
+ * Reads and writes pin files, which list the pins of a backup with one line per pin in the format of `state export`.
+ *
+ * The list is split into several files, and the split points depend on a hash of each pin's CID. Changing one pin
+ * therefore changes only one file, and successive backups share all the other files.
  */
 
 import { promisify } from 'node:util'
@@ -16,23 +18,31 @@ import { damaged, PINS_PATH, randomName, readFile, sha256 } from './layout.ts'
 const encoder = new TextEncoder()
 const LINE_FEED = 0x0a
 const AVERAGE_LINES = 2048
-/** A file also ends at this length. */
+/** Size at which a pin file is closed even if no CID has caused a split. */
 const FULL_BYTES = 4 * 1024 * 1024
 const MAX_FILE_BYTES = 64 * 1024 * 1024
 
-/** What a line says about the content of its pin. */
+/** The fields of a pin that determine which content it needs. */
 export interface PinRoot {
   readonly cid: string
   readonly name: string
-  /** A `meta-pin` needs no blocks, because its shards are pins that have them all. A shard is recursive. */
+  /**
+   * The content that the pin needs: its whole DAG, only its root block, or nothing. The root of sharded content (a
+   * `meta-pin`) needs nothing, because its shards are separate pins that contain all the blocks. A shard needs its
+   * whole DAG.
+   */
   readonly needs: 'dag' | 'block' | 'nothing'
-  /** A shard, or the list of the shards that IPFS Cluster makes. */
+  /** Set if the pin is a part of sharded content: either a shard, or the list of shards that IPFS Cluster creates. */
   readonly part?: 'shard' | 'list' | undefined
-  /** The next pin of sharded content. */
+  /** For sharded content, the CID of the next pin in the chain that leads from the root through its parts. */
   readonly reference?: string | undefined
 }
 
-/** @throws {SyntaxError} if the line is no pin */
+/**
+ * Parses one line of a pin file.
+ *
+ * @throws {SyntaxError} if the line does not describe a pin
+ */
 export function pinRoot(line: string): PinRoot {
   const { cid, name, type, max_depth, reference } = (JSON.parse(line) ?? {}) as Record<string, unknown>
   if (typeof cid !== 'string') throw new SyntaxError(`a pin has no CID: ${line.slice(0, 100)}`)
@@ -46,7 +56,11 @@ export function pinRoot(line: string): PinRoot {
   }
 }
 
-/** The binary CIDs at which the stored content of a pin begins: its own, or the links in an identity CID. Undefined if those cannot be read. */
+/**
+ * Returns the binary CIDs of the top-level blocks that must be stored for a pin. Normally this is the pin's own CID. An
+ * identity CID contains its block inline, so the links of that block are returned instead. Returns undefined if those
+ * links cannot be read.
+ */
 export function rootCids({ cid: text, needs }: PinRoot): Uint8Array[] | undefined {
   if (needs === 'nothing') return []
   const bytes = cidToBytes(text)
@@ -55,7 +69,11 @@ export function rootCids({ cid: text, needs }: PinRoot): Uint8Array[] | undefine
   return needs === 'block' ? [] : storedLinks(cid, cid.multihash.digest)
 }
 
-/** @throws {BackupError} `damaged` */
+/**
+ * Reads, verifies and decompresses a pin file, and returns its lines.
+ *
+ * @throws {BackupError} `damaged` if the file is missing or corrupt
+ */
 export async function readPinFile(target: Target, path: string, signal: AbortSignal): Promise<string[]> {
   const file = await readPinBytes(target, path, signal)
   try {
@@ -66,7 +84,11 @@ export async function readPinFile(target: Target, path: string, signal: AbortSig
   }
 }
 
-/** Checks the file without unpacking it. @throws {BackupError} `damaged` */
+/**
+ * Reads a pin file and verifies its checksum, without decompressing it.
+ *
+ * @throws {BackupError} `damaged` if the file is missing or does not match its checksum
+ */
 export async function readPinBytes(target: Target, path: string, signal: AbortSignal): Promise<Buffer> {
   const file = await readFile(target, path, signal)
   if (sha256(file) !== PINS_PATH.exec(path)?.[1])
@@ -74,13 +96,20 @@ export async function readPinBytes(target: Target, path: string, signal: AbortSi
   return file
 }
 
-/** Cuts lines into files. */
+/** Splits a sequence of pin lines into the contents of pin files. */
 export class PinFileCutter {
-  /** Not a string, because text that outlives a few collections makes the heap grow. */
+  /**
+   * The lines of the current file. They are kept as bytes, because strings that survive a few garbage collections make
+   * the heap grow.
+   */
   #buffer = new Uint8Array(64 * 1024)
   #length = 0
 
-  /** @returns the text of a file, if this line ends one */
+  /**
+   * Appends a line to the current file.
+   *
+   * @returns the content of the file if this line completes it, and otherwise undefined
+   */
   add(line: string, cid: string): Uint8Array | undefined {
     this.#buffer = withRoom(this.#buffer, this.#length + line.length * 3 + 1)
     this.#length += encoder.encodeInto(line, this.#buffer.subarray(this.#length)).written
@@ -96,7 +125,8 @@ export class PinFileCutter {
 }
 
 export async function packPinFile(text: Uint8Array): Promise<{ file: Buffer; checksum: string; path: string }> {
-  // With a large chunk, the thread pool needs one turn of the event loop for a file.
+  // With a large chunk size, the thread pool compresses a whole file in one step instead of waiting for the event loop
+  // between chunks.
   const file = await promisify(gzip)(text, { level: 1, chunkSize: 512 * 1024 })
   const checksum = sha256(file)
   return { file, checksum, path: `pins/${checksum}-${randomName()}.jsonl.gz` }

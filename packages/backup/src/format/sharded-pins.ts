@@ -1,4 +1,8 @@
-/** Finds the parts of sharded content among the pins of a backup. Create, verify and restore use it, so that none takes a root without its shards for whole. */
+/**
+ * Finds the parts of sharded content among the pins of a backup. Sharded content is large content that is split over a
+ * root pin and several shard pins. Create, verify and restore use this module so that they never treat a root as
+ * complete when some of its shards are missing.
+ */
 
 import { cidToBytes } from '@quorate/client/api'
 import { type BlockGraph, isIdentity } from './block-graph.ts'
@@ -8,13 +12,16 @@ export const isSharding = ({ needs, part }: PinRoot): boolean => needs === 'noth
 
 export interface Parts<Part> {
   readonly found: readonly Part[]
-  /** The CID of the first part that the pins lack, and a clause about the root that says so. */
+  /**
+   * Set if a part is missing from the pins: the CID of the first missing part, and the reason, worded as a clause about
+   * the root.
+   */
   readonly lacking?: { readonly cid: string; readonly reason: string }
 }
 
 export class ShardedPins<Part extends PinRoot> {
   readonly roots: Part[] = []
-  /** By their node in the graph. */
+  /** The pins that are shards or lists of shards, keyed by their node in the graph. */
   readonly parts = new Map<number, Part>()
   readonly #graph: BlockGraph
 
@@ -22,13 +29,20 @@ export class ShardedPins<Part extends PinRoot> {
     this.#graph = graph
   }
 
-  /** @param pin - one for which `isSharding` is true */
+  /**
+   * Records a root or a part of sharded content.
+   *
+   * @param pin - a pin for which `isSharding` is true
+   */
   add(pin: Part): void {
     if (pin.needs === 'nothing') this.roots.push(pin)
     else this.parts.set(this.#nodeOf(pin.cid), pin)
   }
 
-  /** Each shard references the one before it. IPFS Cluster has a block that links to all of them instead, which the graph must know. */
+  /**
+   * Finds all parts of a root. The shards form a chain in which each shard references the previous one. Content sharded
+   * by IPFS Cluster instead has a list block that links to all shards, and that block must already be in the graph.
+   */
   partsOf({ cid, reference }: PinRoot): Parts<Part> {
     const found: Part[] = []
     if (reference === undefined)

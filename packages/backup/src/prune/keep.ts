@@ -1,19 +1,26 @@
-/** Chooses the backups that prune keeps. It is pure. */
+/** Applies the retention rules that decide which backups a prune keeps. This module does no I/O. */
 
 import { BackupError } from '../errors.ts'
 import { byCluster, type Dated } from '../format/generations.ts'
 import { hasShrunk, isAhead } from '../format/manifest.ts'
 
-/** A backup stays if any rule keeps it. Days, weeks and months are in UTC, and only those with a backup count. Zero is the same as no rule. */
+/**
+ * Retention rules. A backup is kept if any rule selects it. Days, weeks and months are in UTC, and periods without a
+ * backup are not counted. A value of 0 disables a rule.
+ */
 export interface KeepRules {
-  /** The newest so many. */
+  /** Keep this many of the newest backups. */
   readonly last?: number | undefined
-  /** The newest of each of so many days. */
+  /** Keep the newest backup of each day, for this many days. */
   readonly daily?: number | undefined
-  /** A week begins on Monday. */
+  /** Keep the newest backup of each week, for this many weeks. A week begins on Monday. */
   readonly weekly?: number | undefined
   readonly monthly?: number | undefined
-  /** A backup also stays for so many days if the next one has less than half of its pins or bytes. This alone is no rule. */
+  /**
+   * Guards against a mass deletion of pins: if the next backup has less than half of a backup's pins or bytes, keep the
+   * larger backup until it is this many days old. This setting only adds to the other rules. If it is the only one set,
+   * all backups are kept.
+   */
   readonly beforeLossDays?: number | undefined
 }
 
@@ -24,13 +31,17 @@ const DAY_MS = 24 * 60 * 60 * 1000
 const periods: Readonly<Record<Period, (backup: Dated) => number | string>> = {
   last: ({ id }) => id,
   daily: ({ timeMs }) => Math.floor(timeMs / DAY_MS),
-  // The first of January 1970 was a Thursday.
+  // 1 January 1970 was a Thursday, so adding 3 days makes weeks begin on Monday.
   weekly: ({ timeMs }) => Math.floor((timeMs / DAY_MS + 3) / 7),
   monthly: ({ timeMs }) => new Date(timeMs).toISOString().slice(0, 7)
 }
 const names = Object.keys(periods) as Period[]
 
-/** @throws {BackupError} `bad-request` */
+/**
+ * Validates the retention rules.
+ *
+ * @throws {BackupError} `bad-request` if a count is not a non-negative integer
+ */
 export function checkRules(rules: KeepRules): void {
   for (const name of names) {
     const count = rules[name] ?? 0
@@ -39,7 +50,10 @@ export function checkRules(rules: KeepRules): void {
   }
 }
 
-/** A backup displaces only those of its own kind. So the rules keep the useful ones, however many worse ones follow. */
+/**
+ * Classifies a backup by whether it has pins, has content, is complete, and is dated in the future. The rules are
+ * applied to each kind separately, so that a run of empty or incomplete backups cannot push out the good ones.
+ */
 function kindOf(backup: Dated, nowMs: number): string {
   const { pinCount, bytes, isComplete } = backup
   const state = pinCount === 0 ? 'empty' : bytes === 0 ? 'without content' : 'with content'
@@ -47,9 +61,10 @@ function kindOf(backup: Dated, nowMs: number): string {
 }
 
 /**
- * Returns the IDs to keep. Without any rule, these are all. The rules apply to each cluster and each kind of backup separately.
+ * Returns the IDs of the backups to keep. If no rule is set, all backups are kept. The rules apply separately to each
+ * cluster and to each kind of backup (see `kindOf`).
  *
- * @param backups - the oldest first
+ * @param backups - sorted oldest first
  * @see docs/decisions/0050-backups-are-car-files.md
  */
 export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: number = Date.now()): Set<string> {
@@ -57,9 +72,10 @@ export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: n
   if (names.every((name) => (rules[name] ?? 0) === 0)) return new Set(backups.map(({ id }) => id))
   const kept = new Set<string>()
   for (const [cluster, ofCluster] of byCluster(backups, nowMs)) {
-    // Only the first backup may show that this is another cluster than the one before with the same ID.
+    // Keep the first backup of a cluster that has the same ID as an earlier cluster. Its lower log index may be the
+    // only evidence that these are two different clusters.
     if (cluster !== ofCluster[0]!.cluster) kept.add(ofCluster[0]!.id)
-    // A backup that was made without the names must not displace the last copy of their keys.
+    // If the newest backup was made without the IPNS names, keep the last backup that has their private keys.
     const withKeys = ofCluster.findLast(({ extraKinds }) => extraKinds?.includes('names'))
     if (withKeys !== undefined && ofCluster.at(-1)!.namesLeftOut !== undefined) kept.add(withKeys.id)
     for (const group of Map.groupBy(ofCluster, (backup) => kindOf(backup, nowMs)).values())
@@ -68,7 +84,11 @@ export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: n
   return kept
 }
 
-/** @param group - the backups of one cluster and kind, the oldest first */
+/**
+ * Applies the rules to one group of backups, and returns the backups to keep.
+ *
+ * @param group - the backups of one cluster and one kind, oldest first
+ */
 function keptOfKind(group: readonly Dated[], rules: KeepRules, nowMs: number): Dated[] {
   const { beforeLossDays = 0 } = rules
   const byPeriod = names.flatMap((name) => {

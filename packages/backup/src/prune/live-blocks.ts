@@ -1,4 +1,7 @@
-/** Finds the blocks that the kept backups need, from their pin files and the indexes. It reads no content. */
+/**
+ * Finds the *live* blocks: the blocks that are needed by the backups that a prune keeps. It reads only pin files and
+ * indexes, and no content.
+ */
 
 import { BackupError, isDamage } from '../errors.ts'
 import { type BlockGraph, NONE, withRoom } from '../format/block-graph.ts'
@@ -6,24 +9,30 @@ import type { Manifest } from '../format/manifest.ts'
 import { pinRoot, readPinFile, rootCids } from '../format/pin-list.ts'
 import type { Target } from '../ports.ts'
 
-/** Flags of a node. `LIVE` is on the holder of the block. */
+/**
+ * Flags of a graph node. `NEEDED`: a kept pin needs its block. `FOLLOWED`: its links have been walked. `LIVE`: a needed
+ * block is stored under this node (see `BlockGraph.holder`).
+ */
 const [NEEDED, FOLLOWED, LIVE] = [1, 2, 4]
 
-/** What one CAR file contains. Of several copies of a block, only the first is live. */
+/**
+ * How much of one CAR file is still in use. If a block is stored several times, only the first copy is live and the
+ * others are spare copies.
+ */
 export interface CarUse {
   bytes: number
   liveBytes: number
   liveCount: number
-  /** The other files whose live blocks have a spare copy in this one. */
+  /** The other CAR files whose live blocks have a spare copy in this file, as indexes into `graph.cars`. */
   readonly spareFor: Set<number>
 }
 
 export class LiveBlocks {
-  /** In the order of `graph.cars`. */
+  /** The usage of each CAR file, in the order of `graph.cars`. */
   readonly uses: readonly CarUse[]
-  /** A needed block is not stored. */
+  /** True if a needed block is not stored in any file. */
   hasGap = false
-  /** Such a block may have had links. */
+  /** True if the links of a needed block are unknown, because the block is missing or cannot be parsed. */
   #hasUnknownLinks = false
   readonly #graph: BlockGraph
   #flags = new Uint8Array(1024)
@@ -38,7 +47,9 @@ export class LiveBlocks {
   }
 
   /**
-   * @param pending - backups that may still be finished. Their files may be gone.
+   * Marks the blocks that the given backups need, and computes `uses`.
+   *
+   * @param pending - backups that are unfinished but may still finish. Their pin files are allowed to be missing
    * @throws {BackupError} `damaged` if it is unknown which blocks a kept backup needs
    */
   async mark(
@@ -104,7 +115,10 @@ export class LiveBlocks {
     this.uses[first.car]!.liveCount++
   }
 
-  /** The blocks below a lost one look unused, but the backup needs them when the file is put back or the block is stored again. */
+  /**
+   * Stops the prune if a backup that was complete has lost blocks. The descendants of a lost block look unused, but the
+   * backup needs them again once the lost file is put back or the block is stored again.
+   */
   async #refuseLostLinks(target: Target, kept: readonly Manifest[], signal: AbortSignal): Promise<void> {
     const complete = kept.filter(({ isComplete }) => isComplete)
     const findGap = this.#graph.gapFinder()

@@ -1,4 +1,4 @@
-/** Finds the backups and the files that prune removes. It writes nothing. */
+/** Plans a prune: determines which backups and files to remove, without writing anything. */
 
 import { each } from '@quorate/base'
 import { isDamage } from '../errors.ts'
@@ -20,13 +20,16 @@ import { chooseKept, type KeepRules } from './keep.ts'
 import { LiveBlocks, refusal } from './live-blocks.ts'
 import { chooseObsolete } from './repack.ts'
 
-/** A pending manifest of this age is from a backup that was killed. */
+/** Age after which a manifest in `pending/` is assumed to be left over from a killed backup. */
 const PENDING_MS = 7 * 24 * 60 * 60 * 1000
 
 export interface PlanOptions {
-  /** @default all backups stay */
+  /** The retention rules. @default keep all backups */
   readonly keep?: KeepRules | undefined
-  /** IDs or their beginnings. These backups go whatever the rules say, also if they are damaged. */
+  /**
+   * IDs or ID prefixes of backups to remove regardless of the retention rules. Damaged backups can be removed this way
+   * too.
+   */
   readonly remove?: readonly string[] | undefined
 }
 
@@ -35,26 +38,31 @@ export interface Plan {
   readonly removed: readonly string[]
   readonly graph: BlockGraph
   readonly live: LiveBlocks
-  /** Of the files at the start, by path. */
+  /** The size of each file at the start of the prune, by path. */
   readonly sizes: ReadonlyMap<string, number>
-  /** Of CAR files, by path. */
+  /** The damage found in CAR files, by path. */
   readonly damage: Map<string, Error>
   readonly manifests: readonly string[]
   readonly pinFiles: readonly string[]
-  /** The obsolete files as positions in `graph.cars`. Those with the fewest bytes to copy come first. */
+  /** The obsolete CAR files, as indexes into `graph.cars`. The files with the fewest live bytes to copy come first. */
   readonly cars: readonly number[]
-  /** Files that no command relies on. */
+  /** Leftover files that no command relies on, such as indexes without a CAR file and abandoned pending manifests. */
   readonly others: readonly string[]
 }
 
-/** @throws {BackupError} `damaged` or `no-such-backup` */
+/**
+ * Reads the manifests, pin files and indexes of the target, and determines what a prune removes.
+ *
+ * @throws {BackupError} `damaged` or `no-such-backup`
+ */
 export async function makePlan(
   target: Target,
   options: PlanOptions,
   onProgress: (done: number, total: number) => void,
   signal: AbortSignal
 ): Promise<Plan> {
-  // A manifest moves from `pending` to `backups`, so they are read in this order.
+  // Read `pending/` before `backups/`. A finishing backup moves its manifest in that direction, so the manifest is seen
+  // in at least one of the two folders.
   const { pending, abandoned } = await readPending(target, signal)
   const retired = await listRetired(target, signal)
   const sizes = await listSizes(target, ['backups', 'pins', 'blocks', 'index'], signal)
@@ -71,7 +79,8 @@ export async function makePlan(
   const live = new LiveBlocks(graph)
   await live.mark(target, kept, unfinished, onProgress, signal)
   const cars = [...chooseObsolete(graph, live, (path) => retired.has(path))]
-    // The unreadable part of a file without an index may contain the blocks that are lacking.
+    // If needed blocks are missing, keep the damaged CAR files. The unreadable part of a file that has no index may
+    // contain those blocks.
     .filter((car) => !(live.hasGap && damage.has(graph.cars[car]!)))
     .sort((a, b) => live.uses[a]!.liveBytes - live.uses[b]!.liveBytes)
 
@@ -111,7 +120,7 @@ async function readPending(target: Target, signal: AbortSignal): Promise<{ pendi
   return { pending, abandoned }
 }
 
-/** The oldest first. */
+/** Returns the manifests of the backups to keep, oldest first. */
 async function readKept(
   target: Target,
   ids: readonly string[],

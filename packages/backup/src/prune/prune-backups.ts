@@ -1,6 +1,9 @@
 /**
- * Removes backups, and the files that no other backup needs. It first deletes what needs no free space, and then repacks in steps that fit into the space
- * that it has freed. So it also works on a full target.
+ * Removes backups, and the files that no remaining backup needs.
+ *
+ * A prune first deletes the files that are entirely unused, which takes no free space. It then repacks partly used CAR
+ * files: it copies their needed blocks into new files and deletes the old files. Repacking proceeds in steps that fit
+ * into the space freed so far, so a prune also works on a full disk or bucket.
  */
 
 import { each } from '@quorate/base'
@@ -16,42 +19,48 @@ import { makePlan, type Plan, type PlanOptions } from './plan.ts'
 import { deleteUnmarked, remove } from './removal.ts'
 import { Repacker } from './repack.ts'
 
-/** Repacking copies so much before it deletes the old files. */
+/** Maximum number of bytes that one repacking step copies before it deletes the old files. */
 const MAX_STEP_BYTES = 64 * 1024 * 1024
 
 export interface PruneProgress {
   readonly phase: 'reading' | 'repacking' | 'deleting'
-  /** Files. */
+  /** The number of files processed so far. */
   readonly done: number
   readonly total: number
 }
 
 export interface PruneOptions extends LockOptions, PlanOptions {
-  /** Writes nothing, and tells what would happen. */
+  /** If true, nothing is written, and the result describes what would happen. */
   readonly dryRun?: boolean | undefined
   readonly onProgress?: ((progress: PruneProgress) => void) | undefined
-  /** Ends CAR files early. @default 8 MiB */
+  /** Size at which a new CAR file is closed and the next one is started. @default 8 MiB */
   readonly carBytes?: number | undefined
 }
 
 export interface PruneResult {
-  /** The oldest first. */
+  /** The backups that were kept, oldest first. */
   readonly kept: readonly BackupInfo[]
   readonly removed: readonly string[]
-  /** CAR files, including the repacked ones. */
+  /** The number of CAR files that were deleted, including the repacked ones. */
   readonly deletedFileCount: number
   readonly repackedFileCount: number
-  /** An estimate in a dry run. */
+  /** The space that was freed. In a dry run, this is an estimate. */
   readonly freedBytes: number
-  /** In place of `freedBytes`, if the bucket keeps deleted files as old versions. */
+  /**
+   * The bytes that were deleted but still take up space, because the bucket keeps deleted files as old versions. In
+   * that case, `freedBytes` is 0.
+   */
   readonly hiddenBytes: number
-  /** About damaged files, and about a target that is too full to repack. */
+  /** Warnings for the user, for example about damaged files or a target that is too full to repack. */
   readonly warnings: readonly string[]
 }
 
 /**
- * @throws {BackupError} `damaged` if it is unknown what a kept backup needs, `no-such-backup`, `locked`, `bad-request`, and as `listBackups`
- * @throws {TargetError} `full` if it can free nothing
+ * Removes the backups that the options do not keep, and frees the space of the content that only they needed.
+ *
+ * @throws {BackupError} `damaged` if it is unknown what a kept backup needs; also `no-such-backup`, `locked`,
+ *   `bad-request`, and the errors of `listBackups`
+ * @throws {TargetError} `full` if the target is too full for anything to be freed
  */
 export async function pruneBackups(target: Target, options: PruneOptions, signal: AbortSignal): Promise<PruneResult> {
   checkRules(options.keep ?? {})
@@ -94,7 +103,11 @@ export async function pruneBackups(target: Target, options: PruneOptions, signal
   }
 }
 
-/** The one step that lets prune go on. @param bytes - of the blocks that it must copy next */
+/**
+ * Returns advice on how to make enough space for the prune to continue.
+ *
+ * @param bytes - the size of the blocks that the prune must copy next
+ */
 async function adviceFor(target: Target, bytes: number, signal: AbortSignal): Promise<string> {
   const megabytes = Math.ceil(bytes / 1e6 + 0.1)
   const way =
@@ -105,11 +118,11 @@ async function adviceFor(target: Target, bytes: number, signal: AbortSignal): Pr
 }
 
 interface Outcome {
-  /** The deleted files, as positions in `graph.cars`. */
+  /** The deleted CAR files, as indexes into `graph.cars`. */
   readonly cars: readonly number[]
-  /** Deleted minus written. */
+  /** The bytes deleted minus the bytes written. */
   readonly bytes: number
-  /** The size of a step for which the target had no room. */
+  /** The size of the repacking step for which the target had no space. Undefined if every step succeeded. */
   readonly lackedBytes?: number
   readonly archivedCount?: number
 }
@@ -140,11 +153,12 @@ async function carryOut(
     deleted.add(path)
     onProgress()
   }
-  // An index needs no mark, because it can be rebuilt.
+  // If the target is too full even for one deletion mark (see `removal.ts`), these indexes are deleted first to make
+  // space. An index needs no mark, because it can be rebuilt.
   const spare = unused.map((car) => indexPathOf(pathOf(car)))
   const removal = { target, lock, onDeleted, spare }
   await deleteUnmarked(removal, others, signal)
-  // Manifests come first, so that no listed backup lacks content.
+  // Remove the manifests first, so that a listed backup never lacks its content.
   await remove(removal, manifests, signal)
   await remove(removal, pinFiles, signal)
 

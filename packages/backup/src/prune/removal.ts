@@ -1,6 +1,9 @@
 /**
- * Deletes files for prune. It first retires each file, then checks its lock, and then deletes. A command that starts after the check sees the marks and does
- * not rely on these files, so a deletion does no harm however late it arrives.
+ * Deletes files safely during a prune, in three steps. First, each file is retired: a small mark in `retired/`
+ * announces its deletion. Then the prune confirms that it still has its lock. Only then are the files deleted.
+ *
+ * A command that starts after the lock check sees the marks and does not rely on these files. A deletion is therefore
+ * harmless however long it is delayed.
  */
 
 import { each } from '@quorate/base'
@@ -12,12 +15,15 @@ import type { Target } from '../ports.ts'
 export interface RemovalComponents {
   readonly target: Target
   readonly lock: Lock
-  /** Files that need no marks, and are deleted early if not even one mark fits. The list is emptied then. */
+  /**
+   * Files that can be deleted without a mark. If the target has no space for even one mark, these files are deleted
+   * early and this list is emptied.
+   */
   readonly spare: string[]
   readonly onDeleted: (path: string) => void
 }
 
-/** Deletes files that no command relies on, so they need no marks. */
+/** Deletes files without retiring them first. Use it only for files that no command relies on. */
 export async function deleteUnmarked(
   { target, lock, onDeleted }: RemovalComponents,
   paths: readonly string[],
@@ -30,7 +36,10 @@ export async function deleteUnmarked(
   })
 }
 
-/** Removes manifests, pin files, or CAR files with their indexes. If the target has no room for all marks, it removes half of the files first. */
+/**
+ * Retires and deletes manifests, pin files, or CAR files together with their indexes. If the target has no space for
+ * all the marks, the files are removed in two halves, one after the other.
+ */
 export async function remove(parts: RemovalComponents, paths: readonly string[], signal: AbortSignal): Promise<void> {
   if (paths.length === 0) return
   const { target, lock } = parts
@@ -38,7 +47,8 @@ export async function remove(parts: RemovalComponents, paths: readonly string[],
   const unmark = () => each(marks, SMALL_FILES_AT_ONCE, (mark) => target.delete(mark, signal))
   await lock.confirm(signal)
   try {
-    // A file gets a mark of this prune even if it has one, because the author of that one may take it back.
+    // Write a new mark even if the file already has one, because the command that wrote the existing mark may withdraw
+    // it.
     await each(paths, SMALL_FILES_AT_ONCE, async (path) => {
       marks.push(await retire(target, path, 'pruned', signal))
     })

@@ -1,4 +1,7 @@
-/** Chooses the CAR files that prune deletes, and first copies their live blocks into new files. */
+/**
+ * Chooses the CAR files that a prune deletes, and first copies their live blocks (the blocks that a kept backup needs)
+ * into new files.
+ */
 
 import { isArchived } from '../errors.ts'
 import type { BlockGraph } from '../format/block-graph.ts'
@@ -8,10 +11,16 @@ import type { CarWriter } from '../format/car-writer.ts'
 import type { Target } from '../ports.ts'
 import type { LiveBlocks } from './live-blocks.ts'
 
-/** A file stays if at least this part of it is live. So at most half of a target is unused, and repacking frees more than it writes. */
+/**
+ * A CAR file is kept if at least this fraction of its bytes is live. With 0.5, at most half of the stored bytes are
+ * unused, and repacking always frees more than it writes.
+ */
 const MIN_LIVE_SHARE = 0.5
 
-/** The positions in `graph.cars` of the files that are retired or mostly unused. */
+/**
+ * Returns the CAR files to delete, as indexes into `graph.cars`. These are the files that are mostly unused, or are
+ * retired (marked as damaged or about to be deleted).
+ */
 export function chooseObsolete(graph: BlockGraph, live: LiveBlocks, isRetired: (path: string) => boolean): Set<number> {
   const obsolete = live.uses.entries().filter(([car, { bytes, liveBytes, liveCount }]) => {
     return liveCount === 0 || liveBytes < bytes * MIN_LIVE_SHARE || isRetired(graph.cars[car]!)
@@ -28,11 +37,11 @@ export interface RepackComponents {
   readonly onProgress: () => void
 }
 
-/** Makes obsolete files ready for their deletion, some at a time. */
+/** Prepares obsolete CAR files for deletion, one group of files at a time. */
 export class Repacker {
-  /** The damage that it has met, by path. */
+  /** The damage found in the files read so far, by path. */
   readonly damage = new Map<string, Error>()
-  /** The files that it could not read, because they are in cold storage. */
+  /** The paths of the files that could not be read because they are in cold storage. */
   readonly archived = new Set<string>()
   readonly #parts: RepackComponents
   /** For each file that was read, whether all its live blocks were intact. */
@@ -43,9 +52,11 @@ export class Repacker {
   }
 
   /**
-   * Copies the live blocks of the files. Before a spare copy may be deleted, the live one is checked.
+   * Copies the live blocks of the given files into new files. If a file contains a spare copy of a block, the file with
+   * the live copy is verified before the spare copy may be deleted.
    *
-   * @returns the files that may be deleted. A file stays if a live block in it is damaged or cannot be read, or if it has a spare copy for such a file
+   * @returns the files that may be deleted. A file must be kept if one of its live blocks is damaged or unreadable, or
+   *   if it has spare copies for a file with such a block
    */
   async release(cars: readonly number[], signal: AbortSignal): Promise<number[]> {
     const { live, writer } = this.#parts
