@@ -1,4 +1,7 @@
-/** Sends batches to the cluster, and counts the outcomes. The blocks of one batch are sent while earlier ones wait for their copies. */
+/**
+ * Sends batches of pins and their blocks to the cluster, and counts the outcomes. The blocks of the next batch are sent
+ * while an earlier batch is still waiting for its copies.
+ */
 
 import type { Block, PinOutcome, RestoreDestination } from '../ports.ts'
 import type { Batch } from './batch.ts'
@@ -22,10 +25,10 @@ export class BatchSender implements AsyncDisposable {
   readonly counts = { restored: 0, present: 0 }
   bytes = 0
   readonly failed: FailedPin[] = []
-  /** What the cluster has said, and about how many pins. */
+  /** Each note that the cluster has returned, with the number of pins that it applies to. */
   readonly notes = new Map<string, number>()
   readonly #parts: BatchSenderComponents
-  /** The roots of sharded content that were counted. */
+  /** The outcome that was counted for each root of sharded content, by CID, so that `failRoot` can reverse it. */
   readonly #roots = new Map<string, Success>()
   readonly #running = new Set<Promise<void>>()
   readonly #ended = new AbortController()
@@ -46,7 +49,10 @@ export class BatchSender implements AsyncDisposable {
     this.failed.push({ cid, name, reason: owner === undefined ? reason : `${reason} (the pin of the owner ${owner})` })
   }
 
-  /** For a root of sharded content, which is pinned before its parts have their outcomes. */
+  /**
+   * Changes the outcome of a root of sharded content from success to failure. This is needed because a root is pinned
+   * before the outcomes of its shards are known.
+   */
   failRoot(root: ListedPin, reason: string): void {
     const outcome = this.#roots.get(root.cid)
     if (outcome === undefined) return
@@ -55,10 +61,12 @@ export class BatchSender implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the blocks are sent.
+   * Starts to restore a batch. Resolves when its blocks have been sent, which may be before its pins have their
+   * outcomes.
    *
-   * @param allowIncomplete - for pins that lacked content when the backup was made. They are pinned, so that their options are not lost
-   * @throws the error of an earlier batch
+   * @param allowIncomplete - true for pins whose content was already incomplete when the backup was made. They are
+   *   pinned anyway, so that their options are not lost
+   * @throws the error of an earlier batch that failed
    */
   async send(batch: Batch | undefined, allowIncomplete = false): Promise<void> {
     if (batch === undefined) return
@@ -72,13 +80,17 @@ export class BatchSender implements AsyncDisposable {
     await Promise.race([sent.promise, running])
   }
 
-  /** Resolves when all batches have their outcomes. */
+  /** Resolves when the outcomes of all batches are known. */
   async flush(): Promise<void> {
     await Promise.all(this.#running)
     this.#signal.throwIfAborted()
   }
 
-  /** The cluster verifies each block. Hashing it here too is needed only to find the damaged ones, once the cluster has refused a batch. */
+  /**
+   * Restores one batch. The cluster verifies every block, so blocks are normally sent without being hashed here. If the
+   * cluster rejects a batch, that batch is sent again with local hashing to find the damaged blocks, and all later
+   * batches are hashed too.
+   */
   async #restoreVerified({ pins, nodes }: Batch, onSent: () => void, allowIncomplete: boolean): Promise<void> {
     const { destination, reader } = this.#parts
     const hashes = this.#hasMetDamage || destination.mayBeDamage === undefined

@@ -1,4 +1,7 @@
-/** Groups pins into the requests of a restore. The cluster keeps the blocks of a request on one peer until the pins have their copies, so its size is limited. */
+/**
+ * Groups the pins of a restore into batches, one batch per request. The size of a batch is limited, because the cluster
+ * keeps all its blocks on one peer until the pins have their copies.
+ */
 
 import { withRoom } from '../format/block-graph.ts'
 import type { PinRoot } from '../format/pin-list.ts'
@@ -10,14 +13,17 @@ const BATCH_PINS = 2000
 
 export interface Batch {
   readonly pins: ListedPin[]
-  /** Each block that they need, once. */
+  /** The graph nodes of the blocks that these pins need, without duplicates. */
   readonly nodes: number[]
 }
 
-/** Visits each node once, until it is reset. */
+/** Walks the DAGs of several pins, and visits each graph node only once until `reset` is called. */
 export class NodeWalk {
   readonly #content: StoredContent
-  /** `#round` if the node was visited, and one more if its links were followed too. */
+  /**
+   * The state of each node: `#round` if it was visited, and `#round + 1` if its links were followed too. A lower value
+   * means that the node was not visited since the last reset.
+   */
   #marks = new Int32Array(0)
   #round = 1
 
@@ -29,7 +35,11 @@ export class NodeWalk {
     this.#round += 2
   }
 
-  /** @param visit - gets the nodes of a pin that no earlier pin has */
+  /**
+   * Walks the content of a pin.
+   *
+   * @param visit - called for each node of the pin that was not visited for an earlier pin
+   */
   add(pin: PinRoot, roots: readonly number[], visit: (node: number) => void): void {
     const { graph } = this.#content
     this.#marks = withRoom(this.#marks, graph.size)
@@ -49,7 +59,10 @@ export class Batcher {
   readonly #walk: NodeWalk
   readonly #maxBytes: number
   #open: Batch = { pins: [], nodes: [] }
-  /** Without those of the first pin, so that the versions of a large DAG share a batch, and their common blocks are sent once. */
+  /**
+   * The size of the open batch, not counting the blocks of its first pin. This lets several versions of a large DAG
+   * share one batch, so that their common blocks are sent only once.
+   */
   #bytes = 0
 
   constructor(content: StoredContent, maxBytes: number = BATCH_BYTES) {
@@ -58,7 +71,11 @@ export class Batcher {
     this.#maxBytes = maxBytes
   }
 
-  /** @returns the earlier pins, if this one begins a new batch */
+  /**
+   * Adds a pin to the open batch, or starts a new batch if the pin does not fit.
+   *
+   * @returns the previous batch if this pin started a new one, and otherwise undefined
+   */
   add(pin: ListedPin, roots: readonly number[]): Batch | undefined {
     const { pins, nodes } = this.#open
     const before = nodes.length
@@ -73,7 +90,7 @@ export class Batcher {
     return full
   }
 
-  /** Ends the batch. Undefined if it is empty. */
+  /** Closes the open batch and returns it. Returns undefined if the batch is empty. */
   take(): Batch | undefined {
     const batch = this.#open
     this.#open = { pins: [], nodes: [] }

@@ -1,4 +1,7 @@
-/** Reads blocks file by file, and verifies each. If a copy is damaged, it takes another. */
+/**
+ * Reads the blocks for a restore, one CAR file at a time, and can verify each block. If one copy of a block is damaged,
+ * another copy is used.
+ */
 
 import { isDamage } from '../errors.ts'
 import type { Location } from '../format/block-graph.ts'
@@ -7,28 +10,40 @@ import { damaged, readFile } from '../format/layout.ts'
 import type { Block, Target } from '../ports.ts'
 import type { StoredContent } from './stored-content.ts'
 
-/** The file in use, the next one, and one that the next batch may share with this one. */
+/**
+ * Number of cached CAR files: the file being read, the next file, and one file that the next batch may share with the
+ * current batch.
+ */
 const FILES_IN_MEMORY = 3
-/** Encryption makes a file a little longer. */
+/** Size of the buffer for one CAR file. It has some extra space because encryption makes a file slightly larger. */
 const ROOM_BYTES = MAX_CAR_BYTES + 64 * 1024
 
 interface OpenFile {
-  /** An error is damage of the whole file. */
+  /** The bytes of the file, or an error if the whole file is damaged or missing. */
   readonly content: Promise<Buffer | Error>
   readonly room: Buffer
-  /** At 0, the next file gets its room. The cache, each reader and each block that was not given back count as one. */
+  /**
+   * Reference count of the buffer `room`. The cache, each reader, and each block that has not been given back have one
+   * reference each. At 0, the buffer can be reused for another file.
+   */
   users: number
 }
 
 export class BlockReader {
-  /** The place of each CAR file in the order of writing, in which the content of a pin is close together. */
+  /**
+   * For each CAR file, its position in the order in which the files were written. In that order, the blocks of a pin
+   * are close together.
+   */
   readonly ranks: number[] = []
   readonly #target: Target
   readonly #content: StoredContent
-  /** The most recently used is the last. */
+  /** The cached files, ordered from least to most recently used. */
   readonly #files = new Map<number, OpenFile>()
   readonly #lent = new WeakMap<Uint8Array, OpenFile>()
-  /** New memory for each file would cause a full garbage collection each time. */
+  /**
+   * Buffers that are available for reuse. Allocating a new buffer for each file would trigger a full garbage collection
+   * every time.
+   */
   readonly #spare: Buffer[] = []
 
   constructor(target: Target, content: StoredContent) {
@@ -40,7 +55,12 @@ export class BlockReader {
     for (const [rank, car] of cars.entries()) this.ranks[car] = rank
   }
 
-  /** Leaves out the blocks that have no intact copy. `content` knows of them afterwards. @param hashes - false if the receiver verifies the blocks */
+  /**
+   * Yields the blocks of the given graph nodes. A block without an intact copy is skipped, and the damage is recorded
+   * in the `StoredContent`.
+   *
+   * @param hashes - whether to verify each block against its CID. Pass false if the receiver verifies the blocks
+   */
   async *blocks(nodes: readonly number[], signal: AbortSignal, hashes = true): AsyncGenerator<Block> {
     const content = this.#content
     for (let left = nodes; left.length > 0; ) {
@@ -68,14 +88,20 @@ export class BlockReader {
     }
   }
 
-  /** Lets later files use the same memory. The bytes of the block must not be used afterwards. Ignores other bytes. */
+  /**
+   * Releases a block that `blocks` yielded, so that its buffer can be reused for later files. The bytes must not be
+   * used afterwards. Bytes that did not come from this reader are ignored.
+   */
   giveBack(bytes: Uint8Array): void {
     const open = this.#lent.get(bytes)
     this.#lent.delete(bytes)
     if (open !== undefined) this.#leave(open)
   }
 
-  /** Files that are in memory come first, before others take their place. */
+  /**
+   * Returns the sort key that decides the order in which files are read. Cached files come first, so that they are used
+   * before they are evicted.
+   */
   #order(car: number): number {
     return this.ranks[car]! - (this.#files.has(car) ? this.ranks.length : 0)
   }
@@ -108,7 +134,8 @@ export class BlockReader {
       if (isDamage(error)) return error
       throw error
     })
-    // The read is a user too, because a file that is read ahead may never be awaited.
+    // The pending read has a reference too, in addition to the cache. A prefetched file may never be awaited, and its
+    // buffer must not be reused while the read is still filling it.
     const open = { content, room, users: 2 }
     content.then(
       () => this.#leave(open),

@@ -1,6 +1,6 @@
 /**
- * Chooses the backup of a restore that names none. The newest one may be the wrong one: after the loss of a cluster, the schedule of the new cluster writes
- * to the same target.
+ * Chooses which backup to restore when the user does not specify one. The newest backup may be the wrong choice: after
+ * a cluster is lost, the scheduled backups of its replacement are written to the same folder or bucket.
  *
  * @see docs/decisions/0050-backups-are-car-files.md
  */
@@ -13,19 +13,27 @@ import { pinRoot, readPinFile } from '../format/pin-list.ts'
 import { readBackups } from '../list.ts'
 import type { ExtraKind, Target } from '../ports.ts'
 
-/** A cluster without a backup for so long has been replaced. Its last backups stay in the target, and must not stop every later restore. */
+/**
+ * A cluster is considered replaced if its last backup is this much older than the chosen backup. Its backups remain in
+ * the target, and must not make every later restore ambiguous.
+ */
 const REPLACED_MS = 7 * 86_400_000
 
 export interface Choice {
   readonly backup: Manifest
-  /** Sentences about the backups that the user may have meant. */
+  /** Notes for the user about other backups that they may have meant. */
   readonly notes: readonly string[]
 }
 
 /**
- * Takes the newest backup with pins. If other clusters have such backups too, it must have all pins of the newest of each, unless it has long replaced it.
+ * Returns the requested backup or, by default, the newest backup that has pins.
  *
- * @throws {BackupError} `bad-request` if the user must choose, `damaged` if a newer backup cannot be read, and `no-such-backup`
+ * If the target also has backups of other clusters, the default must contain all pins of each other cluster's newest
+ * backup. Otherwise the user has to choose. Clusters that were replaced long ago (see `REPLACED_MS`) are exempt from
+ * this check.
+ *
+ * @throws {BackupError} `bad-request` if the user must choose, `damaged` if a newer backup cannot be read, and
+ *   `no-such-backup`
  */
 export async function chooseBackup(
   target: Target,
@@ -55,7 +63,7 @@ export async function chooseBackup(
       notes.push(`took backup ${describe(chosen)}. An earlier cluster has --backup ${describe(other)}`)
       continue
     }
-    // A cluster that has got the pins of another may still lack its names or tokens.
+    // Even if the newer cluster has all pins of the other cluster, it may lack that cluster's names or tokens.
     const hasExtras = request.extras?.some((kind) => other.extraKinds.includes(kind)) === true
     if (hasExtras || !(await covers(target, backup, await findBackup(target, other.id, signal), signal)))
       throw new BackupError(
@@ -78,17 +86,22 @@ export async function chooseBackup(
   return { backup, notes }
 }
 
-/** A backup that is dated in the future is the newest only if its cluster had come further in its log. @param backups - of one cluster, the oldest first */
+/**
+ * Returns the newest backup of one cluster. A backup that is dated in the future is chosen only if its log index is
+ * higher than the index of the last backup with a plausible date.
+ *
+ * @param backups - the backups of one cluster, oldest first
+ */
 export function newestOf(backups: readonly BackupInfo[]): BackupInfo {
   const last = backups.at(-1)!
   const present = backups.findLast((backup) => !isAhead(backup, Date.now()))
   return present !== undefined && present.index >= last.index ? present : last
 }
 
-/** Whether a backup has every pin of another, with no less content. */
+/** Returns whether `backup` has every pin of `other` and at least as many bytes of content. */
 async function covers(target: Target, backup: Manifest, other: Manifest, signal: AbortSignal): Promise<boolean> {
   if (backup.pinCount < other.pinCount || backup.bytes < other.bytes) return false
-  // It serves as a set of CIDs that takes little memory.
+  // The graph is used here only as a compact set of CIDs.
   const graph = new BlockGraph()
   const sizeWith = async ({ pinFiles }: Manifest): Promise<number> => {
     for (const path of pinFiles)

@@ -1,4 +1,7 @@
-/** Collects the damaged files that a restore or a check meets, so that it can go on with the others. */
+/**
+ * Collects the damaged files that a restore or a verification finds, so that the command can continue with the other
+ * files.
+ */
 
 import { isDamage } from '../errors.ts'
 import type { Damage } from './report.ts'
@@ -6,12 +9,15 @@ import type { Damage } from './report.ts'
 export class DamageLog {
   readonly #reasons = new Map<string, string>()
 
-  /** The first reason for a file is kept. */
+  /** Records a damaged file. If the file is already recorded, its first reason is kept. */
   add(path: string, reason: string): void {
     if (!this.#reasons.has(path)) this.#reasons.set(path, reason)
   }
 
-  /** Resolves to undefined if the file is damaged or missing. Other errors are passed on. */
+  /**
+   * Awaits the read of a file. If the file is damaged or missing, this records the damage and returns undefined. Other
+   * errors are rethrown.
+   */
   async attempt<T>(path: string, reading: Promise<T>): Promise<T | undefined> {
     try {
       return await reading

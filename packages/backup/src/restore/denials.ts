@@ -1,4 +1,7 @@
-/** Brings back the list of denied content before any content, and finds the pins that contain an erased block. */
+/**
+ * Restores the list of denied content, which must happen before any content is restored. Also finds the pins that
+ * contain an erased block, so that the restore can leave them out.
+ */
 
 import { cidToBytes, denialsOfLine, isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
@@ -13,7 +16,10 @@ import type { StoredContent } from './stored-content.ts'
 export const seriesLines = ({ extras }: Manifest): readonly unknown[] =>
   Array.isArray(extras.series) ? extras.series : []
 
-/** The lines of the newest backup of the same cluster, because an older one lacks what was erased since. */
+/**
+ * Returns the list of denied content from the newest backup of the same cluster. An older backup would not list the
+ * content that has been erased since it was made.
+ */
 export async function newestDenials(
   backup: Manifest,
   target: Target,
@@ -29,7 +35,12 @@ export async function newestDenials(
   return { lines, notes: differs ? [`the list of denied content is that of the newer backup ${id}`] : [] }
 }
 
-/** Fails at a cluster that does not know denials, because it would serve the content. @returns the erased CIDs of the backup and of the cluster */
+/**
+ * Restores the list of denied content. Fails if the destination does not support such a list, because it would then
+ * serve the denied content.
+ *
+ * @returns the CIDs that are erased according to either the backup or the cluster, and notes for the user
+ */
 export async function restoreDenials(
   destination: RestoreDestination,
   lines: readonly unknown[],
@@ -42,7 +53,10 @@ export async function restoreDenials(
   return { erased: [...saved, ...erased], notes }
 }
 
-/** Returns a function that finds an erased block in the content of a pin. */
+/**
+ * Returns a function that checks a pin for erased blocks. That function returns the CID of an erased block in the pin's
+ * content, or undefined if there is none.
+ */
 export function erasedFinder(content: StoredContent, erased: readonly string[]): (pin: PinRoot) => string | undefined {
   if (erased.length === 0) return () => undefined
   const { graph } = content

@@ -1,4 +1,4 @@
-/** Finds the names, services and tokens that a restore is asked for. */
+/** Chooses the backup from which a restore takes the requested names, services or tokens. */
 
 import { BackupError } from '../errors.ts'
 import { findBackup, type Manifest } from '../format/manifest.ts'
@@ -7,9 +7,12 @@ import type { ExtraKind, Target } from '../ports.ts'
 import { newestOf } from './choose-backup.ts'
 
 /**
- * Returns the backup to take them from. For tokens, that is the newest one of the same cluster with tokens, because an older one has those that were revoked since.
+ * Returns the backup from which to restore data of the given kind. Names and services come from `backup` itself. Tokens
+ * come from the same cluster's newest backup that has tokens, because an older backup may contain tokens that have
+ * since been revoked.
  *
- * @throws {BackupError} `bad-request` if the backup was made without them, and `damaged` if a newer one cannot be read
+ * @throws {BackupError} `bad-request` if `backup` was made without this kind of data, and `damaged` if a newer backup
+ *   cannot be read
  */
 export async function sourceOf(
   kind: ExtraKind,

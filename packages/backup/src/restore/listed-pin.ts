@@ -1,13 +1,19 @@
-/** A line of a pin file, with the fields that decide how it is restored. The line itself goes to the cluster, so no option can be lost here. */
+/**
+ * Parses a line of a pin file into the fields that decide how the pin is restored. The original line is what is sent to
+ * the cluster, so this parsing cannot lose any option of the pin.
+ */
 
 import { formatTime, parseTime } from '@quorate/client/api'
 import { type PinRoot, pinRoot } from '../format/pin-list.ts'
 
 export interface ListedPin extends PinRoot {
   readonly line: string
-  /** Undefined for a pin of the operators. */
+  /** The owner of the pin. Undefined if the pin belongs to the operators. */
   readonly owner?: string | undefined
-  /** Undefined also for a protected pin, which does not expire. */
+  /**
+   * When the pin expires. Undefined if it has no expiry time, or if it is protected, because a protected pin does not
+   * expire.
+   */
   readonly expireAtMs: number | undefined
 }
 

@@ -1,19 +1,26 @@
-/** Chooses what a restore brings back of the owners, besides the pins of theirs that are lines of the pin files. */
+/**
+ * Chooses which owners, and which of their pending pins, a restore brings back. The owners' other pins are in the pin
+ * files and are restored like any pin.
+ */
 
 import { BackupError } from '../errors.ts'
 import type { Manifest } from '../format/manifest.ts'
 import type { RestoreDestination } from '../ports.ts'
 
-/** With `pending`, it is a pin that waits to be fetched. */
+/** A saved owner or, if `pending` is set, a pin of that owner whose content has not been fetched yet. */
 interface Row {
   readonly owner: string
   readonly pending?: unknown
 }
 
 /**
- * @param named - the owners of the pins that are restored
- * @param hasNames - all names are restored, and so are their owners
- * @returns `first`: the owners, which their pins need. `last`: the waiting pins, whose content the other pins may bring
+ * Selects the saved rows to restore before and after the pins.
+ *
+ * @param named - the owners of the pins that are being restored
+ * @param hasNames - true if all IPNS names are being restored. All owners are then restored too, because names can
+ *   belong to them
+ * @returns `first`: the owners, which must exist before their pins are restored. `last`: the pending pins, which come
+ *   last because the other pins may supply their content
  */
 export function ownersToRestore(
   { extras }: Manifest,
@@ -25,7 +32,8 @@ export function ownersToRestore(
   const owners = rows.filter(
     ({ owner, pending }) => pending === undefined && (!isPartial || hasNames || named.has(owner))
   )
-  // An older release saves the pins of owners, but not their limits.
+  // A backup from an older release has the owners' pins but no rows with their limits. Create a minimal row for each
+  // such owner.
   const unsaved = named.difference(new Set(owners.map(({ owner }) => owner)))
   return {
     first: [...owners, ...[...unsaved].map((owner) => ({ version: 1, owner }))],
@@ -33,7 +41,10 @@ export function ownersToRestore(
   }
 }
 
-/** Fails at a cluster that does not know owners, because it would take their pins for those of the operators. */
+/**
+ * Sends owners or pending pins to the destination. Fails if the destination does not support owners, because it would
+ * treat their pins as the operators' pins.
+ */
 export async function restoreOwners(
   destination: RestoreDestination,
   rows: readonly Row[],

@@ -1,7 +1,10 @@
 /**
- * Chooses the pins of a restore, and orders them by the place of their content, so that each CAR file is read about once.
+ * Chooses the pins to restore, and sorts them by where their content is stored, so that each CAR file is read about
+ * once.
  *
- * The lines of a million pins do not fit into memory. So the plan keeps two numbers for each pin, and reads the pin files again for each window of that order.
+ * The lines of a million pins do not fit in memory. The plan therefore keeps only two numbers per pin: its sort key and
+ * the length of its line. It then processes the sorted pins in windows of limited size, and reads the pin files again
+ * for each window.
  */
 
 import type { Manifest } from '../format/manifest.ts'
@@ -13,16 +16,19 @@ import { hasExpired, type ListedPin, listedPin } from './listed-pin.ts'
 import type { Selection } from './selection.ts'
 import type { StoredContent } from './stored-content.ts'
 
-/** About 20,000 lines. */
+/** Total length of the pin lines in one window. This is about 20,000 lines. */
 const WINDOW_CHARACTERS = 8_000_000
-/** The first leaf of a file in a tree of folders is not deeper. */
+/**
+ * Maximum number of links to follow when looking for a pin's first leaf block. This is deep enough for a file in a tree
+ * of folders.
+ */
 const MAX_DESCENT = 64
 
-/** The root of sharded content. */
+/** The root pin of sharded content, together with its parts. */
 export interface ShardedPin {
   readonly root: ListedPin
   readonly parts: readonly PinRoot[]
-  /** Says which part the pin files lack. */
+  /** Set if a part is missing from the pin files: a clause that says which part. */
   readonly lacking: string | undefined
 }
 
@@ -35,7 +41,7 @@ export interface PinPlanComponents {
 export interface PinPlanInit {
   readonly selection: Selection
   readonly keepsExpired: boolean
-  /** The place of each CAR file in the order of reading. */
+  /** For each CAR file, its position in the order in which the files are read. */
   readonly ranks: readonly number[]
   readonly windowCharacters: number | undefined
 }
@@ -46,15 +52,20 @@ interface NumberedPin extends ListedPin {
 
 export class PinPlan {
   readonly sharded: ShardedPin[] = []
-  /** The CIDs of the parts whose root is restored. */
+  /** The CIDs of the shards and shard lists whose root is being restored. */
   readonly neededParts = new Set<string>()
   /** The owners of the chosen pins. */
   readonly owners = new Set<string>()
   readonly #parts: PinPlanComponents
   readonly #init: PinPlanInit
-  /** The readable pin files. Pins are numbered through all of them. */
+  /**
+   * The pin files. Pins are numbered consecutively across all files, and each file has the numbers from `first` up to,
+   * but excluding, `end`.
+   */
   readonly #files: { readonly path: string; readonly first: number; readonly end: number }[] = []
-  /** By the number of a pin. */
+  /**
+   * The sort key of each pin, indexed by the pin's number. It encodes the CAR file and the offset of the pin's content.
+   */
   readonly #places: number[] = []
   readonly #lengths: number[] = []
   readonly #chosen: number[] = []
@@ -101,7 +112,10 @@ export class PinPlan {
     this.#chosen.sort((a, b) => this.#places[a]! - this.#places[b]!)
   }
 
-  /** Parts are chosen with their root, and not by their own names. */
+  /**
+   * Chooses the sharded content to restore. A shard is chosen if its root is selected. Only a shard that has no root is
+   * matched against the selection itself.
+   */
   #chooseSharded(sharded: ShardedPins<NumberedPin>): void {
     const { selection, keepsExpired } = this.#init
     const chosen = new Set<NumberedPin>()
@@ -118,7 +132,10 @@ export class PinPlan {
     for (const part of chosen) this.#choose(part, part.number)
   }
 
-  /** The place of a pin is that of its first leaf, because a backup stores the roots of many pins together. */
+  /**
+   * Adds a pin to the plan. Its sort key is the location of its first leaf block. The root's location would say little
+   * about where the content is, because a backup stores the roots of many pins together.
+   */
   #choose(pin: ListedPin, number: number): void {
     const { content } = this.#parts
     this.#chosen.push(number)
@@ -134,11 +151,13 @@ export class PinPlan {
     if (location !== undefined) this.#places[number] = this.#init.ranks[location.car]! * 2 ** 32 + location.offset
   }
 
-  /** The chosen pins but the roots of sharded content, in groups of up to `count`. */
+  /**
+   * Yields the chosen pins in sorted order, in groups of up to `count`. The roots of sharded content are not included.
+   */
   async *pins(count: number, signal: AbortSignal): AsyncGenerator<ListedPin[]> {
     const limit = this.#init.windowCharacters ?? WINDOW_CHARACTERS
     for (let next = 0; next < this.#chosen.length; ) {
-      /** For the number of each pin, its position in the window + 1. */
+      /** Indexed by pin number: the pin's position in the window plus 1, or 0 if the pin is not in this window. */
       const positions = new Int32Array(this.listedCount)
       const lines: string[] = []
       for (let characters = 0; characters < limit && next < this.#chosen.length; next++) {
@@ -156,5 +175,5 @@ export class PinPlan {
   }
 }
 
-/** A copy, because a line would otherwise keep the text of its whole file in memory. */
+/** Copies a line. A substring would otherwise keep the text of its whole file in memory. */
 const detached = (line: string): string => Buffer.from(line).toString()

@@ -1,4 +1,4 @@
-/** Decides for each pin of a restore whether and how it is sent. */
+/** Decides for each pin of a restore whether and how it is sent to the cluster. */
 
 import type { Manifest } from '../format/manifest.ts'
 import type { PinRoot } from '../format/pin-list.ts'
@@ -11,15 +11,19 @@ import type { PinPlan, ShardedPin } from './pin-plan.ts'
 import type { PinNote, RestoreProgress } from './report.ts'
 import { missingAtBackup, type StoredContent } from './stored-content.ts'
 
-/** For each question which pins the cluster has. */
+/** Number of pins in each request that asks the cluster which pins it already has. */
 const GROUP_PINS = 1000
 
 export interface PinRestoreOptions {
-  /** `keep` restores the pins that have expired, without their expiry. @default 'skip' */
+  /**
+   * What to do with pins that have expired. `keep` restores them without an expiry time, and `skip` leaves them out.
+   *
+   * @default 'skip'
+   */
   readonly expired?: 'skip' | 'keep' | undefined
-  /** Called for each block. */
+  /** Called with the current progress, including once for each block that is sent. */
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
-  /** The content of one request, besides that of its first pin. @default 256 MiB */
+  /** Maximum size of the content in one request, not counting the content of its first pin. @default 256 MiB */
   readonly batchBytes?: number | undefined
 }
 
@@ -58,7 +62,12 @@ export class PinRestore implements AsyncDisposable {
     this.sender = new BatchSender({ ...components, onProgress: () => this.#progress() }, signal)
   }
 
-  /** The roots of sharded content come first, because the leader removes shards that have none. @param erasedIn - finds an erased block of a pin */
+  /**
+   * Restores all pins of the plan. The roots of sharded content are restored first, because the leader removes shards
+   * that have no root.
+   *
+   * @param erasedIn - returns the CID of an erased block in a pin's content, or undefined if there is none
+   */
   async run(plan: PinPlan, erasedIn: (pin: PinRoot) => string | undefined): Promise<void> {
     const { sharded, leftOut } = this.#withoutErased(plan.sharded, erasedIn)
     const isAllowed = (pin: ListedPin): boolean => {
@@ -71,7 +80,7 @@ export class PinRestore implements AsyncDisposable {
     await this.#flush()
     const isNeeded = ({ cid, part }: ListedPin): boolean => part !== undefined && plan.neededParts.has(cid)
     for await (const group of plan.pins(GROUP_PINS, this.#signal)) {
-      // A part lasts as long as its root, whatever its own line says.
+      // A shard must be kept as long as its root, so ignore the shard's own expiry time.
       await this.#add(
         group.filter(isAllowed).map((pin) => (hasExpired(pin) && isNeeded(pin) ? withoutExpiry(pin) : pin))
       )
@@ -80,7 +89,8 @@ export class PinRestore implements AsyncDisposable {
     const failed = new Set(this.sender.failed.map(({ cid }) => cid))
     for (let from = 0; from < sharded.length; from += GROUP_PINS) {
       const some = sharded.slice(from, from + GROUP_PINS)
-      // A root that the cluster had before may reference other shards than those of the backup.
+      // Ask the cluster whether each root is complete. If the cluster already had the root, that pin may reference
+      // different shards than the backup does.
       const isWhole = await this.#parts.destination.has(
         some.map(({ root }) => root.line),
         this.#signal
@@ -98,7 +108,10 @@ export class PinRestore implements AsyncDisposable {
     }
   }
 
-  /** All shards of such a root are left out, because they have the blocks below the erased one. Those that another root shares stay. */
+  /**
+   * Filters out sharded content that contains an erased block. All shards of such a root are left out, because they may
+   * contain the descendants of the erased block. A shard that is shared with an unaffected root is still restored.
+   */
   #withoutErased(
     all: readonly ShardedPin[],
     erasedIn: (pin: PinRoot) => string | undefined

@@ -1,4 +1,4 @@
-/** What a restore tells its caller. */
+/** The types with which a restore reports its progress and its result. */
 
 export interface PinNote {
   readonly cid: string
@@ -9,18 +9,18 @@ export interface FailedPin extends PinNote {
   readonly reason: string
 }
 
-/** A file of the target that is damaged or missing. */
+/** A file in the backup folder or bucket that is damaged or missing. */
 export interface Damage {
   readonly path: string
-  /** A sentence that names the file and the target. */
+  /** A sentence that describes the damage, and names the file and its folder or bucket. */
   readonly reason: string
 }
 
 export interface RestoreProgress {
-  /** Those that are done, with any outcome. */
+  /** The number of pins processed so far, whatever their outcome. */
   readonly pins: number
   readonly totalPins: number
-  /** Of the blocks that were sent. */
+  /** The total size of the blocks sent so far. */
   readonly bytes: number
 }
 
@@ -28,15 +28,17 @@ export interface RestoreReport {
   /** The ID of the backup. */
   readonly backup: string
   readonly restored: number
-  /** Pins that the cluster had already. They keep their options. */
+  /** The number of pins that the cluster already had. Their options were not changed. */
   readonly present: number
   readonly bytes: number
-  /** They were skipped, or restored without their expiry, as the options say. */
+  /**
+   * The pins that had expired. Depending on the option `expired`, they were skipped or restored without an expiry time.
+   */
   readonly expired: readonly PinNote[]
-  /** Pins that were not restored, or not with all their content. */
+  /** The pins that were not restored, or were restored with incomplete content. */
   readonly failed: readonly FailedPin[]
-  /** Only among the files that the restore has read. */
+  /** The damaged files that the restore found. Files that it did not need to read were not checked. */
   readonly damage: readonly Damage[]
-  /** Sentences for the user. */
+  /** Notes to show to the user. */
   readonly notes: readonly string[]
 }

@@ -1,6 +1,6 @@
 /**
- * Brings the pins of a backup and their content into a cluster. It keeps no state of its own: it asks the cluster which pins are complete, so a second
- * run continues where the first has ended.
+ * Restores the pins of a backup and their content into a cluster. A restore keeps no state of its own. It asks the
+ * cluster which pins are already complete, so a second run continues where the first one stopped.
  */
 
 import { isDenialsLine } from '@quorate/client/api'
@@ -27,20 +27,22 @@ export interface RestoreComponents {
 }
 
 export interface RestoreOptions extends LockOptions, PinRestoreOptions {
-  /** An ID or its beginning. @default the newest with pins */
+  /** The ID of the backup, or a prefix of the ID. @default the newest backup that has pins */
   readonly backup?: string | undefined
-  /** CIDs, and names with `*` and `?`. @default all pins */
+  /** The pins to restore, given as CIDs or as names with the wildcards `*` and `?`. @default all pins */
   readonly select?: readonly string[] | undefined
-  /** @default none */
+  /** What to restore in addition to pins and content: names, services or tokens. @default none */
   readonly extras?: readonly ExtraKind[] | undefined
-  /** The lines of pins in memory. @default 8,000,000 */
+  /** Limit on the total length, in characters, of the pin lines kept in memory at a time. @default 8,000,000 */
   readonly windowCharacters?: number | undefined
 }
 
 /**
- * Removes no pin, and changes the options of none. A damaged file is in the report, with the pins that it costs.
+ * Restores a backup. It never removes a pin or changes the options of an existing pin. Damaged files do not stop the
+ * restore: the report lists them, and the pins that could not be restored because of them.
  *
- * @throws {BackupError} before any change, if the backup cannot be read or is ambiguous, a selector matches no pin, or the backup lacks the extras
+ * @throws {BackupError} before anything is changed, if the backup cannot be read or is ambiguous, a selector matches no
+ *   pin, or the backup lacks the requested `extras`
  */
 export async function restoreBackup(
   { target, destination }: RestoreComponents,
@@ -90,7 +92,11 @@ function* namesNotRestored({ extras, namesLeftOut }: Manifest): Generator<string
   if (namesLeftOut !== undefined) yield `the cluster had names (${namesLeftOut}), but the backup was made without them`
 }
 
-/** Yields the notes for the report. @param sources - the backup from which each wanted kind comes */
+/**
+ * Restores the names, versions, follows, services and tokens, and yields notes for the report.
+ *
+ * @param sources - for each requested kind of data, the backup to take it from
+ */
 async function* restoreExtras(
   destination: RestoreDestination,
   backup: Manifest,
@@ -104,7 +110,8 @@ async function* restoreExtras(
     if (source.id !== backup.id) yield `the ${kind} are those of the newer backup ${source.id}`
     yield* await destination.restoreExtra(kind, source.extras[kind], signal)
   }
-  // The versions need their names. The tokens come last, because the first one may make the cluster ask for credentials.
+  // Restore the names first, because the versions refer to them. Restore the tokens last, because the cluster may start
+  // to require credentials once it has a token.
   yield* restore('names')
   const series = seriesLines(backup).filter((line) => !isDenialsLine(line))
   yield* (await destination.restoreSeries?.(series, isPartial, signal)) ?? []

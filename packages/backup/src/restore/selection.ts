@@ -1,4 +1,7 @@
-/** Selects pins by CID, in any version and base, or by name, in which `*` stands for any text and `?` for one character. */
+/**
+ * Selects the pins to restore by CID or by name. A CID may be given in any version and base. In a name, `*` matches any
+ * text and `?` matches one character.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { cidToBytes } from '@quorate/client/api'
@@ -9,7 +12,7 @@ export class Selection {
   readonly isEverything: boolean
   /** The selectors that have matched no pin so far. */
   readonly unmatched: Set<string>
-  /** Each selector is also a plain name, because a name may look like a CID or a pattern. */
+  /** Every selector is also compared literally with pin names, because a name may look like a CID or a pattern. */
   readonly #byName: Map<string, string[]>
   readonly #byCid: Map<string | undefined, string[]>
   readonly #patterns: readonly { readonly text: string; readonly characters: readonly string[] }[]
@@ -38,14 +41,17 @@ export class Selection {
   }
 }
 
-/** The same for all spellings of a CID. Undefined for other text. */
+/** Returns a key that is the same for every version and base of a CID. Returns undefined if the text is not a CID. */
 function cidKey(text: string): string | undefined {
   return orUndefined(() =>
     Buffer.from(CID.decode(cidToBytes(text.replace(/^\/ipfs\//, ''))).toV1().bytes).toString('latin1')
   )
 }
 
-/** A regular expression would need exponential time for many stars. This returns only to the last one. */
+/**
+ * Matches a name against a wildcard pattern. It backtracks only to the most recent `*`, whereas a regular expression
+ * could take exponential time for a pattern with many stars.
+ */
 function matches(pattern: readonly string[], name: readonly string[]): boolean {
   let [next, at, star, starAt] = [0, 0, -1, 0]
   while (at < name.length) {

@@ -1,4 +1,7 @@
-/** The blocks of a target, and what is known to be wrong with its files. It tells which pins a damaged file costs. Restore and verify use it. */
+/**
+ * Tracks the blocks in a target (a backup folder or bucket) and the damage found in its files, and determines which
+ * pins the damage affects. Used by restore and verify.
+ */
 
 import { each } from '@quorate/base'
 import { isDamage } from '../errors.ts'
@@ -11,25 +14,28 @@ import { type PinRoot, rootCids } from '../format/pin-list.ts'
 import type { Target, TargetEntry } from '../ports.ts'
 import type { DamageLog } from './damage-log.ts'
 
-/** Why the content of a pin is not whole. */
+/** The reason why the content of a pin is incomplete. */
 export interface Gap {
-  /** A clause about the pin. */
+  /** The reason, worded as a clause about the pin, such as "no file has block X". */
   readonly reason: string
-  /** The damaged or missing file, if it is known. */
+  /** The path of the damaged or missing file, if it is known. */
   readonly path: string | undefined
 }
 
 export class StoredContent {
   readonly graph: BlockGraph
-  /** The listing of each file of `graph.cars`. */
+  /** The size and modification time of each CAR file, in the order of `graph.cars`. */
   readonly files: readonly (TargetEntry | undefined)[]
   readonly #target: Target
   readonly #damage: DamageLog
   /** For each CAR file, the offsets of its damaged blocks. */
   readonly #badOffsets = new Map<number, Set<number>>()
-  /** Nodes that only the index of a missing CAR file has, with the path of that file. */
+  /** Maps each graph node that is listed in the index of a missing CAR file to the path of that file. */
   readonly #inMissingFiles = new Map<number, string>()
-  /** It remembers its answers, so further damage replaces it. */
+  /**
+   * The cached result of `graph.gapFinder`. That function remembers its answers, so it is discarded whenever more
+   * damage is found.
+   */
   #findGap: ((root: number) => number) | undefined
 
   private constructor(target: Target, damage: DamageLog, graph: BlockGraph, listed: Map<string, TargetEntry>) {
@@ -48,7 +54,10 @@ export class StoredContent {
     return content
   }
 
-  /** An interrupted backup also leaves an index without its CAR file. So the file counts as missing only when a pin needs it. */
+  /**
+   * Reads the indexes whose CAR file does not exist. An interrupted backup can leave such an index too, so the CAR file
+   * is reported as missing only if a pin needs it.
+   */
   async #readLoneIndexes(listed: ReadonlyMap<string, unknown>, signal: AbortSignal): Promise<void> {
     await each(await listPaths(this.#target, 'index', INDEX_PATH, signal), SMALL_FILES_AT_ONCE, async (path) => {
       const car = `blocks/${path.slice('index/'.length, -'.idx'.length)}.car`
@@ -62,25 +71,32 @@ export class StoredContent {
     })
   }
 
-  /** The nodes at which the content of a pin begins. */
+  /** Returns the graph nodes of a pin's top-level blocks. */
   roots(pin: PinRoot): number[] {
     return (rootCids(pin) ?? []).map((cid) => this.graph.node(cid))
   }
 
-  /** The copies of a block that are not known to be damaged, the best first. */
+  /** Returns the locations of a block that are not known to be damaged, with the preferred location first. */
   locations(node: number): Location[] {
     const all = this.graph.locations(node)
     return this.#badOffsets.size === 0 ? all : all.filter(({ car, offset }) => !this.#badOffsets.get(car)?.has(offset))
   }
 
-  /** Records that a copy of a block is damaged. @param message - about its file */
+  /**
+   * Records that one copy of a block is damaged.
+   *
+   * @param message - describes the damage to the file that contains the copy
+   */
   lose({ car, offset }: Pick<Location, 'car' | 'offset'>, message: string): void {
     this.#damage.add(this.graph.cars[car]!, message)
     this.#badOffsets.set(car, (this.#badOffsets.get(car) ?? new Set<number>()).add(offset))
     this.#findGap = undefined
   }
 
-  /** Undefined if the content is whole, as far as it was read. */
+  /**
+   * Returns why the content of a pin is incomplete. Returns undefined if it is complete, judging by the indexes and the
+   * damage found so far.
+   */
   gapOf(pin: PinRoot, roots: readonly number[] = this.roots(pin)): Gap | undefined {
     const isLost = (node: number): boolean => this.locations(node).length === 0
     this.#findGap ??= this.graph.gapFinder(this.#badOffsets.size === 0 ? undefined : isLost)
@@ -100,13 +116,13 @@ export class StoredContent {
     return { reason: `it needs ${block} of the ${stored === undefined ? 'missing' : 'damaged'} file ${path}`, path }
   }
 
-  /** Records the file of a gap that costs a pin. */
+  /** Adds the file that causes a gap to the damage log. Call it once a pin is known to be affected by the gap. */
   blame({ path }: Gap): void {
     if (path !== undefined) this.#damage.add(path, `${path} is missing in ${this.#target.name}`)
   }
 }
 
-/** Returns a function that tells whether a pin lacked content already when the backup was made. */
+/** Returns a function that reports whether a pin's content was already incomplete when the backup was made. */
 export function missingAtBackup({ missing, missingCount }: Manifest): (cid: string, gap: Gap) => boolean {
   const named = new Set(missing.map(({ cid }) => cid))
   return (cid, { path }) => named.has(cid) || (missingCount > missing.length && path === undefined)

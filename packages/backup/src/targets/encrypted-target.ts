@@ -1,4 +1,7 @@
-/** A target around another. It stores each file as `<path>.age`, which the program `age` can decrypt. Names and sizes are not hidden. */
+/**
+ * Wraps a target (a backup folder or bucket) and encrypts its files. Each file is stored as `<path>.age`, which the
+ * program `age` can decrypt. File names and sizes are not hidden.
+ */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { freeBytes } from '@quorate/base'
@@ -7,11 +10,17 @@ import type { Target, TargetEntry } from '../ports.ts'
 import { ENCRYPTED_SUFFIX, KEYS } from './key-files.ts'
 import { TargetError } from './target-error.ts'
 
-/** The cipher runs in this thread. Other work gets a turn after each slice. */
+/**
+ * Encryption runs on this thread, so data is processed in slices of this size with a yield to the event loop between
+ * slices.
+ */
 const SLICE_BYTES = 512 * 1024
-/** The library copies the slice in which the header ends. */
+/**
+ * Size of the first slice when decrypting. It is small because the age library copies the whole slice in which the
+ * header ends.
+ */
 const HEAD_BYTES = 1024
-/** age adds a tag to each chunk, and an empty file has one chunk. */
+/** The age format adds an authentication tag to each chunk. An empty file has one chunk. */
 const [CHUNK_BYTES, TAG_BYTES] = [64 * 1024, 16]
 
 function streamOf(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
@@ -45,7 +54,12 @@ export class EncryptedTarget implements Target {
     this.#inner = inner
   }
 
-  /** @param identities - the first is for new files */
+  /**
+   * Wraps `inner` in an encrypted target.
+   *
+   * @param identities - the age identities (private keys) that can decrypt the files. New files are encrypted for the
+   *   first one
+   */
   static async of(inner: Target, identities: readonly string[]): Promise<EncryptedTarget> {
     const target = new EncryptedTarget(inner)
     target.#encrypter.addRecipient(await identityToRecipient(identities[0]!))
@@ -60,12 +74,18 @@ export class EncryptedTarget implements Target {
     for (const chunk of encrypted) freeBytes(chunk)
   }
 
-  /** @throws {TargetError} with the code `damaged` if the file does not decrypt. The key is known to be right */
+  /**
+   * Reads and decrypts a file.
+   *
+   * @throws {TargetError} `damaged` if decryption fails. The cause cannot be a wrong key, because the key was checked
+   *   when the target was opened
+   */
   async get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
     const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal, room)
     if (bytes === undefined) return undefined
     try {
-      // A chunk is shorter than its encrypted form, so it overwrites only bytes that were read.
+      // Decrypt in place. A decrypted chunk is shorter than its encrypted form, so it overwrites only bytes that have
+      // already been read.
       const plain = bytes
       let length = 0
       for await (const chunk of await this.#decrypter.decrypt(
@@ -82,7 +102,7 @@ export class EncryptedTarget implements Target {
     }
   }
 
-  /** The sizes are those of the encrypted files. */
+  /** Lists the files without their `.age` suffix. The reported sizes are the encrypted sizes. */
   async *list(folder: string, signal: AbortSignal): AsyncGenerator<TargetEntry> {
     for await (const entry of this.#inner.list(folder, signal)) {
       if (entry.path.startsWith(`${KEYS}/`) || !entry.path.endsWith(ENCRYPTED_SUFFIX)) continue

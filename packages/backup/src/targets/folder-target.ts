@@ -1,4 +1,7 @@
-/** A target in a folder. A file is written in `.tmp/`, synced, and then renamed. Only the owner can read the files. */
+/**
+ * Stores backups in a folder. Each file is written in `.tmp/`, synced to disk, and then renamed. Only the system user
+ * that owns the files can read them.
+ */
 
 import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
@@ -11,9 +14,15 @@ import { isListed, splitFolder, splitPath } from './location.ts'
 import { TargetError, type TargetErrorCode } from './target-error.ts'
 
 const TEMPORARY = '.tmp'
-/** Another machine may be writing a younger file. If an older one is still in use, its `put` fails, so nothing is lost. */
+/**
+ * Age after which a temporary file is deleted as abandoned. A younger file may still be in use by another machine. If
+ * an older file is still in use, its `put` fails with an error, so no data is silently lost.
+ */
 const ABANDONED_AFTER_MS = 3_600_000
-/** A command that waits for its turn writes only locks, which are smaller. */
+/**
+ * `deleteLeftovers` keeps recent temporary files up to this size. They may be lock files, which are all that other
+ * commands write while they wait for a prune.
+ */
 const MAX_LOCK_BYTES = 4096
 const STATS_AT_ONCE = 64
 
@@ -40,10 +49,10 @@ function explain(doing: string, cause: unknown): TargetError {
 }
 
 export class FolderTarget implements Target {
-  /** The absolute path. */
+  /** The absolute path of the folder. */
   readonly name: string
   readonly #opened: Stats
-  /** The folders that this object has made durable, or is making so. */
+  /** The subfolders that this object has created and synced, or is in the process of creating, by path. */
   readonly #folders = new Map<string, Promise<void>>()
 
   private constructor(root: string, opened: Stats) {
@@ -51,7 +60,11 @@ export class FolderTarget implements Target {
     this.#opened = opened
   }
 
-  /** @param create - whether a missing folder is created */
+  /**
+   * Opens the folder `root` as a target.
+   *
+   * @param create - whether to create the folder if it does not exist
+   */
   static async open(root: string, create: boolean): Promise<FolderTarget> {
     try {
       const first = create ? await mkdir(root, { recursive: true, mode: 0o700 }) : undefined
@@ -119,7 +132,7 @@ export class FolderTarget implements Target {
   delete(path: string, signal: AbortSignal): Promise<void> {
     return this.#attempt(`delete ${path} from`, signal, async () => {
       const file = join(this.name, ...splitPath(path))
-      // The sync keeps the order of deletions across a loss of power.
+      // Syncing the folder preserves the order of deletions across a power failure.
       await unlink(file).then(
         () => syncFolder(dirname(file)),
         (error) => this.#unlessMissing(error)
@@ -145,7 +158,10 @@ export class FolderTarget implements Target {
     }
   }
 
-  /** The files of a disk that was unmounted must not count as deleted. */
+  /**
+   * Ignores a "file not found" error, but only if the target folder is still there. The files on an unmounted disk must
+   * not be treated as deleted.
+   */
   async #unlessMissing(error: unknown): Promise<undefined> {
     unlessMissing(error)
     await this.#assertPresent()
@@ -163,7 +179,7 @@ export class FolderTarget implements Target {
     const make = async (): Promise<void> => {
       await this.#makeFolder(names.slice(0, -1))
       await mkdir(folder, { recursive: true, mode: 0o700 })
-      // Also if the folder exists, because a killed command may have left it without a sync.
+      // Sync even if the folder already existed, because a killed command may have created it without syncing.
       await syncFolder(dirname(folder))
       if (names[0] === TEMPORARY) await removeAbandoned(folder)
     }
@@ -193,12 +209,17 @@ async function writeSynced(path: string, parts: readonly Uint8Array[]): Promise<
   await using file = await open(path, 'wx', 0o600)
   const bytes = parts.reduce((sum, part) => sum + part.length, 0)
   const { bytesWritten } = await file.writev(parts as Uint8Array[])
-  // A disk that fills up takes a part without an error. The next write reports it.
+  // When the disk fills up, a write can be partial without reporting an error. Writing the remainder then reports the
+  // error.
   if (bytesWritten < bytes) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten))
   await file.sync()
 }
 
-/** Removes the temporary files that are old, or larger than `maxBytes`. @returns their bytes */
+/**
+ * Removes the temporary files that are abandoned or larger than `maxBytes`.
+ *
+ * @returns the total size of the removed files
+ */
 async function removeAbandoned(folder: string, maxBytes = Number.POSITIVE_INFINITY): Promise<number> {
   let bytes = 0
   for (const name of (await readdir(folder).catch(unlessMissing)) ?? []) {

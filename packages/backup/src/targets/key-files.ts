@@ -1,9 +1,12 @@
 /**
- * The files in `keys/` of an encrypted target. Age cannot tell a wrong key from a damaged header, so the name of each has a checksum of its content. There
- * are two copies, because one flipped byte would otherwise make all backups unreadable.
+ * Reads and writes the key files in the folder `keys/` of an encrypted target (a backup folder or bucket).
  *
- * The copies 1 and 2 open with the password as it was typed, which the program `age` needs. If that is in no normal form of Unicode, another keyboard cannot
- * guess it, so the copies 3 and 4 have the same key for the composed form.
+ * The age format cannot distinguish a wrong key from a damaged header, so the name of each key file contains a checksum
+ * of its content. Each key file is stored twice, because one corrupt byte would otherwise make all backups unreadable.
+ *
+ * Copies 1 and 2 are encrypted with the password exactly as it was typed, which the program `age` requires. If that
+ * password is not in a Unicode normal form, its bytes cannot be reproduced from the same password typed on another
+ * keyboard. In that case, copies 3 and 4 contain the same key, encrypted with the password's composed form (NFC).
  */
 
 import { createHash } from 'node:crypto'
@@ -12,12 +15,12 @@ import type { Target } from '../ports.ts'
 export const KEYS = 'keys'
 export const ENCRYPTED_SUFFIX = '.age'
 
-/** The number of the first of two copies. */
+/** Identifies a pair of copies by the number of its first copy. */
 export type FirstCopy = 1 | 3
 
 export interface KeyFile {
   readonly first: FirstCopy
-  /** Undefined if no copy is intact. */
+  /** The content of the key file. Undefined if neither copy is intact. */
   readonly bytes: Uint8Array | undefined
   /** The paths of the copies that are damaged or missing. */
   readonly damaged: readonly string[]
@@ -27,7 +30,10 @@ const checksumOf = (bytes: Uint8Array): string => createHash('sha256').update(by
 const pathsOf = (checksum: string, first: FirstCopy): string[] =>
   [first, first + 1].map((copy) => `${KEYS}/${checksum}.${copy}${ENCRYPTED_SUFFIX}`)
 
-/** Several have different keys only if two commands have prepared the target at the same time. */
+/**
+ * Reads all key files and checks both copies of each. The files contain different keys only if two commands initialised
+ * the target at the same time.
+ */
 export async function readKeyFiles(target: Target, signal: AbortSignal): Promise<KeyFile[]> {
   const firsts = new Map<string, FirstCopy>()
   for await (const { path } of target.list(KEYS, signal)) {
@@ -44,7 +50,7 @@ export async function readKeyFiles(target: Target, signal: AbortSignal): Promise
   return files
 }
 
-/** Writes both copies. */
+/** Writes both copies of a key file. */
 export async function writeKeyFile(
   target: Target,
   bytes: Uint8Array,

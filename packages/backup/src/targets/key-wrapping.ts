@@ -1,27 +1,37 @@
 /**
- * The content of a key file. With a password, it is a random age identity, so that scrypt runs once and not for each file. With the user's own identity, it
- * is only the recipient, and shows which identity fits.
+ * Creates and decrypts the content of a key file.
+ *
+ * If the user gives a password, the key file contains a random age identity (private key), encrypted with that
+ * password. The slow scrypt function then runs once, instead of once for each backup file. If the user gives their own
+ * identity, the key file contains only its recipient (public key), and serves to check which identity is the right one.
  */
 
 import { Decrypter, Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
 import type { Key } from './key.ts'
 import { TargetError } from './target-error.ts'
 
-/** 64 MiB. Age's default of 18 takes 256 MiB, which a daemon cannot spare. */
+/**
+ * The scrypt work factor for new key files, which uses 64 MiB of memory. Age's default of 18 uses 256 MiB, which is too
+ * much for a daemon.
+ */
 const SCRYPT_LOG_N = 16
-/** A file from a target must not choose how much memory is used. */
+/** The highest accepted work factor, so that a key file cannot make this process use an arbitrary amount of memory. */
 const MAX_SCRYPT_LOG_N = 18
 
 export interface Opened {
-  /** For all other files, at least one. */
+  /** The identities that decrypt the backup files. There is at least one. */
   readonly identities: readonly string[]
-  /** Those that only a password in no normal form of Unicode opens. */
+  /** The identities that can be unlocked only with a password that is not in a Unicode normal form. */
   readonly lackingNormalForm: readonly string[]
 }
 
 const normalFormsOf = (password: string): string[] => [password.normalize('NFC'), password.normalize('NFD')]
 
-/** @returns a key file */
+/**
+ * Encrypts an identity with a password.
+ *
+ * @returns the content of a key file
+ */
 export function wrapIdentity(identity: string, password: string): Promise<Uint8Array> {
   const encrypter = new Encrypter()
   encrypter.setPassphrase(password)
@@ -42,8 +52,10 @@ export async function newKeyFile(key: Key): Promise<Opened & { readonly bytes: U
 }
 
 /**
- * @param files - intact, at least one
- * @throws {TargetError} if the key fits none
+ * Decrypts the key files with the user's password or identity.
+ *
+ * @param files - the contents of the intact key files, at least one
+ * @throws {TargetError} if the key opens none of the files
  */
 export async function openKeyFiles(name: string, files: readonly Uint8Array[], key: Key): Promise<Opened> {
   const open = key.type === 'password' ? passwordOpener(key.password) : identityOpener(await byRecipient(key))
@@ -72,7 +84,10 @@ type Opener = (bytes: Uint8Array) => Promise<{ identity?: string | undefined; is
 const textIn = async (bytes: Uint8Array, decrypter: Decrypter): Promise<string> =>
   (await decrypter.decrypt(bytes, 'text').catch(() => '')).trim()
 
-/** One keyboard writes an accented letter as one character, and another as two. */
+/**
+ * Returns a function that decrypts a key file with the password, trying it as typed and in both Unicode normal forms.
+ * Some keyboards produce an accented letter as one code point, and others as two.
+ */
 function passwordOpener(password: string): Opener {
   const normalForms = normalFormsOf(password)
   return async (bytes) => {
@@ -97,7 +112,7 @@ async function byRecipient({ identities, source }: Key & { type: 'identity' }): 
   try {
     for (const identity of identities) found.set(await identityToRecipient(identity), identity)
   } catch {
-    // The library's error repeats the secret.
+    // Discard the library's error, because its message contains the secret key.
     throw new TargetError('key', `the identity file ${source} has a key that is incomplete or mistyped`)
   }
   return found

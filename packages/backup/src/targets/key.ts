@@ -1,4 +1,7 @@
-/** Reads the password or the identities that the user gives. Errors never repeat the content of a file. */
+/**
+ * Reads the password or the age identities (private keys) that the user provides. Error messages never quote the
+ * content of a file.
+ */
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
@@ -14,7 +17,11 @@ export type Key =
 const MAX_FILE_BYTES = 64 * 1024
 const VARIABLE = 'QUORATE_BACKUP_PASSWORD'
 
-/** @returns undefined if the options name no key. A file takes precedence over the variable */
+/**
+ * Reads the key from the file that the options name or, if they name none, from `QUORATE_BACKUP_PASSWORD`.
+ *
+ * @returns undefined if no key is given
+ */
 export async function readKey({ passwordFile, identityFile, env }: TargetOptions): Promise<Key | undefined> {
   if (passwordFile && identityFile)
     throw new TargetError('invalid', 'give a password file or an identity file, not both')
@@ -31,7 +38,8 @@ export async function readKey({ passwordFile, identityFile, env }: TargetOptions
   if (lines === undefined) return undefined
   const [password = ''] = lines
   const source = passwordFile || VARIABLE
-  // A script whose secret is missing must not make a backup without encryption.
+  // An empty password is an error, so that a script whose secret is missing does not silently make an unencrypted
+  // backup.
   if (password.trim() === '')
     throw new TargetError('key', `the password in ${source} is empty. It must be on the first line`)
   return { type: 'password', password, source }

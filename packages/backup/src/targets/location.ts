@@ -1,4 +1,7 @@
-/** Parses the text that names a target. A text that may contain a secret is never repeated in an error. */
+/**
+ * Parses the text that specifies a backup target: a folder path or an S3 address. Error messages never quote a text
+ * that may contain a secret.
+ */
 
 import { resolve } from 'node:path'
 import { TargetError } from './target-error.ts'
@@ -6,10 +9,10 @@ import { TargetError } from './target-error.ts'
 export interface BucketLocation {
   readonly type: 's3'
   readonly name: string
-  /** Undefined if the text does not name the service. */
+  /** The URL of the S3 service. Undefined if the text does not specify one. */
   readonly endpoint: URL | undefined
   readonly bucket: string
-  /** Empty, or with a final slash. */
+  /** The key prefix within the bucket. It is either empty or ends with a slash. */
   readonly prefix: string
 }
 
@@ -19,11 +22,15 @@ const FORMS = 'a folder, s3://bucket/prefix or s3:https://host/bucket/prefix'
 
 const invalid = (message: string): TargetError => new TargetError('invalid', message)
 
-/** @throws {TargetError} */
+/**
+ * Parses a folder path, `s3://bucket/prefix` or `s3:https://host/bucket/prefix`.
+ *
+ * @throws {TargetError} `invalid` if the text is none of these
+ */
 export function parseLocation(text: string): Location {
   if (text.trim() === '') throw invalid(`the target is empty. It must be ${FORMS}`)
   if (/\p{Cc}/u.test(text)) throw invalid('the target contains a line break or another control character')
-  // One letter is a drive of Windows.
+  // A scheme needs at least two characters, because a single letter is a Windows drive.
   const scheme = /^\s*([a-z][a-z\d+]+):/i.exec(text)?.[1]
   if (scheme?.toLowerCase() === 's3') return parseBucket(text.trim().slice('s3:'.length))
   if (scheme !== undefined) {
@@ -45,14 +52,18 @@ function parseBucket(text: string): BucketLocation {
     const problem = bucket === '' ? 'names no bucket' : `has the invalid bucket name "${bucket}"`
     throw invalid(`the target s3:${text} ${problem}. It must be ${FORMS}`)
   }
-  // A URL cannot carry these names.
+  // URL parsing would normalise `.` and `..` away, so they cannot be part of a key.
   if (folders.some((part) => part === '.' || part === '..')) throw invalid(`the target s3:${text} contains . or ..`)
   const endpoint = service === '/' ? undefined : parseEndpoint(service)
   const name = `s3:${endpoint?.origin ?? '/'}/${[bucket, ...folders].join('/')}`
   return { type: 's3', name, endpoint, bucket, prefix: folders.map((part) => `${part}/`).join('') }
 }
 
-/** @param text - a URL, or a host for HTTPS */
+/**
+ * Parses the address of an S3 service.
+ *
+ * @param text - a URL, or just a host, which implies HTTPS
+ */
 export function parseEndpoint(text: string): URL {
   refuseCredentials(text, 'the S3 endpoint')
   const url = URL.parse(text.includes('://') ? text : `https://${text}`)
@@ -68,22 +79,28 @@ function refuseCredentials(text: string, what: string): void {
 }
 
 /**
- * Checks the text of a target without I/O.
+ * Validates the text that specifies a target, without any I/O.
  *
- * @returns its name for messages
- * @throws {TargetError}
+ * @returns the name of the target, for use in messages
+ * @throws {TargetError} if the text is invalid
  */
 export const targetName = (text: string): string => parseLocation(text).name
 
-/** Whether a target lists a file or folder. Systems put such others into every folder or disk. */
+/**
+ * Whether a file or folder with this name appears in a target's listing. Hidden names and `lost+found` are skipped,
+ * because operating systems create them in any folder or disk.
+ */
 export const isListed = (name: string): boolean => name !== '' && !name.startsWith('.') && name !== 'lost+found'
 
-/** The names in a path of a target. Paths also come from its files, and must not lead out of it. */
+/**
+ * Splits a path within a target into its segments. Paths can come from the contents of backup files, so any path that
+ * could lead outside the target is rejected.
+ */
 export function splitPath(path: string): string[] {
   const names = path.split('/')
   if (names.every((name) => isListed(name) && !/[\\\p{Cc}]/u.test(name))) return names
   throw invalid(`${JSON.stringify(path)} is not a path within a target`)
 }
 
-/** Like {@link splitPath}, for a folder. The empty text is the whole target. */
+/** Like {@link splitPath}, but for a folder. The empty string stands for the whole target. */
 export const splitFolder = (folder: string): string[] => (folder === '' ? [] : splitPath(folder.replace(/\/$/, '')))

@@ -1,4 +1,7 @@
-/** Opens the folder or bucket that a text names. The code for S3 and for encryption is loaded only if it is needed. */
+/**
+ * Opens a target: the folder or bucket that stores backups. The code for S3 and for encryption is loaded only when it
+ * is needed.
+ */
 
 import type { Target } from '../ports.ts'
 import { FolderTarget } from './folder-target.ts'
@@ -8,10 +11,11 @@ import type { TargetOptions } from './options.ts'
 import { unlock } from './unlock.ts'
 
 /**
- * Checks that the target exists and that the key fits. It writes nothing if either fails. The caller must dispose of the target.
+ * Opens a target, and checks that it exists and that the key is correct. Nothing is written if either check fails. The
+ * caller must dispose of the target.
  *
  * @param text - a folder, `s3://bucket/prefix` or `s3:https://host/bucket/prefix`
- * @throws {TargetError}
+ * @throws {TargetError} if the target cannot be opened
  */
 export async function openTarget(text: string, options: TargetOptions = {}): Promise<Target> {
   const location = parseLocation(text)

@@ -1,30 +1,43 @@
-/** How to reach and unlock a target. An empty text counts as absent. */
+/** Options for reaching and decrypting a target (a backup folder or bucket). An empty string is treated as not set. */
 
 import type { AbortOptions } from '@quorate/base'
 
 export interface TargetOptions extends AbortOptions {
-  /** Whether a target that has no files may be prepared. Only the making of a backup sets it. */
+  /** Whether an empty target may be initialised. Set only when creating a backup. */
   readonly create?: boolean
-  /** Supplies what the options lack: the `AWS_*` variables, `QUORATE_BACKUP_PASSWORD`, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. With it, a bucket without keys uses the profile or the role of this machine. @default none */
+  /**
+   * Environment variables that supply settings missing from these options: the `AWS_*` variables,
+   * `QUORATE_BACKUP_PASSWORD`, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. If `env` is given and there are no access
+   * keys, the AWS profile or the IAM role of this machine is used.
+   *
+   * @default none
+   */
   readonly env?: Readonly<Record<string, string | undefined>>
-  /** The URL of the S3 service, for `s3://bucket/prefix`. @default Amazon's */
+  /** The URL of the S3 service, for a target of the form `s3://bucket/prefix`. @default Amazon S3 */
   readonly endpoint?: string
-  /** @default the region that the service names */
+  /** The region of the bucket. @default the region that the S3 service reports */
   readonly region?: string
-  /** `path` or `virtual`: whether the bucket is in the path or in the host name. @default `virtual` for Amazon, otherwise `path` */
+  /**
+   * Whether the bucket name goes in the URL's path (`path`) or in its host name (`virtual`).
+   *
+   * @default `virtual` for Amazon, otherwise `path`
+   */
   readonly addressing?: string
   readonly accessKeyId?: string
   readonly secretAccessKey?: string
-  /** For how long a failed request to S3 is repeated. @default 60_000 */
+  /** How long a failed S3 request is retried. @default 60_000 */
   readonly retryForMs?: number
-  /** A request to S3 fails if no byte moves for this time. @default 30_000 */
+  /** Idle timeout: an S3 request fails if no byte is sent or received for this long. @default 30_000 */
   readonly silenceMs?: number
-  /** Its first line is the password. */
+  /** The path of a file whose first line is the password. */
   readonly passwordFile?: string
-  /** A file of `age-keygen`. */
+  /** The path of an identity file created by `age-keygen`. */
   readonly identityFile?: string
-  /** Called with a sentence when a request to S3 has failed and will be repeated. */
+  /** Called with a message for the user when an S3 request has failed and will be retried. */
   readonly onRetry?: (message: string) => void
-  /** Called with a sentence if one of the two copies of the key is damaged or missing. With `create`, the copy is replaced instead. */
+  /**
+   * Called with a message for the user if one of the two copies of the key file is damaged or missing. If `create` is
+   * set, the copy is repaired instead.
+   */
   readonly onDamagedKey?: (message: string) => void
 }

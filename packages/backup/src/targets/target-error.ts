@@ -1,20 +1,22 @@
+/** Errors in accessing a target, which is the folder or bucket that stores backups. */
+
 export type TargetErrorCode =
-  /** The text of the target, or an option. */
+  /** The address of the target or one of the options is invalid. */
   | 'invalid'
   /** The folder or the bucket does not exist. */
   | 'missing'
   | 'full'
   | 'denied'
-  /** Another attempt may succeed. */
+  /** The failure is temporary, so a retry may succeed. */
   | 'unavailable'
-  /** The key is wrong, missing or not needed. */
+  /** The encryption key is wrong or missing, or a key was given for a target that is not encrypted. */
   | 'key'
   | 'damaged'
-  /** The file is in cold storage. It is not damaged, but cannot be read until the service has restored it. */
+  /** The file is in cold storage. It is not damaged, but cannot be read until the S3 service has restored it. */
   | 'archived'
   | 'failed'
 
-/** The message names the target and the cause, and contains no secret. */
+/** An error in accessing a target. The message names the target and the cause, and contains no secret. */
 export class TargetError extends Error {
   static override readonly name = 'TargetError'
   override readonly name = 'TargetError'
@@ -26,5 +28,8 @@ export class TargetError extends Error {
   }
 }
 
-/** The target is encrypted, and the caller gave no key. Each program adds how its user can give one. */
+/**
+ * Thrown if the target is encrypted and no key was given. Each program catches this error to add how its user can
+ * provide a key.
+ */
 export class KeyMissingError extends TargetError {}

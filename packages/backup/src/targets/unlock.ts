@@ -1,4 +1,4 @@
-/** Finds out whether a target is encrypted, and whether the user's key fits it. */
+/** Determines whether a target (a backup folder or bucket) is encrypted, and checks the user's key against it. */
 
 import type { Target } from '../ports.ts'
 import type { Key } from './key.ts'
@@ -7,7 +7,11 @@ import type { Opened } from './key-wrapping.ts'
 import type { TargetOptions } from './options.ts'
 import { KeyMissingError, TargetError } from './target-error.ts'
 
-/** @returns the target itself if it is not encrypted */
+/**
+ * Checks the key, and wraps an encrypted target so that its files are encrypted and decrypted transparently.
+ *
+ * @returns the wrapped target, or `target` itself if it is not encrypted
+ */
 export async function unlock(target: Target, key: Key | undefined, options: TargetOptions): Promise<Target> {
   const { name } = target
   const { create = false, signal = new AbortController().signal } = options
@@ -46,7 +50,10 @@ async function addNormalForm(target: Target, key: Key, opened: Opened, signal: A
     await writeKeyFile(target, await wrapIdentity(identity, key.password.normalize('NFC')), 3, signal)
 }
 
-/** A thief or a wrong command may have deleted the files. */
+/**
+ * Returns a hint to append to an error about missing files if the bucket is versioned. Files that an attacker or a
+ * mistaken command has deleted may then still be recoverable.
+ */
 const aboutVersions = async (target: Target, signal: AbortSignal): Promise<string> =>
   (await target.hidesDeleted?.(signal)) === true
     ? '. The bucket keeps versions, so deleted files may still be there. See "Buckets with versions" in the manual'

@@ -1,4 +1,7 @@
-/** Checks CAR files against their names, their CIDs and their indexes, and records the blocks that are lost. */
+/**
+ * Verifies CAR files against the checksums in their names, the CIDs of their blocks, and their indexes. Records which
+ * blocks are lost.
+ */
 
 import { decodeIndex } from '../format/block-index.ts'
 import { buildIndex, isIntact, readCar } from '../format/car-file.ts'
@@ -13,7 +16,11 @@ export interface CheckComponents {
   readonly damage: DamageLog
 }
 
-/** @param car - a position in `graph.cars` */
+/**
+ * Verifies one CAR file and its index, and records any damage.
+ *
+ * @param car - the file, as an index into `graph.cars`
+ */
 export async function checkCar(
   { target, content, damage }: CheckComponents,
   car: number,
@@ -29,9 +36,11 @@ export async function checkCar(
     return
   }
   damage.add(path, fault.message)
-  // Without an index, the graph has only the intact blocks.
+  // If the index is missing, the graph was built from the file's intact blocks only, so there are no lost blocks to
+  // record.
   if (index === undefined) return
-  // A restore finds blocks by the index, so it also gets those that follow a damaged length.
+  // Check each block at the offset that the index gives. A restore reads blocks in the same way, so it can still
+  // recover the blocks that follow a corrupt length prefix.
   const file = await damage.attempt(path, readFile(target, path, signal))
   decodeIndex(path, index, ({ cid, offset, length }) => {
     const bytes = file?.subarray(offset, offset + length)
@@ -40,7 +49,7 @@ export async function checkCar(
   })
 }
 
-/** The CAR files that end before their last block, according to the listing. */
+/** Returns the truncated CAR files: the files whose listed size is too small to contain their last block. */
 export function shortCars({ graph, files }: StoredContent): Set<number> {
   const short = new Set<number>()
   for (let node = 0; node < graph.size; node++) {

@@ -1,6 +1,9 @@
 /**
- * Verifies the part of a target that is due, for a schedule. The target itself records how far it has been read, so the work continues after a restart and on
- * another server. A part grows with the time since the last one, so it makes up for runs that have failed or were missed.
+ * Verifies a target (a backup folder or bucket) incrementally: each scheduled run reads the next part of its CAR files.
+ *
+ * The position is recorded in the target itself, so verification continues after a restart or on another server. The
+ * size of a part is proportional to the time since the previous part, which makes up for runs that failed or were
+ * missed.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -13,43 +16,51 @@ import { type VerifyOptions, type VerifyReport, verifyBackups } from './verify-b
 const CURSOR_PATH = 'verified.json'
 
 interface Cursor {
-  /** Random. It tells two servers that they have the same target. */
+  /** A random ID of the target, by which two servers can recognise that they use the same target. */
   readonly id: string
-  /** Where the next part begins. */
+  /** The position at which the next part begins, from 0 to 1 (see `part.ts`). */
   readonly position: number
-  /** When the last part began. */
+  /** When the verification of the previous part started. */
   readonly timeMs: number
 }
 
 export interface NextPartOptions extends Pick<VerifyOptions, 'onProgress'> {
-  /** The longest time between two readings of a file, if the calls are at most `intervalMs` apart. */
+  /** Every file is verified at least once within this period, provided that calls are at most `intervalMs` apart. */
   readonly withinMs: number
   readonly intervalMs: number
-  /** @default the clock of the system */
+  /** The current time. @default the system clock */
   readonly nowMs?: number
 }
 
 export interface PartReport extends VerifyReport {
-  /** The same for all callers with this target. It tells nothing about the target. */
+  /** A random ID that is the same for every caller that uses this target. It reveals nothing about the target. */
   readonly targetId: string
-  /** Why the progress could not be recorded. The next call then reads this part again. */
+  /**
+   * Set if the new position could not be recorded, and gives the reason. The next call then verifies this part again.
+   */
   readonly unrecorded?: string
 }
 
-/** @throws as `verifyBackups` */
+/**
+ * Verifies the part of the target that is due, and records the new position.
+ *
+ * @throws the same errors as `verifyBackups`
+ */
 export async function verifyNextPart(
   target: Target,
   { withinMs, intervalMs, nowMs = Date.now(), onProgress }: NextPartOptions,
   signal: AbortSignal
 ): Promise<PartReport> {
   const { id, position, timeMs } = await readCursor(target, nowMs - intervalMs, signal)
-  // A file waits up to an interval for the call that reads it.
+  // A file that becomes due may wait up to one interval for the next call, so a full round must be one interval shorter
+  // than `withinMs`.
   const roundMs = withinMs - intervalMs
-  // After a clock has gone back, the time since the last part is unknown.
+  // If the clock has been set back, the time since the previous part is unknown. Assume one interval.
   const elapsedMs = nowMs >= timeMs ? nowMs - timeMs : intervalMs
   const part = { from: position, share: roundMs > intervalMs ? elapsedMs / roundMs : 1 }
   const report = { ...(await verifyBackups(target, { part, onProgress }, signal)), targetId: id }
-  // A damaged file without its mark is only found by reading this part again.
+  // If a damaged file could not be marked as damaged, do not advance the position. The file can only be found again by
+  // reading this part again.
   if (report.unmarked !== undefined) return { ...report, unrecorded: report.unmarked }
   try {
     const json = { id, position: endOf(part), time: new Date(nowMs).toISOString() }
@@ -61,7 +72,11 @@ export async function verifyNextPart(
   }
 }
 
-/** An unreadable file counts as very old, so that everything is read. @param firstMs - the time for a target without the file */
+/**
+ * Reads the recorded position. An unreadable record is treated as infinitely old, so that the whole target is verified.
+ *
+ * @param firstMs - the time to assume for the previous part if the target has no record yet
+ */
 async function readCursor(target: Target, firstMs: number, signal: AbortSignal): Promise<Cursor> {
   const bytes = await target.get(CURSOR_PATH, signal).catch((error: unknown) => {
     if (isDamage(error)) return new Uint8Array()

@@ -1,4 +1,7 @@
-/** Checks the files of a target and the DAGs of its backups. It marks damaged files, so that the next backup stores their content again. */
+/**
+ * Verifies the files of a target (a backup folder or bucket), and checks that the DAGs of its backups are complete.
+ * Damaged files are marked, so that the next backup stores their content again.
+ */
 
 import { each, errorCode, errorMessage } from '@quorate/base'
 import { BackupError } from '../errors.ts'
@@ -25,20 +28,25 @@ import { type Gap, missingAtBackup, StoredContent } from '../restore/stored-cont
 import { type CheckComponents, checkCar, shortCars } from './check-cars.ts'
 import { isInPart, type Part } from './part.ts'
 
-/** One is read while another is hashed. */
+/** Number of CAR files checked concurrently, so that one file is read while another is hashed. */
 const CARS_AT_ONCE = 2
 
 export interface VerifyOptions extends LockOptions {
-  /** An ID, its beginning, or `latest`. Then only the CAR files that this backup needs are read. @default all backups and all files */
+  /**
+   * The backup to verify: an ID, an ID prefix, or `latest`. If it is set, only the CAR files that this backup needs are
+   * read.
+   *
+   * @default all backups and all files
+   */
   readonly backup?: string | undefined
-  /** Reads only the CAR files that are too short or were found damaged before. @default false */
+  /** If true, a CAR file is read only if it is truncated or was found damaged earlier. @default false */
   readonly quick?: boolean | undefined
-  /** Reads the CAR files of this part, and those that `quick` reads. @default all */
+  /** If set, only the CAR files in this part are read, plus the files that `quick` would read. @default all files */
   readonly part?: Part | undefined
   readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
 }
 
-/** About CAR files. */
+/** The progress of a verification. All numbers refer to CAR files. */
 export interface VerifyProgress {
   readonly files: number
   readonly totalFiles: number
@@ -46,26 +54,30 @@ export interface VerifyProgress {
 }
 
 export interface AffectedPin extends FailedPin {
-  /** The IDs of the backups that cannot restore it. */
+  /** The IDs of the backups from which this pin cannot be restored. */
   readonly backups: readonly string[]
 }
 
 export interface VerifyReport {
   readonly backups: number
-  /** The CAR files that were read, and their size. */
+  /** The number of CAR files that were read. `bytes` is their total size. */
   readonly files: number
   readonly bytes: number
   readonly damage: readonly Damage[]
   readonly affected: readonly AffectedPin[]
-  /** The CAR files that were not read, because they are in cold storage. */
+  /** The number of CAR files that were not read because they are in cold storage. */
   readonly coldFiles: number
-  /** Why the damaged files could not be marked. */
+  /** Set if the damaged files could not be marked as damaged, and gives the reason. */
   readonly unmarked?: string
-  /** Sentences for the user. */
+  /** Notes to show to the user. */
   readonly notes: readonly string[]
 }
 
-/** @throws {BackupError} if the target has no such backup */
+/**
+ * Verifies the backups in a target, and reports the damaged files and the pins that they affect.
+ *
+ * @throws {BackupError} if the target has no backup, or does not have the requested one
+ */
 export async function verifyBackups(
   target: Target,
   options: VerifyOptions,
@@ -74,7 +86,8 @@ export async function verifyBackups(
   const damage = new DamageLog()
   await damage.attempt(MARKER_PATH, checkFormat(target, signal))
   await using _lock = await lockTarget(target, 'read', options, signal)
-  // Before the CAR files are listed, because a backup that ends meanwhile has files that the listing lacks.
+  // List the backups before the CAR files. In the other order, a backup that finishes in between would need files that
+  // are not in the listing.
   const ids = await chooseIds(target, options.backup, signal)
   const retired = await listRetired(target, signal)
   const parts = { target, damage, content: await StoredContent.load(target, damage, signal) }
@@ -160,7 +173,10 @@ async function neededCars(parts: CheckComponents, id: string, signal: AbortSigna
   return [...cars]
 }
 
-/** It also rebuilds the indexes of intact CAR files, because a backup of unchanged pins does not read them. */
+/**
+ * Marks the damaged files, and rebuilds the damaged indexes of intact CAR files. The indexes are rebuilt here because a
+ * backup does not read them if the pins are unchanged.
+ */
 async function markDamage(
   { target, content }: CheckComponents,
   damage: readonly Damage[],
@@ -175,14 +191,20 @@ async function markDamage(
 interface PinFileResult {
   readonly count: number
   readonly gaps: readonly { readonly pin: PinRoot; readonly gap: Gap }[]
-  /** The roots and parts of sharded content. */
+  /** The pins in this file that are roots or parts of sharded content. */
   readonly sharding: readonly PinRoot[]
 }
 
-/** Finds the pins whose content is not whole. Backups share most of their pin files, and each is read once. */
+/**
+ * Finds the pins whose content is incomplete. Backups share most of their pin files, so each file is read once and its
+ * result is cached.
+ */
 class PinCheck {
   readonly affected = new Map<string, FailedPin & { readonly backups: string[] }>()
-  /** The files whose damage costs a pin. */
+  /**
+   * The paths of the files that a checked backup depends on: its pin files, and the damaged or missing CAR files that
+   * affect one of its pins.
+   */
   readonly needed = new Set<string>()
   readonly notes: string[] = []
   readonly #parts: CheckComponents
@@ -247,7 +269,10 @@ class PinCheck {
     this.affected.set(cid, pin)
   }
 
-  /** An interrupted backup leaves pin files that the next one uses. */
+  /**
+   * Verifies the pin files that no backup lists. An interrupted backup leaves such files, and the next backup reuses
+   * them.
+   */
   async checkUnusedFiles(signal: AbortSignal): Promise<void> {
     const { target, damage } = this.#parts
     for (const path of await listPaths(target, 'pins', PINS_PATH, signal))

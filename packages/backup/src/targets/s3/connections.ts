@@ -1,4 +1,7 @@
-/** The connections of one target, direct or through a proxy. Node's own support for proxies needs version 24.5. */
+/**
+ * Pools the HTTP connections to an S3 service, either direct or through a proxy. Proxies are implemented here because
+ * Node's built-in support requires version 24.5.
+ */
 
 import http, { type ClientRequest, type RequestOptions } from 'node:http'
 import https from 'node:https'
@@ -9,11 +12,14 @@ import { bareHost, type ProxyServer, portOf } from './proxy.ts'
 
 const POOL = { keepAlive: true, maxSockets: 16 }
 
-/** The proxy has not opened a tunnel. */
+/** Thrown when the proxy does not open a `CONNECT` tunnel. */
 export class TunnelError extends Error {
   static override readonly name = 'TunnelError'
   override readonly name = 'TunnelError'
-  /** Of the proxy's answer. Undefined if there is none, and then `cause` says why. */
+  /**
+   * The HTTP status of the proxy's response. Undefined if there was no response, in which case `cause` gives the
+   * reason.
+   */
   readonly status: number | undefined
 
   constructor(status: number | undefined, cause?: unknown) {
@@ -25,12 +31,16 @@ export class TunnelError extends Error {
 const moduleOf = ({ protocol }: URL): typeof http | typeof https => (protocol === 'https:' ? https : http)
 
 function requestToProxy({ url, headers }: ProxyServer, options: RequestOptions): ClientRequest {
-  // Node would check the certificate of the proxy against the header Host, which names the S3 server.
+  // Set the server name explicitly. Node would otherwise check the proxy's certificate against the Host header, which
+  // names the S3 server.
   const servername = isIP(bareHost(url.hostname)) === 0 ? url.hostname : ''
   return moduleOf(url).request(url, { ...options, servername, headers: { ...options.headers, ...headers } })
 }
 
-/** TLS runs inside the tunnel, so the proxy sees neither the requests nor the files. */
+/**
+ * An HTTPS agent that connects through a proxy's `CONNECT` tunnel. TLS runs inside the tunnel, so the proxy sees
+ * neither the requests nor the files.
+ */
 class TunnelAgent extends https.Agent {
   readonly #proxy: ProxyServer
   readonly #url: URL
@@ -71,7 +81,7 @@ class TunnelAgent extends https.Agent {
 }
 
 export class Connections implements Disposable {
-  /** By origin. There is a second one if the bucket is in another region. */
+  /** One agent per origin. A second origin is used if the bucket turns out to be in another region. */
   readonly #agents = new Map<string, http.Agent>()
 
   request(url: URL, proxy: ProxyServer | undefined, options: RequestOptions): ClientRequest {

@@ -1,7 +1,9 @@
 /**
- * Finds the credentials for a bucket that has no fixed keys, and renews them before they expire. The order is that of the AWS CLI: a web identity, the
- * profile, the role of the container, and the role of the instance. The first source that is configured counts. If it fails, the next one is not
- * tried, because that would be another identity with other rights.
+ * Finds the credentials for a bucket when no fixed access keys are given, and renews them before they expire.
+ *
+ * The sources are checked in the same order as in the AWS CLI: a web identity, the profile, the container's role, and
+ * the instance's role. The first source that is configured is used. If it fails, the next one is not tried, because
+ * that would be a different identity with different permissions.
  */
 
 import { errorMessage, untilAborted } from '@quorate/base'
@@ -18,9 +20,15 @@ import { TargetError } from '../target-error.ts'
 import { checkKeys, firstOf } from './settings.ts'
 import { webIdentityCredentials } from './web-identity.ts'
 
-/** The metadata service of an instance has the next credentials at least so long before the last ones expire. */
+/**
+ * How long before their expiry credentials are renewed. The instance metadata service offers new credentials at least
+ * this early.
+ */
 const RENEW_BEFORE_MS = 5 * 60_000
-/** The pause between two renewals if the credentials have expired by the clock of this machine, which may be wrong. */
+/**
+ * Delay before the next renewal if the new credentials already appear expired. That can happen when this machine's
+ * clock is wrong.
+ */
 const EXPIRED_PAUSE_MS = 10_000
 
 export class RenewedCredentials implements Disposable {
@@ -29,18 +37,22 @@ export class RenewedCredentials implements Disposable {
   readonly #closing = new AbortController()
   #current: FoundCredentials | undefined
   #renewAtMs = 0
-  /** Whether S3 has said that the current ones have expired. */
+  /** True if S3 has reported that the current credentials have expired. */
   #isRefused = false
-  /** Parallel requests share one renewal. */
+  /** The renewal in progress, which concurrent requests share. */
   #renewal: Promise<FoundCredentials> | undefined
 
-  /** @param name - of the target, for messages */
+  /** @param name - the name of the backup target, for use in messages */
   constructor(name: string, options: TargetOptions) {
     this.#name = name
     this.#options = options
   }
 
-  /** @throws {TargetError} */
+  /**
+   * Returns the current credentials, after renewing them if necessary.
+   *
+   * @throws {TargetError} if no usable credentials can be obtained
+   */
   async get(signal: AbortSignal): Promise<FoundCredentials> {
     if (this.#current !== undefined && !this.#isRefused && Date.now() < this.#renewAtMs) return this.#current
     this.#renewal ??= this.#renew().finally(() => {
@@ -49,7 +61,7 @@ export class RenewedCredentials implements Disposable {
     return await untilAborted(this.#renewal, signal)
   }
 
-  /** S3 has said that these credentials have expired. */
+  /** Records that S3 has rejected these credentials as expired, so that the next `get` renews them. */
   expire(credentials: FoundCredentials): void {
     if (credentials === this.#current) this.#isRefused = true
   }
@@ -70,7 +82,7 @@ export class RenewedCredentials implements Disposable {
           `${this.#name} needs credentials: ${reason}`
         )
       const message = `cannot renew the credentials for ${this.#name}: ${reason}`
-      // The source has worked before, so the request is worth repeating.
+      // This source of credentials has worked before, so report the failure as temporary. The request is then retried.
       if (this.#isRefused || Date.now() >= (this.#current.expiresAtMs ?? 0))
         throw new TargetError('unavailable', message)
       this.#options.onRetry?.(`${message}. The current ones are still valid`)

@@ -1,4 +1,7 @@
-/** One HTTP request with its whole answer. Unlike `fetch`, it limits silence and not duration, so a slow upload succeeds. It follows no redirect. */
+/**
+ * Sends one HTTP request and reads the whole response. Unlike with `fetch`, the timeout applies to idle time instead of
+ * total duration, so a slow upload still succeeds. Redirects are not followed.
+ */
 
 import { addAbortListener } from 'node:events'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -14,7 +17,7 @@ export interface Request {
   readonly proxy: ProxyServer | undefined
   readonly silenceMs: number
   readonly maxAnswerBytes: number
-  /** Memory for the answer, if it fits. */
+  /** A buffer to use for the response body, if the body fits. */
   readonly room?: Buffer | undefined
   readonly signal: AbortSignal
 }
@@ -25,15 +28,18 @@ export interface Answer {
   readonly body: Buffer
 }
 
-/** A server that refuses a large body closes the connection while it is sent, and its reason is lost. So such a body waits for `100 Continue`. */
+/**
+ * A body larger than this is sent only after `100 Continue`. Otherwise a server that rejects the request would close
+ * the connection during the upload, and its error message would be lost.
+ */
 const LARGE_BODY_BYTES = 64 * 1024
-/** Some proxies never send `100 Continue`. */
+/** How long to wait for `100 Continue` before sending the body anyway. Some proxies never send it. */
 const CONTINUE_WAIT_MS = 1000
 
 export async function exchange(request: Request): Promise<Answer> {
   const waits = request.body !== undefined && request.body.length > LARGE_BODY_BYTES
   const answer = await exchangeOnce(request, waits)
-  // Other proxies refuse the header Expect.
+  // Some proxies reject the Expect header with status 417, so retry without that header.
   return waits && answer.status === 417 ? await exchangeOnce(request, false) : answer
 }
 
@@ -50,7 +56,8 @@ async function exchangeOnce(init: Request, waits: boolean): Promise<Answer> {
   }
   const timer = waits ? setTimeout(send, CONTINUE_WAIT_MS) : undefined
   const { promise, resolve, reject } = Promise.withResolvers<Answer>()
-  // A request with the option `signal` would end only when its tunnel is open.
+  // Handle the abort here. With the request's own `signal` option, an abort would take effect only after the proxy
+  // tunnel has opened.
   using _aborting = addAbortListener(signal, () => reject(signal.reason))
   try {
     request.on('error', reject).on('continue', send)
@@ -74,7 +81,7 @@ async function readAnswer(response: IncomingMessage, maxBytes: number, room?: Bu
   const tooLarge = (): Error => new RangeError(`its answer is larger than ${maxBytes} bytes`)
   const announced = Number(response.headers['content-length'] ?? 0)
   if (announced > maxBytes) throw tooLarge()
-  // With one buffer for a known length, each chunk is garbage at once.
+  // If the length is known, copy the chunks into one buffer, so that each chunk can be garbage-collected immediately.
   let whole: Buffer | undefined
   if (announced > 0) whole = room !== undefined && announced <= room.length ? room : Buffer.allocUnsafeSlow(announced)
   const chunks: Buffer[] = []

@@ -1,5 +1,5 @@
 /**
- * Says why a request to S3 has failed, and what to do.
+ * Turns a failed S3 request into an error code and a message that explains the cause and the remedy.
  *
  * @see https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
  */
@@ -17,7 +17,7 @@ export interface Failure {
   readonly reason: string
 }
 
-/** S3 refuses a signature whose time is further off. */
+/** S3 rejects a signature whose timestamp differs from its own clock by more than this. */
 const MAX_SKEW_MS = 15 * 60_000
 
 const xmlOf = ({ body }: Answer): string => body.toString('utf8', 0, 64 * 1024)
@@ -27,7 +27,10 @@ export const errorCodeOf = (answer: Answer): string => textOf(xmlOf(answer), 'Co
 export const hasExpired = (answer: Answer): boolean =>
   /^(?:ExpiredToken|TokenRefreshRequired)$/.test(errorCodeOf(answer))
 
-/** The region of the bucket, if the request was refused because it named another. */
+/**
+ * Returns the bucket's actual region if the request was rejected for using the wrong region. Otherwise returns
+ * undefined.
+ */
 export function otherRegion(answer: Answer, used: string): string | undefined {
   if (![301, 307, 400].includes(answer.status)) return undefined
   const named = errorCodeOf(answer) === 'AuthorizationHeaderMalformed' ? textOf(xmlOf(answer), 'Region') : ''
@@ -35,17 +38,23 @@ export function otherRegion(answer: Answer, used: string): string | undefined {
   return isRegion(region) && region !== used ? region : undefined
 }
 
-/** S3 may send the status 200 before it knows that the request fails. Only a file comes with an ETag. */
+/**
+ * True if a response has status 200 but its body is an error document. S3 may send the status before it knows that the
+ * request fails. A stored file that merely looks like an error is recognised by its ETag.
+ */
 export const isLateError = ({ status, headers, body }: Answer): boolean =>
   status === 200 &&
   headers.etag === undefined &&
   /^\s*(?:<\?xml[^>]*>\s*)?<Error[\s>]/.test(body.toString('utf8', 0, 4096))
 
-/** Whether a PUT may have been refused for the kind of its checksum. The services use many different words for that. */
+/**
+ * True if a PUT may have been rejected because of its checksum algorithm. The test is broad, because S3 services report
+ * this in many different ways.
+ */
 export const mayRefuseChecksum = (answer: Answer): boolean =>
   answer.status === 400 || answer.status === 501 || errorCodeOf(answer) === 'SignatureDoesNotMatch'
 
-/** The last three mean that the body has changed on its way. */
+/** S3 error codes that are worth a retry. The last three mean that the request body was altered in transit. */
 const TEMPORARY_CODES =
   /^(?:SlowDown|InternalError|ServiceUnavailable|RequestTimeout|OperationAborted|(?:KMS\.)?Throttling\w*|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch)$/
 
@@ -53,18 +62,18 @@ export interface Asked {
   readonly method: string
   readonly region: string
   readonly proxy: ProxyServer | undefined
-  /** Where the credentials come from. Undefined for fixed keys. */
+  /** Describes where the credentials came from. Undefined for fixed access keys. */
   readonly origin: string | undefined
-  /** They are removed from the server's words. */
+  /** Strings to redact from the server's error message. */
   readonly secrets: readonly string[]
 }
 
-/** What the rules below know about an answer. */
+/** The information about a request and its response that the functions below use to classify a failure. */
 interface Facts extends Asked {
   readonly answer: Answer
   readonly status: number
   readonly code: string
-  /** Whether the words of the server match. */
+  /** Tests the server's status, error code and message against a pattern. */
   readonly says: (pattern: RegExp) => boolean
 }
 
@@ -77,7 +86,7 @@ export function explainAnswer(answer: Answer, asked: Asked): Failure {
   const words = [status, code, textOf(xmlOf(answer), 'Message')].filter(Boolean).join(' ')
   const hidden = asked.secrets.reduce((text, secret) => text.replaceAll(secret, '…'), words)
   const said = hidden.replace(/\p{Cc}+/gu, ' ').slice(0, 200)
-  // The name of a bucket or a user may contain any word.
+  // Ignore ARNs when matching, because the name of a bucket or user could contain any of the keywords.
   const says = (pattern: RegExp): boolean => pattern.test(words.replace(/\barn:\S+/g, ''))
   const facts = { ...asked, answer, status, code, says }
   const [kind, reason] = unableServer(facts) ?? wrongPlaceOrTime(facts) ?? refusal(facts)
@@ -142,7 +151,10 @@ const NETWORK_CAUSES: Readonly<Record<string, string>> = {
   ENOTFOUND: 'its name is unknown'
 }
 
-/** For an answer that is not of an S3 server. Its words are left out, because they may repeat the credentials. */
+/**
+ * Explains an error status that came from the proxy instead of the S3 server. The response text is left out, because it
+ * may quote the credentials.
+ */
 function explainProxyStatus(status: number, { name }: ProxyServer): Failure {
   if (status === 407) return { code: 'denied', reason: `${name} needs another user or password (407)` }
   const step = 'If the server needs no proxy, add its host to NO_PROXY'
@@ -151,7 +163,7 @@ function explainProxyStatus(status: number, { name }: ProxyServer): Failure {
     : { code: 'denied', reason: `the request is refused on its way through ${name} (${status}). ${step}` }
 }
 
-/** For a request without a whole answer. */
+/** Explains why a request failed without receiving a complete response. */
 export function explainError(error: unknown, url: URL, proxy: ProxyServer | undefined): Failure {
   if (proxy === undefined) return explainConnection(error, `the S3 server ${url.host}`)
   if (error instanceof TunnelError)

@@ -1,4 +1,7 @@
-/** Chooses the proxy for a URL from the variables that curl reads. Errors name only the variable, because its value may contain a password. */
+/**
+ * Chooses the proxy for a URL from the same environment variables that curl reads. Error messages give only the
+ * variable's name, because its value may contain a password.
+ */
 
 import { BlockList, isIP } from 'node:net'
 import { unescape as percentDecode } from 'node:querystring'
@@ -8,29 +11,37 @@ import { TargetError } from '../target-error.ts'
 type Env = NonNullable<TargetOptions['env']>
 
 export interface ProxyServer {
-  /** For messages, such as `the proxy in HTTPS_PROXY`. */
+  /** A description for use in messages, such as `the proxy in HTTPS_PROXY`. */
   readonly name: string
-  /** Without the credentials. */
+  /** The URL of the proxy, without credentials. */
   readonly url: URL
-  /** The credentials, for the proxy alone. */
+  /** The headers with the proxy's credentials. They must be sent only to the proxy. */
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** The name in lower case takes precedence. */
+/**
+ * Returns which spelling of a variable to read: the lower-case name if that variable is set, and otherwise the
+ * upper-case name.
+ */
 const variableOf = (env: Env, name: string): string => (env[name]?.trim() ? name : name.toUpperCase())
 
-/** An IPv6 address loses its brackets. */
+/** Removes the brackets from an IPv6 address, and the trailing dot from a host name. */
 export const bareHost = (host: string): string => host.replace(/^\[|\]$|\.$/g, '')
 export const portOf = (url: URL): string => url.port || (url.protocol === 'https:' ? '443' : '80')
 
-/** @returns undefined for a direct connection. @throws {TargetError} if the variable for this URL is invalid */
+/**
+ * Returns the proxy to use for a URL, or undefined for a direct connection.
+ *
+ * @throws {TargetError} if the proxy variable that applies to this URL is invalid
+ */
 export function proxyFor(target: URL, env: Env = {}): ProxyServer | undefined {
   const variable = variableOf(env, target.protocol === 'https:' ? 'https_proxy' : 'http_proxy')
   const text = env[variable]?.trim()
   const exceptions = env[variableOf(env, 'no_proxy')]?.toLowerCase().match(/[^\s,]+/g) ?? []
   if (!text || exceptions.some((entry) => matches(entry, target))) return undefined
   const url = URL.parse(text.includes('://') ? text : `http://${text}`)
-  // A password with a plain / or # turns the user into the host.
+  // Reject a URL with a path, query or fragment. An unencoded / or # in the password produces one, and makes the user
+  // name parse as the host.
   if (url === null || !/^https?:$/.test(url.protocol) || url.pathname + url.search + url.hash !== '/') {
     throw new TargetError(
       'invalid',
@@ -42,7 +53,11 @@ export function proxyFor(target: URL, env: Env = {}): ProxyServer | undefined {
   return { name: `the proxy in ${variable}`, url: new URL(url.origin), headers }
 }
 
-/** @param entry - of `NO_PROXY`: `*`, a domain or an address with an optional port, or a subnet */
+/**
+ * Returns whether one entry of `NO_PROXY` applies to the URL.
+ *
+ * @param entry - `*`, a domain or an IP address with an optional port, or a subnet
+ */
 function matches(entry: string, target: URL): boolean {
   const [, name = entry, port] = /^([^:]+|\[.+\]):(\d+)$/.exec(entry) ?? []
   if (port !== undefined && port !== portOf(target)) return false

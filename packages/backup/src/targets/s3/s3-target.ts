@@ -1,4 +1,7 @@
-/** A target in a bucket. `aws4fetch` signs the requests. All of them are safe to repeat. */
+/**
+ * Stores backups in an S3 bucket. Requests are signed with `aws4fetch`. Every request is idempotent, so it can be
+ * retried.
+ */
 
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
@@ -26,16 +29,16 @@ import { readSettings, type Settings } from './settings.ts'
 import { elements, textOf } from './xml.ts'
 
 const MAX_FILE_BYTES = 256 * 1024 * 1024
-/** A page of a list has 1,000 keys of at most 1 KiB. */
+/** Maximum size of an XML response. One page of a listing has up to 1,000 keys of at most 1 KiB each. */
 const MAX_DOCUMENT_BYTES = 8 * 1024 * 1024
-/** A server that has never answered is probably mistyped. */
+/** How long to retry if the server has never answered. This is short, because the address is then probably mistyped. */
 const FIRST_CONTACT_MS = 2000
 
 interface Call {
   readonly method: 'GET' | 'PUT' | 'DELETE'
-  /** What follows the URL of the bucket. */
+  /** The path and query to append to the bucket's URL. */
   readonly rest: string
-  /** For messages, such as `read x from`. */
+  /** Describes the operation for error messages, for example `read x from`. */
   readonly doing: string
   readonly body?: Uint8Array
   readonly maxAnswerBytes?: number
@@ -45,7 +48,10 @@ interface Call {
 const percentEncode = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`)
 
-/** A bucket with a default retention needs a checksum with each PUT. CRC-32 takes a third of the time of MD5, but only MD5 is known to all services. */
+/**
+ * The checksum algorithm for uploads. A bucket with a default retention period requires a checksum with each PUT.
+ * CRC-32 is three times as fast as MD5, but only MD5 is supported by all S3 services.
+ */
 type Checksum = 'crc32' | 'md5'
 
 function checksumHeader(checksum: Checksum, body: Uint8Array): Record<string, string> {
@@ -69,7 +75,10 @@ export class S3Target implements Target {
   #region: string
   #checksum: Checksum = 'crc32'
   #hasAnswered = false
-  /** Whether a deletion has left a delete marker. Undefined before the first one. */
+  /**
+   * Whether any deletion has left a delete marker, as it does in a versioned bucket. Undefined before the first
+   * deletion.
+   */
   #hasHidden: boolean | undefined
 
   /** @throws {TargetError} if a setting is invalid */
@@ -112,9 +121,10 @@ export class S3Target implements Target {
       const lastKey = percentEncode(textOf(items.at(-1) ?? '', 'Key'))
       const truncated = textOf(xml, 'IsTruncated').trim().toLowerCase()
       const isLast = truncated === 'false' || (truncated === '' && token === '')
-      // A service that knows only the first version of the list sends no token, and reads `marker`.
+      // A service that supports only version 1 of ListObjects sends no continuation token, and expects `marker`
+      // instead.
       position = token === '' ? lastKey && `&marker=${lastKey}&start-after=${lastKey}` : `&continuation-token=${token}`
-      // With a part of a list, `prune` would delete what is needed.
+      // An incomplete listing must be an error, because a prune would otherwise delete files that are still needed.
       if (!xml.includes('</ListBucketResult>') || (!isLast && (position === '' || positions.has(position)))) {
         throw this.#error(doing, {
           code: 'failed',
@@ -141,19 +151,23 @@ export class S3Target implements Target {
   }
 
   async delete(path: string, signal: AbortSignal): Promise<void> {
-    // Without a version ID, a bucket with versions only adds a delete marker. So no retention is ever bypassed.
+    // No version ID is sent, so a versioned bucket only adds a delete marker. The bucket's retention is therefore never
+    // bypassed.
     const call = { rest: this.#keyOf(path), doing: `delete ${path} from` }
     const { status, headers } = await this.#call({ method: 'DELETE', ...call }, signal)
     if (status !== 404) this.#hasHidden ||= headers['x-amz-delete-marker'] === 'true'
   }
 
-  /** The version ID in the answer to a PUT is no evidence, because Garage sends one without keeping versions. */
+  /**
+   * Finds out whether the bucket keeps old versions, from earlier delete markers or from its versioning configuration.
+   * A version ID in the response to a PUT proves nothing, because Garage sends one without keeping versions.
+   */
   async hidesDeleted(signal: AbortSignal): Promise<boolean | undefined> {
     if (this.#hasHidden === true) return true
     const call: Call = { method: 'GET', rest: '/?versioning=', doing: 'read the versioning of' }
-    // Many keys lack the right to ask.
+    // Ignore errors, because many access keys are not permitted to read the versioning configuration.
     const xml = (await this.#attempt(call, signal).catch(() => signal.throwIfAborted()))?.body.toString() ?? ''
-    // A bucket whose versioning is suspended keeps the versions that it has.
+    // A bucket whose versioning is suspended still keeps its existing versions.
     return xml.includes('<VersioningConfiguration') ? /Enabled|Suspended/.test(textOf(xml, 'Status')) : this.#hasHidden
   }
 
@@ -170,7 +184,11 @@ export class S3Target implements Target {
     return new TargetError(code, `cannot ${doing} ${this.name}: ${reason}`)
   }
 
-  /** @returns a success, or the 404 of a missing file */
+  /**
+   * Sends a request, and retries it after temporary failures.
+   *
+   * @returns a successful response, or the 404 response for a missing file
+   */
   async #call(call: Call, signal: AbortSignal): Promise<Answer> {
     const { retryForMs = 60_000, onRetry } = this.#options
     try {
@@ -178,17 +196,18 @@ export class S3Target implements Target {
     } catch (error) {
       if (!isUnavailable(error) || retryForMs === 0) throw error
     }
-    // The time counts from the first failure, because one slow upload may take longer.
+    // The retry period starts at the first failure, because a single slow upload may take longer than the whole period.
     const timeoutMs = this.#hasAnswered ? retryForMs : Math.min(retryForMs, FIRST_CONTACT_MS)
     let attempts = 1
     const again = (): Promise<Answer> =>
       this.#attempt(call, signal).catch((error: unknown) => {
-        // A single failure is usual, for example on a connection that the server has just closed.
+        // Tell the user only at the second failure. A single failure is normal, for example on a connection that the
+        // server has just closed.
         if (++attempts === 2 && this.#hasAnswered && isUnavailable(error)) onRetry?.(`${error.message}. Trying again`)
         throw error
       })
     try {
-      // The random part keeps parallel requests from returning together.
+      // The jitter prevents concurrent requests from all retrying at the same moment.
       const firstPauseMs = 100 + 100 * Math.random()
       return await retry(again, { firstPauseMs, longestPauseMs: 10_000, timeoutMs, isTemporary: isUnavailable, signal })
     } catch (error) {
@@ -198,7 +217,12 @@ export class S3Target implements Target {
     }
   }
 
-  /** @param mayRenew - whether credentials that turn out to have expired are replaced */
+  /**
+   * Signs and sends a request. It is repeated immediately if the response shows that the credentials, the region or the
+   * checksum algorithm must change.
+   *
+   * @param mayRenew - whether to renew the credentials if S3 reports that they have expired
+   */
   async #attempt(call: Call, signal: AbortSignal, mayRenew = this.#settings.keys === undefined): Promise<Answer> {
     signal.throwIfAborted()
     const { method, body, doing, room, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
@@ -209,7 +233,7 @@ export class S3Target implements Target {
     const url = new URL(this.#settings.bucketUrl(region) + call.rest)
     const proxy = proxyFor(url, this.#options.env)
     const checksum = this.#checksum
-    // TLS protects the body, so hashing it would add nothing.
+    // Over HTTPS, TLS already protects the body, so hashing it for the signature would add nothing.
     const isProtected = body !== undefined && url.protocol === 'https:'
     const hash = isProtected
       ? 'UNSIGNED-PAYLOAD'

@@ -1,4 +1,4 @@
-/** The address of a bucket, and its fixed keys. They come only from the options and the environment. */
+/** Determines the URL of a bucket and its fixed access keys, using only the options and the environment variables. */
 
 import { isIP } from 'node:net'
 import type { FoundCredentials } from '../../aws/local-credentials.ts'
@@ -7,21 +7,28 @@ import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
 
 export interface Settings {
-  /** Undefined if there are none, so that `credentials.ts` must look further. */
+  /** The fixed access keys. Undefined if none are given, in which case `credentials.ts` tries the other sources. */
   readonly keys: FoundCredentials | undefined
-  /** Undefined if the user has named none. */
+  /** The configured region. Undefined if the user has not specified one. */
   readonly region: string | undefined
-  /** The URL of the bucket, without a final slash. */
+  /** Returns the URL of the bucket, without a trailing slash. */
   bucketUrl(region: string): string
 }
 
 export const isRegion = (text: string): boolean => /^[\w-]{1,64}$/.test(text)
 
-/** A file of variables with Windows line breaks leaves a carriage return at the end. */
+/**
+ * Returns the first value that is not blank, trimmed. Trimming matters because an environment file with Windows line
+ * endings leaves a carriage return at the end of each value.
+ */
 export const firstOf = (...texts: (string | undefined)[]): string | undefined =>
   texts.map((text) => text?.trim()).find(Boolean)
 
-/** @throws {TargetError} */
+/**
+ * Combines the bucket's location, the options and the environment variables into the settings.
+ *
+ * @throws {TargetError} `invalid` if a setting is invalid or the access keys are incomplete
+ */
 export function readSettings({ name, bucket, endpoint: named }: BucketLocation, options: TargetOptions): Settings {
   const { env = {}, addressing = '' } = options
   const region = firstOf(options.region, env.AWS_REGION, env.AWS_DEFAULT_REGION)
@@ -50,7 +57,8 @@ export function readSettings({ name, bucket, endpoint: named }: BucketLocation, 
       const url = isRegional
         ? new URL(`https://s3.${current}.amazonaws.com${current.startsWith('cn-') ? '.cn' : ''}`)
         : endpoint
-      // Amazon's certificates do not cover a bucket with dots.
+      // Amazon's TLS certificates do not cover a host name whose bucket part contains dots, so such a bucket goes in
+      // the path.
       const prefersHost = /\.amazonaws\.com(?:\.cn)?$/.test(url.host) && /^[a-z\d-]+$/.test(bucket)
       const path = url.pathname.replace(/\/+$/, '')
       return addressing === 'virtual' || (addressing === '' && prefersHost)
@@ -64,9 +72,10 @@ function readKeys(name: string, { env: given, ...options }: TargetOptions): Foun
   const env = given ?? {}
   const accessKeyId = firstOf(options.accessKeyId, env.AWS_ACCESS_KEY_ID)
   const secretAccessKey = firstOf(options.secretAccessKey, env.AWS_SECRET_ACCESS_KEY)
-  // A token belongs to the key beside it.
+  // The session token in the environment belongs to the access key in the environment, so do not combine it with a key
+  // from the options.
   const sessionToken = options.accessKeyId ? undefined : firstOf(env.AWS_SESSION_TOKEN)
-  // A caller that passes no environment does not get the role of the machine.
+  // Fall back to the machine's profile or role only if the caller has passed an environment.
   if (accessKeyId === undefined && secretAccessKey === undefined && given !== undefined) return undefined
   if (accessKeyId === undefined || secretAccessKey === undefined) {
     throw new TargetError('invalid', `${name} needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`)
@@ -74,7 +83,7 @@ function readKeys(name: string, { env: given, ...options }: TargetOptions): Foun
   return checkKeys(name, { accessKeyId, secretAccessKey, sessionToken, origin: 'the access key' })
 }
 
-/** The error of an invalid header would repeat it. */
+/** Rejects keys that are not valid in an HTTP header. The built-in error for an invalid header would quote the key. */
 export function checkKeys(name: string, keys: FoundCredentials): FoundCredentials {
   if (/[^\x21-\x7e]/.test(keys.accessKeyId + (keys.sessionToken ?? ''))) {
     throw new TargetError(

@@ -18,7 +18,7 @@ import { textOf } from './xml.ts'
 const SILENCE_MS = 15_000
 const MAX_ANSWER_BYTES = 1 << 20
 
-/** The message of a refusal is not shown, because it may quote the token. */
+/** Explanations for the error codes of STS. The message that STS sends is not shown, because it may quote the token. */
 const CAUSES: Readonly<Record<string, string>> = {
   AccessDenied: 'the role in AWS_ROLE_ARN does not exist, or its trust policy does not permit this identity',
   ExpiredTokenException: 'the token in AWS_WEB_IDENTITY_TOKEN_FILE has expired',
@@ -37,7 +37,10 @@ export function stsUrl({ env = {}, region: ofBucket }: TargetOptions): URL {
   return new URL(`https://sts.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}/`)
 }
 
-/** Reads the token at each call, because Kubernetes replaces it. */
+/**
+ * Exchanges the token for credentials at STS. The token file is read on every call, because Kubernetes rotates the
+ * token.
+ */
 export async function webIdentityCredentials(options: TargetOptions, signal: AbortSignal): Promise<AwsCredentials> {
   const { env = {} } = options
   const role = firstOf(env.AWS_ROLE_ARN)

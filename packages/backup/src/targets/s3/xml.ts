@@ -1,8 +1,8 @@
-/** Reads the two flat XML documents of S3 that a target needs: a list and an error. */
+/** A minimal XML reader for the flat documents that S3 returns, such as listings and errors. */
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
-/** The raw content of each element with this name. */
+/** Yields the content of each element with this name, without decoding entities. */
 export function* elements(xml: string, name: string): Generator<string> {
   const [open, close] = [`<${name}>`, `</${name}>`]
   for (let start = xml.indexOf(open); start >= 0; ) {
@@ -13,7 +13,7 @@ export function* elements(xml: string, name: string): Generator<string> {
   }
 }
 
-/** The text of the first element with this name. Empty if there is none. */
+/** Returns the decoded text of the first element with this name, or an empty string if there is no such element. */
 export function textOf(xml: string, name: string): string {
   const [raw = ''] = elements(xml, name)
   return raw.replace(
