@@ -50,7 +50,7 @@ export interface Sender {
 export type KnownTokens = Pick<AccessTokens, 'get' | 'onRevoked' | 'refresh'>
 
 /** The answer to a request without valid credentials. */
-export interface Denial {
+export interface AuthChallenge {
   readonly message: string
   readonly challenge: string | string[]
 }
@@ -184,7 +184,7 @@ export function authenticate(
   tokens: KnownTokens | undefined,
   request: IncomingMessage,
   tokenHeader?: string
-): Sender | Denial | Promise<Sender | Denial> {
+): Sender | AuthChallenge | Promise<Sender | AuthChallenge> {
   const { basicAuthCredentials: passwords, basicAuthRoles } = config
   const userCalled = (name: string): Sender => ({
     name,
@@ -214,12 +214,12 @@ export function authenticate(
   return { message: 'unauthorized: no auth provided', challenge: [`Bearer ${REALM}`, `Basic ${REALM}`] }
 }
 
-const invalidToken: Denial = {
+const invalidToken: AuthChallenge = {
   message: 'unauthorized: invalid token',
   challenge: `Bearer ${REALM}, error="invalid_token"`
 }
 
-function senderWithToken(text: string, id: string, tokens: KnownTokens | undefined): Sender | Denial {
+function senderWithToken(text: string, id: string, tokens: KnownTokens | undefined): Sender | AuthChallenge {
   if (tokens === undefined) return { ...invalidToken, message: 'unauthorized: this peer does not know the tokens yet' }
   const token = tokens.get(id)
   if (token === undefined || token.upload !== undefined || !isTokenOf(text, token)) return invalidToken

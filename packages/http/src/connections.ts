@@ -12,7 +12,7 @@ import { noteConnection } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { ErrorResponse } from './error-response.ts'
 import { limitPipelining } from './pipelining.ts'
-import { breakOff, type Outlet, readBudget } from './read-budget.ts'
+import { type AnswerChannel, breakOff, readBudget } from './read-budget.ts'
 import { SendQueues } from './send-queues.ts'
 
 /** How often all connections are checked. More often if a timeout is short. */
@@ -47,7 +47,7 @@ interface Exchange {
 }
 
 /** A socket, or the answer on a stream of HTTP/2. */
-interface Channel extends Outlet {
+interface Channel extends AnswerChannel {
   readonly bytesRead: number
   on(event: 'close', listener: () => void): unknown
 }

@@ -25,11 +25,11 @@ import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import { AccessLog } from './access-log.ts'
 import { AuditLog } from './audit-log.ts'
 import {
+  type AuthChallenge,
   actingAs,
   allowsAnybody,
   authenticate,
   checkRights,
-  type Denial,
   type LimitRule,
   rememberSender,
   type Sender,
@@ -391,7 +391,7 @@ export class HttpListener implements Startable {
     // Only a request of another datacenter has a sender by now. Its connection has proved that it comes from a peer.
     const peer = senderOf(raw)
     const isPublic = role === 'none' || method === 'OPTIONS'
-    const admitSender = (sender: Sender | Denial | undefined): undefined => {
+    const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {
       if (peer === undefined) {
         const known = sender === undefined || 'challenge' in sender ? undefined : sender
         const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address, known)

@@ -9,7 +9,7 @@ import type { TLSSocket } from 'node:tls'
 import { Turns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { type Connections, headerTooLarge } from './connections.ts'
-import { readBudget, Share } from './read-budget.ts'
+import { ReadShare, readBudget } from './read-budget.ts'
 
 /** The least that RFC 9113 recommends. */
 const MAX_STREAMS = 100
@@ -78,7 +78,7 @@ class Session {
   #resets = { count: 0, atMs: 0 }
   /** The bytes of closed streams that may still wait for the socket. */
   #orphanedBytes = 0
-  #share: Share | undefined
+  #share: ReadShare | undefined
   readonly #recountTimer = setTimeout(() => this.#recount(), RECOUNT_MS)
 
   constructor(socket: TLSSocket, messages: Messages, options: Http2Options) {
@@ -185,7 +185,7 @@ class Session {
     const isUnsettled = this.#session.pendingSettingsAck
     const bytes = this.#orphanedBytes + (isUnsettled ? socket.bytesRead : 0)
     if (bytes > 0 || isUnsettled) this.#recountTimer.refresh()
-    this.#share ??= new Share(readBudget, {
+    this.#share ??= new ReadShare(readBudget, {
       get bytesWritten() {
         return socket.bytesWritten
       },

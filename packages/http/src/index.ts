@@ -54,5 +54,12 @@ export { limitPipelining } from './pipelining.ts'
 export { RateLimit } from './rate-limit.ts'
 export { readBudget } from './read-budget.ts'
 export { linkShare, requestBudget } from './request-budget.ts'
-export { type Gated, holdDuringStart, markIfStale, type Need, requestSignal, type StartGate } from './start-gate.ts'
+export {
+  type Gated,
+  holdDuringStart,
+  markIfStale,
+  requestSignal,
+  type StartGate,
+  type StartPhase
+} from './start-gate.ts'
 export { hostRefusal, isAllowedBy } from './web-access.ts'

@@ -8,7 +8,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { Turns } from '@quorate/base'
-import { readBudget, Share } from './read-budget.ts'
+import { ReadShare, readBudget } from './read-budget.ts'
 
 const END_OF_HEAD = Buffer.from('\r\n\r\n')
 /** A body may contain `END_OF_HEAD` any number of times, so it is not cut into smaller pieces. They have room for at most 15 requests. */
@@ -22,9 +22,9 @@ const turns = new Turns(256)
 
 /** Call it after the server has its listeners for `request`, and before it has connections. */
 export function limitPipelining(server: Server): void {
-  const lines = new WeakMap<Socket, Line>()
+  const lines = new WeakMap<Socket, RequestQueue>()
   server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
-    lines.set(socket, new Line(socket))
+    lines.set(socket, new RequestQueue(socket))
   })
   const inOrder =
     (answer: RequestListener): RequestListener =>
@@ -45,7 +45,7 @@ export function limitPipelining(server: Server): void {
 }
 
 /** The requests of one connection. */
-class Line {
+class RequestQueue {
   readonly #socket: Socket
   /** Node's listener for `data`. */
   readonly #parse: (bytes: Buffer) => void
@@ -56,7 +56,7 @@ class Line {
   #hasPaused = false
   #turn: 'none' | 'awaited' | 'granted' = 'none'
   /** Counts the bytes that are not parsed. */
-  #share: Share | undefined
+  #share: ReadShare | undefined
 
   constructor(socket: Socket) {
     this.#socket = socket
@@ -128,7 +128,7 @@ class Line {
   #hold(bytes: number): void {
     // An upload that waits for the peer is not the fault of its client.
     if (bytes > 0 && this.#waitingCount > 0) {
-      this.#share ??= new Share(readBudget, this.#socket)
+      this.#share ??= new ReadShare(readBudget, this.#socket)
       this.#share.hold(bytes - this.#share.heldBytes)
     } else if (bytes === 0 && this.#share !== undefined) {
       this.#share.close()

@@ -1,6 +1,6 @@
 /**
  * Limits the memory and the work of all requests that read content, on all listeners together. Anybody who can read may ask for a DAG that was made for
- * an attack, or may never read the answer. Each request reports what it holds and does to its `Share`.
+ * an attack, or may never read the answer. Each request reports what it holds and does to its `ReadShare`.
  *
  * @see docs/decisions/0065-one-budget-for-readers.md
  */
@@ -22,7 +22,7 @@ const SMALL_BYTES = 300 * 1024
 const PROVEN_BYTES = 8 * MIB
 const STALLED_MS = 2000
 /** A large request that has not begun is refused, unless another one has waited for its client for this long. */
-const PATIENCE_MS = 50
+const GRACE_MS = 50
 /** The requests for one root are a crowd if they hold this part of the budget. Their waste counts `CROWD_FACTOR` times, so that other content is still sent. */
 const CROWD_PART = 1 / 4
 const CROWD_FACTOR = 10
@@ -45,7 +45,7 @@ const NEW_PER_ROUND = 4
 const MANY_SHARES = 128
 
 /** Where an answer goes: a socket, or a stream of HTTP/2. */
-export interface Outlet {
+export interface AnswerChannel {
   readonly bytesWritten: number
   readonly writableLength: number
   destroy(): unknown
@@ -56,10 +56,10 @@ export class ReadBudget {
   /** Limit of the memory of all shares. */
   maxBytes: number
   /** `usedBytes` is the sum of their `heldBytes`. */
-  readonly #shares = new Set<Share>()
+  readonly #shares = new Set<ReadShare>()
   /** The shares with work in `#lane`, and the number of their pieces. */
-  readonly #costly = new Map<Share, number>()
-  readonly #lane = new SlowLane<Share>()
+  readonly #costly = new Map<ReadShare, number>()
+  readonly #lane = new SlowLane<ReadShare>()
   readonly #entrance = new Semaphore(NEW_PER_ROUND)
   /** For each root with requests at the entrance, when the last of them has passed it. */
   readonly #lines = new Map<string, Promise<void>>()
@@ -79,16 +79,16 @@ export class ReadBudget {
   }
 
   /** The share of one answer. It ends with the answer. */
-  open(response: ServerResponse): Share {
+  open(response: ServerResponse): ReadShare {
     const isStream = response.req.httpVersionMajor === 2
-    return new Share(this, isStream ? (response as ServerResponse & Outlet) : response.req.socket, response)
+    return new ReadShare(this, isStream ? (response as ServerResponse & AnswerChannel) : response.req.socket, response)
   }
 
   /**
    * Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs.
    * Requests for different roots take turns, so a crowd delays only itself.
    */
-  async enter({ root }: Share, signal: AbortSignal): Promise<void> {
+  async enter({ root }: ReadShare, signal: AbortSignal): Promise<void> {
     const pass = async (): Promise<void> => {
       if (signal.aborted) return
       const release = await this.#entrance.acquire()
@@ -103,7 +103,7 @@ export class ReadBudget {
   }
 
   /** Called by a share whose `heldBytes` have changed by this much. */
-  change(share: Share, bytes: number): void {
+  change(share: ReadShare, bytes: number): void {
     this.#usedBytes += bytes
     if (share.heldBytes === 0) this.#shares.delete(share)
     else this.#shares.add(share)
@@ -114,7 +114,7 @@ export class ReadBudget {
   }
 
   /** Resolves when it is the turn of a piece of costly work, or when the share has ended. */
-  async waitInLane(share: Share): Promise<void> {
+  async waitInLane(share: ReadShare): Promise<void> {
     const turn = this.#lane.next(share, delayOf(share))
     this.#costly.set(share, (this.#costly.get(share) ?? 0) + 1)
     if (this.#costly.size > MAX_COSTLY_REQUESTS)
@@ -129,21 +129,22 @@ export class ReadBudget {
   }
 
   /** Called by a share that has ended. */
-  leaveLane(share: Share): void {
+  leaveLane(share: ReadShare): void {
     if (this.#costly.delete(share)) this.#lane.release(share)
   }
 
-  #makeRoom(asking: Share): void {
+  #makeRoom(asking: ReadShare): void {
     const nowMs = performance.now()
     const byRoot = new Map<string, number>()
     for (const { root, heldBytes } of this.#shares) byRoot.set(root, (byRoot.get(root) ?? 0) + heldBytes)
-    const isCrowd = ({ root, heldBytes }: Share): boolean => byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
+    const isCrowd = ({ root, heldBytes }: ReadShare): boolean =>
+      byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
     const ranked = Array.from(this.#shares, (share) => {
       // A costly request keeps its memory for long, although its client reads.
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
       const isSpared =
         share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
-      const waste = share.heldBytes * (waitedMs + PATIENCE_MS) * (isCrowd(share) ? CROWD_FACTOR : 1)
+      const waste = share.heldBytes * (waitedMs + GRACE_MS) * (isCrowd(share) ? CROWD_FACTOR : 1)
       return { share, waitedMs, isSpared, waste }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)
     const reason = `its memory for readers is in use (cluster.read_memory is ${this.maxBytes} bytes)`
@@ -151,8 +152,7 @@ export class ReadBudget {
     if (asking.heldBytes > this.maxBytes) asking.drop(reason)
     const mayRefuse = !asking.hasBegun && asking.heldBytes > SMALL_BYTES
     for (const { share, waitedMs, isSpared } of ranked) {
-      const isKeepingUp =
-        share.hasBegun && (isSpared || (waitedMs < PATIENCE_MS && (isCrowd(asking) || !isCrowd(share))))
+      const isKeepingUp = share.hasBegun && (isSpared || (waitedMs < GRACE_MS && (isCrowd(asking) || !isCrowd(share))))
       if (isKeepingUp && mayRefuse && this.#usedBytes > this.maxBytes) asking.drop(reason)
       if (this.#usedBytes <= this.maxBytes * (isKeepingUp || isSpared ? 1 : KEPT_PART)) return
       share.drop(reason)
@@ -169,16 +169,16 @@ export class ReadBudget {
   }
 }
 
-const delayOf = ({ debt }: Share): number => Math.min(debt / 1024, MAX_DELAY_MS)
+const delayOf = ({ debt }: ReadShare): number => Math.min(debt / 1024, MAX_DELAY_MS)
 
 const TOO_MUCH_WORK = 'it has too many requests that need much work'
 
 /** What one request, or one connection with unread requests, uses of the budget. */
-export class Share implements Allowance {
+export class ReadShare implements Allowance {
   /** Aborts with `rate-limited` when the share is dropped. Its owner may abort it for other reasons. */
   readonly controller = new AbortController()
   readonly #budget: ReadBudget
-  readonly #socket: Outlet
+  readonly #socket: AnswerChannel
   readonly #response: ServerResponse | undefined
   /** Undefined until the share is used. An answer from memory never uses it. */
   #sentBefore: number | undefined
@@ -199,7 +199,7 @@ export class Share implements Allowance {
   debt = 0
   workBeganMs: number | undefined
 
-  constructor(budget: ReadBudget, socket: Outlet, response?: ServerResponse) {
+  constructor(budget: ReadBudget, socket: AnswerChannel, response?: ServerResponse) {
     this.#budget = budget
     this.#socket = socket
     this.#response = response
@@ -297,7 +297,7 @@ export class Share implements Allowance {
 }
 
 /** A reset also frees the buffers of the system, and tells a client of HTTP/1.0 that the answer is not complete. */
-export function breakOff(socket: Outlet): void {
+export function breakOff(socket: AnswerChannel): void {
   try {
     if (socket.resetAndDestroy === undefined) socket.destroy()
     else socket.resetAndDestroy()

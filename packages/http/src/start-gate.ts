@@ -19,11 +19,11 @@ import { linkShare } from './request-budget.ts'
  * - `content`: it also has the list of denied content.
  * - `pinset`: the peer also has the pins of its cluster. They may be stale.
  */
-export type Need = 'network' | 'identity' | 'catalog' | 'role' | 'content' | 'pinset'
+export type StartPhase = 'network' | 'identity' | 'catalog' | 'role' | 'content' | 'pinset'
 
 export interface StartGate {
   /** @returns undefined if the request can be answered now. The promise rejects with `not-ready` and the reason if the need is not met soon */
-  admit(need: Need, request: IncomingMessage): Promise<void> | undefined
+  admit(need: StartPhase, request: IncomingMessage): Promise<void> | undefined
   /** Aborts when the current role ends while the listeners stay open. */
   interrupted(): AbortSignal
   /** Whether the pinset may lack changes, because no leader confirms it. */
@@ -39,7 +39,7 @@ export interface Gated {
 export function holdDuringStart(
   app: FastifyInstance,
   { start }: Gated,
-  needOf: (request: IncomingMessage) => Need | undefined
+  needOf: (request: IncomingMessage) => StartPhase | undefined
 ): void {
   if (start === undefined) return
   app.addHook('onRequest', ({ raw }, _reply, done) => {

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import type { ServerResponse } from 'node:http'
 import { it } from 'node:test'
-import { ReadBudget, type Share } from '../src/read-budget.ts'
+import { ReadBudget, type ReadShare } from '../src/read-budget.ts'
 
 const MIB = 1024 * 1024
 
 /** A request whose client has read all that was sent. */
-function request(budget: ReadBudget, root: string, headersSent: boolean): Share {
+function request(budget: ReadBudget, root: string, headersSent: boolean): ReadShare {
   const socket = { bytesWritten: 0, writableLength: 0, resetAndDestroy: () => undefined }
   const share = budget.open({ req: { socket }, headersSent, once: () => undefined } as unknown as ServerResponse)
   share.root = root
@@ -14,7 +14,7 @@ function request(budget: ReadBudget, root: string, headersSent: boolean): Share 
   return share
 }
 
-const isDropped = ({ controller }: Share): boolean => controller.signal.aborted
+const isDropped = ({ controller }: ReadShare): boolean => controller.signal.aborted
 
 it('makes room for other content at the cost of a crowd, but not for one more of the crowd', () => {
   const budget = new ReadBudget(16 * MIB)

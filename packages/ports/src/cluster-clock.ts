@@ -14,7 +14,7 @@ import { ApiError } from '@quorate/client/api'
 const TOLERANCE_MS = 1_000
 
 /** What the clock of a server showed, and what the two clocks of this process showed at that moment. */
-export interface Reading {
+export interface ClockReading {
   readonly timeMs: number
   /** By `Date.now()`, which jumps when the system clock is set. */
   readonly systemMs: number
@@ -25,7 +25,7 @@ export interface Reading {
 }
 
 export class ClusterClock {
-  #readings: readonly Reading[] = []
+  #readings: readonly ClockReading[] = []
   #countsOwn = true
   /** Set from the start of a node until enough servers have answered. */
   #unknown: PromiseWithResolvers<void> | undefined
@@ -38,7 +38,7 @@ export class ClusterClock {
   }
 
   /** @param countsOwn - whether the system clock is one of the clocks. It must be if there are no readings */
-  set(readings: readonly Reading[], countsOwn: boolean): void {
+  set(readings: readonly ClockReading[], countsOwn: boolean): void {
     this.#readings = readings
     this.#countsOwn = countsOwn
     this.#unknown?.resolve()
@@ -117,7 +117,7 @@ export class ClusterClock {
 }
 
 /** By how much the system clock has jumped since a reading, or 0 if that is within the tolerance. */
-export function jumpSince({ systemMs, elapsedMs }: Pick<Reading, 'systemMs' | 'elapsedMs'>): number {
+export function jumpSince({ systemMs, elapsedMs }: Pick<ClockReading, 'systemMs' | 'elapsedMs'>): number {
   const jumpMs = Date.now() - systemMs - (performance.now() - elapsedMs)
   return Math.abs(jumpMs) <= TOLERANCE_MS ? 0 : jumpMs
 }

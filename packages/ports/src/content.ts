@@ -30,11 +30,11 @@ export interface AddCall extends WarnOptions {
   /** Pins the root in another way. The upload must have exactly one. `bytes`: its measured size, in the view of an owner. */
   readonly pinRoot?: (root: CidString, options: PinOptions, bytes?: number) => Promise<Pin>
   /** Set by the view of an owner. */
-  readonly keeper?: UploadKeeper
+  readonly handler?: UploadHandler
 }
 
 /** Decides about the blocks of an upload, and pins it in place of the operators' claim. */
-export interface UploadKeeper {
+export interface UploadHandler {
   /** 0: no limit. */
   readonly maxCopies: number
   /** Is awaited before each block is stored. A rejection ends the upload. */

@@ -65,10 +65,10 @@ export interface ReplicatedPinset {
  * replaces this one, or the name of an owner. The name of an owner is followed by `/upload`, `/trash`, `/series:<hash>` or `/superseded:<CID>`, unless it is
  * the owner's own pin.
  */
-export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner'}:${string}`
+export type Claimant = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner'}:${string}`
 
 export interface Claim {
-  readonly holder: Holder
+  readonly claimant: Claimant
   /** The pin as it would be if this were the only claim. */
   readonly pin: Pin
 }
@@ -119,7 +119,7 @@ export interface PinsetRequest extends PinRequest {
 
 export interface ClaimOptions extends WarnOptions {
   /** Whose claims the call changes. A client can only name `upload`. @default the operators */
-  readonly holder?: Holder
+  readonly claimant?: Claimant
 }
 
 export interface WarnOptions extends AbortOptions {
@@ -149,12 +149,12 @@ export interface Pins extends PinsetReader {
    */
   pinMany(requests: readonly PinsetRequest[], call?: ClaimOptions): Promise<readonly (Error | undefined)[]>
   /** Finds pins by name and metadata. `statuses` is ignored, because only the trackers know them. */
-  search(query: PinSearch, call?: AbortOptions): Promise<PinPage>
+  scan(query: PinSearch, call?: AbortOptions): Promise<PinPage>
   /** Validates and allocates a pin of content that is not there yet. Commits nothing; the CID is empty. */
   plan(options: PinOptions, call?: AbortOptions): Promise<Pin>
   /** Who needs a CID. */
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
-  /** Ends the claim of `holder`, or else all. @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
+  /** Ends the claim of `claimant`, or else all. @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
   unpin(cid: CidString, call?: RemovalOptions & ClaimOptions): Promise<Pin>
   /** Protects a pin against removal, or removes the protection. @returns the pin. @throws {PinNotFoundError} */
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>

@@ -95,7 +95,7 @@ export interface ErasureEnd {
 }
 
 /** What an upload or a restore has left that was refused for a block. */
-export interface Refusal {
+export interface RefusedUpload {
   readonly cid: CidString
   /** They match the CID. */
   readonly bytes?: Uint8Array | undefined

@@ -9,7 +9,7 @@ export type TrashEntry = RemovedPin
 export type Removal = Omit<RemovedPin, 'pin'>
 
 /** The peers keep this much of the content of a removed pin, until this time. */
-export interface Kept {
+export interface Retention {
   readonly untilMs: number
   readonly mode: PinMode
 }
@@ -18,7 +18,7 @@ export interface Kept {
 export type KeptLookUp = (
   cid: CidString,
   call?: AbortOptions
-) => Promise<{ readonly pin: Pin | undefined; readonly kept: Kept | undefined }>
+) => Promise<{ readonly pin: Pin | undefined; readonly kept: Retention | undefined }>
 
 /** The removed pins, many at a time. Each method throws the {@link ApiError} `not-ready` while a server runs a release without the trash. */
 export interface TrashApi {

@@ -22,7 +22,7 @@ export type StageOptions = ChangeOptions & { readonly bytes?: number | undefined
 /** `isLimited` is as in `PublishOptions`. */
 export type SwitchOptions = ChangeOptions & { readonly isLimited?: boolean | undefined }
 
-export interface Switch {
+export interface VersionSwitch {
   readonly cid: CidString
   /** 0: as many as before. */
   readonly keep: number
@@ -36,7 +36,7 @@ export interface VersionStore {
   /** Pins the content, unless it is pinned, and lists it as pending. @returns the pin */
   stage(which: string, cid: CidString, pin: PinOptions, options?: StageOptions): Promise<Pin>
   /** Changes the name, its versions and their pins in one step. The caller has waited for the copies. */
-  switchTo(which: string, to: Switch, options?: SwitchOptions): Promise<NameVersions>
+  switchTo(which: string, to: VersionSwitch, options?: SwitchOptions): Promise<NameVersions>
 }
 
 /** In `SeriesParts`, the paths of an owner are `<owner>/ipns/…`. */

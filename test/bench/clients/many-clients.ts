@@ -20,7 +20,7 @@ import { startRole } from '../../../packages/service/src/agent/start-role.ts'
 import { findServers } from '../../../packages/service/src/cluster/bootstrap/find-servers.ts'
 import { Pool } from '../../../packages/service/src/cluster/members/pool.ts'
 import { openNetwork } from '../../../packages/service/src/cluster/network/network.ts'
-import { SwarmKeeper } from '../../../packages/service/src/cluster/swarm/swarm-keeper.ts'
+import { SwarmPeering } from '../../../packages/service/src/cluster/swarm/swarm-peering.ts'
 import { featureCalls } from '../../../packages/service/src/features/index.ts'
 import { createIdentity } from '../../../packages/service/src/node/data-folder/identity.ts'
 import { FakeIpfs } from '../../../packages/service/test/pins/tracker/fakes.ts'
@@ -89,7 +89,7 @@ async function startOne(name: string): Promise<AsyncDisposable> {
         ),
       async () => ({
         connector,
-        swarm: new SwarmKeeper({ connector, logger: silent }, 0),
+        swarm: new SwarmPeering({ connector, logger: silent }, 0),
         counts: () => {
           throw new Error('not used')
         },

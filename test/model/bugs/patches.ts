@@ -42,7 +42,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   'version-ends-all-claims': bug(
     'claims',
     'service/state/series-writes.ts',
-    'this.#pins.release(step, stored, (claim) => claim.holder === holder)',
+    'this.#pins.release(step, stored, (claim) => claim.claimant === claimant)',
     'this.#pins.release(step, stored, isOfOperators)'
   ),
   /** The leader's removal of an expired pin also removes a pin that was renewed after the leader had read it. */

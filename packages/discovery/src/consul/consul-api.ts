@@ -21,10 +21,10 @@ import {
   type Gated,
   HttpListener,
   holdDuringStart,
-  type Need,
   otherDatacenter,
   pathOf,
   requestSignal,
+  type StartPhase,
   senderOf,
   whileAdmitted
 } from '@quorate/http'
@@ -82,7 +82,7 @@ const roleFor = ({ method, routeOptions }: FastifyRequest): AccessRole =>
 const isRemoval = ({ method }: { readonly method?: string | undefined }): boolean => method === 'DELETE'
 
 /** The routes of the agent need no cluster, except those that change its voters. */
-function needOf(request: IncomingMessage): Need {
+function needOf(request: IncomingMessage): StartPhase {
   if (isRemoval(request)) return 'pinset'
   return /^\/v1\/agent\/(?!leave|force-leave)/.test(request.url ?? '') ? 'network' : 'catalog'
 }

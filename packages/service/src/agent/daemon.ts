@@ -6,7 +6,7 @@ import type { RunDaemonOptions, ServiceConfig } from '@quorate/config'
 import type { LogFollowers } from '../node/telemetry/log-followers.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
-import type { Hangups } from './process/signals.ts'
+import type { SighupHandler } from './process/signals.ts'
 
 /** What `run.ts` prepares once for the whole process. */
 export interface Daemon {
@@ -19,6 +19,6 @@ export interface Daemon {
   readonly followers: LogFollowers
   /** Stops the process in order. */
   readonly stopping: AbortController
-  readonly hangups: Hangups
+  readonly hangups: SighupHandler
   readonly disks: ReloadedDisks
 }

@@ -10,7 +10,7 @@ import { wasMember } from '../cluster/bootstrap/own-cluster.ts'
 import { firstServerCount, serverCountWarning } from '../cluster/bootstrap/server-count.ts'
 import { isClient, startMode } from '../cluster/bootstrap/start-mode.ts'
 import { autoJoin } from '../cluster/members/auto-join.ts'
-import { type Joining, keepJoined } from '../cluster/members/keep-joined.ts'
+import { type JoinLoop, keepJoined } from '../cluster/members/keep-joined.ts'
 import { Pool } from '../cluster/members/pool.ts'
 import { withPeerId } from '../cluster/network/address-book.ts'
 import { type Network, openNetwork } from '../cluster/network/network.ts'
@@ -101,7 +101,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   // A stack of its own, because the link may add to it after `parts` has been moved.
   const linkParts = parts.use(new AsyncDisposableStack())
   const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, linkParts)
-  let joining: Joining | undefined
+  let joining: JoinLoop | undefined
   const { reload, current } = createReloader(daemon, network, (retryJoin) => joining?.setRetryJoin(retryJoin))
   hangups.use(() => void reload({}).catch((error: unknown) => log.error(`cannot reload: ${errorMessage(error)}`)))
   parts.defer(() => hangups.use(undefined))

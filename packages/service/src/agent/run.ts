@@ -30,7 +30,7 @@ import { ReloadedDisks } from './node/reloaded-disks.ts'
 import { openDevFolder } from './process/dev-folder.ts'
 import { writePidFile } from './process/pid-file.ts'
 import { readConfig } from './process/read-config.ts'
-import { Hangups, hookSignals } from './process/signals.ts'
+import { hookSignals, SighupHandler } from './process/signals.ts'
 import { notifySystemd } from './process/systemd.ts'
 import { runNode } from './run-node.ts'
 
@@ -51,7 +51,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   const log = logger('service')
   const stopping = new AbortController()
   const unhook = hookSignals(stopping, options.reloadOnHangup ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP'])
-  const hangups = new Hangups()
+  const hangups = new SighupHandler()
   if (options.reloadOnHangup) process.on('SIGHUP', hangups.receive)
   const stopReturning = returnMemoryWhenIdle()
   let lock: { release(): void } | undefined

@@ -159,8 +159,8 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const isRevoked = tokenId !== undefined && !stale && !components.tokens().has(tokenId)
     return { stale, index: raft.status().appliedIndex, ...(isRevoked && { isRevoked }) }
   })
-  handle(rpcMethods.pins.search, async ({ query }, { signal }) => {
-    const page = await pins.search({ ...query, after: query.after, statuses: undefined }, { signal })
+  handle(rpcMethods.pins.scan, async ({ query }, { signal }) => {
+    const page = await pins.scan({ ...query, after: query.after, statuses: undefined }, { signal })
     return { pins: page.pins.map(encodePin), next: page.next }
   })
   handle(rpcMethods.pins.claims, async ({ cid }, { signal }) => {
@@ -183,7 +183,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   })
   handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
     const { warnings, warn } = collectWarnings()
-    const results = await pins.pinMany(requests, { signal, stamp, warn, ...(isUpload && { holder: UPLOAD }) })
+    const results = await pins.pinMany(requests, { signal, stamp, warn, ...(isUpload && { claimant: UPLOAD }) })
     const refusals = results.flatMap((error, at) =>
       error === undefined ? [] : [{ at, code: String(errorCode(error) ?? ''), message: error.message }]
     )
@@ -191,7 +191,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   })
   handle(rpcMethods.pins.unpin, async ({ cid, stamp, by, isUpload }, { peer, signal }) => {
     const call = { signal, stamp, by: by ?? `peer ${nameOfPeer(peer)}` }
-    const pin = await pins.unpin(cid, isUpload ? { ...call, holder: UPLOAD } : call)
+    const pin = await pins.unpin(cid, isUpload ? { ...call, claimant: UPLOAD } : call)
     return { pin: encodePin(pin), index: raft.status().appliedIndex }
   })
   handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp }, { signal }) => {

@@ -14,7 +14,7 @@ const BUSY_INTERVAL_MS = 1_000
 /** A look-up waits for a server if the services were asked for longer ago than this. */
 const OLD_MS = 3_000
 /** The longest time for which a look-up waits. */
-const PATIENCE_MS = 500
+const REFRESH_WAIT_MS = 500
 
 export class FollowedServices implements Startable {
   readonly #report: ClusterHealth['report']
@@ -47,7 +47,7 @@ export class FollowedServices implements Startable {
   readonly refresh = (): Promise<void> | undefined => {
     if (performance.now() - this.#askedMs <= OLD_MS || this.#tasks.signal.aborted) return undefined
     this.#ask()
-    this.#refreshing ??= Promise.race([this.#asking, pause(PATIENCE_MS, undefined, { ref: false })]).then(() => {
+    this.#refreshing ??= Promise.race([this.#asking, pause(REFRESH_WAIT_MS, undefined, { ref: false })]).then(() => {
       this.#refreshing = undefined
       this.#askedMs = performance.now()
     })

@@ -167,7 +167,7 @@ export class RemotePins implements Pins {
   }
 
   async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
-    const isUpload = call.holder === UPLOAD
+    const isUpload = call.claimant === UPLOAD
     const { rpc, seen } = this.#parts
     const results: (Error | undefined)[] = []
     // In turn, because a later request may be about the same CID.
@@ -183,14 +183,9 @@ export class RemotePins implements Pins {
     return results
   }
 
-  async search({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
+  async scan({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
     const { link, seen } = this.#parts
-    const { pins, next } = await link.call(
-      'search the pins',
-      methods.search,
-      () => ({ query, after: seen.index }),
-      call
-    )
+    const { pins, next } = await link.call('search the pins', methods.scan, () => ({ query, after: seen.index }), call)
     return { pins: pins.map((record) => decodePin(record).pin), next }
   }
 
@@ -215,7 +210,7 @@ export class RemotePins implements Pins {
   }
 
   async unpin(cid: CidString, call: RemovalOptions & ClaimOptions = {}): Promise<Pin> {
-    const isUpload = call.holder === UPLOAD
+    const isUpload = call.claimant === UPLOAD
     const { rpc, seen } = this.#parts
     const { pin } = await this.write('unpin', call, (server, stamp, _again, limits) =>
       rpc.call(server, methods.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)

@@ -7,7 +7,7 @@ import type { AddressBook } from '../cluster/network/address-book.ts'
 export class ServerConnections {
   readonly #addressBook: Pick<AddressBook, 'keepConnected'>
   readonly #onChange: (servers: readonly ServerAddresses[]) => void
-  readonly #keepers = new Map<PeerIdString, AbortController>()
+  readonly #redials = new Map<PeerIdString, AbortController>()
   /** The servers of the last update, as text. */
   #known = ''
 
@@ -22,16 +22,16 @@ export class ServerConnections {
   /** Every server chooses peers for new pins, so each needs the metrics of this client. */
   update(servers: readonly ServerAddresses[]): void {
     const ids = new Set(servers.map(({ id }) => id))
-    for (const [id, keeper] of this.#keepers) {
+    for (const [id, redial] of this.#redials) {
       if (ids.has(id)) continue
-      keeper.abort()
-      this.#keepers.delete(id)
+      redial.abort()
+      this.#redials.delete(id)
     }
     for (const id of ids) {
-      if (this.#keepers.has(id)) continue
-      const keeper = new AbortController()
-      this.#keepers.set(id, keeper)
-      this.#addressBook.keepConnected(id, keeper.signal)
+      if (this.#redials.has(id)) continue
+      const redial = new AbortController()
+      this.#redials.set(id, redial)
+      this.#addressBook.keepConnected(id, redial.signal)
     }
     const next = servers.map(({ id, addresses }) => ({ id, addresses }))
     const text = JSON.stringify(next)
@@ -40,6 +40,6 @@ export class ServerConnections {
   }
 
   stop(): void {
-    for (const keeper of this.#keepers.values()) keeper.abort()
+    for (const redial of this.#redials.values()) redial.abort()
   }
 }

@@ -22,7 +22,7 @@ import {
   resolvePath as resolveInBlocks
 } from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
-import type { AddCall, CatCall, ContentApi, Pins, Refusal } from '@quorate/ports'
+import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload } from '@quorate/ports'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/marks.ts'
 import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
@@ -41,7 +41,7 @@ export interface ContentOperationsComponents {
   readonly connector: IpfsConnector
   readonly denyList?: DenyListSource | undefined
   /** An upload had this denied block. The blocks before it may have been stored. */
-  readonly onRefused?: ((refusal: Refusal) => void) | undefined
+  readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -62,7 +62,7 @@ interface PinningOfUpload {
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
   readonly pinRoot: AddCall['pinRoot']
-  readonly keeper: AddCall['keeper']
+  readonly handler: AddCall['handler']
   readonly warn: AddCall['warn']
 }
 
@@ -112,7 +112,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, keeper, warn, ...call }: AddCall
+    { onBlock: watch, pinRoot, handler, warn, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -126,14 +126,14 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       yield* this.#parts.sharded.add(files, options, { ...call, denyList })
       return
     }
-    const plan = options.noPin ? undefined : await copies.plan(options, call, keeper?.maxCopies)
-    const car = plan !== undefined && keeper === undefined && options.format === 'car' ? new CarBlocks() : undefined
+    const plan = options.noPin ? undefined : await copies.plan(options, call, handler?.maxCopies)
+    const car = plan !== undefined && handler === undefined && options.format === 'car' ? new CarBlocks() : undefined
     const onBlock =
-      (car ?? watch ?? keeper) &&
+      (car ?? watch ?? handler) &&
       ((block: IpfsBlock): Promise<void> | undefined => {
         car?.add(block)
         watch?.(block.bytes.length)
-        return keeper?.admit(block)
+        return handler?.admit(block)
       })
     const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, denyList, ...call })
     const allocations = plan?.holders ?? [this.#init.id]
@@ -147,8 +147,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper, warn }, call)
-        else if (keeper !== undefined) await keeper.keep(rootsOf(upload), options)
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, handler, warn }, call)
+        else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
       } finally {
         upload.release()
@@ -162,7 +162,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, car, pinRoot, keeper, warn }: PinningOfUpload,
+    { plan, car, pinRoot, handler, warn }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
@@ -173,7 +173,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       throw new InvalidPinError(
         `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
       )
-    if (keeper !== undefined) shortfall = await keeper.keep(roots, plan.pinOptions)
+    if (handler !== undefined) shortfall = await handler.keep(roots, plan.pinOptions)
     else if (pinRoot !== undefined) {
       const pin = await pinRoot(root, plan.pinOptions)
       // The cluster may have the content in shards already.
@@ -182,7 +182,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
     const damage = await repair?.()
     // Its numbers are those of the cluster's pin, which would tell an owner about other holders.
-    return keeper === undefined ? worse(shortfall, damage) : shortfall
+    return handler === undefined ? worse(shortfall, damage) : shortfall
   }
 
   /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */

@@ -19,7 +19,7 @@ import type {
   Names,
   PinRecordReader,
   Pins,
-  Refusal,
+  RefusedUpload,
   SavedServices,
   Trash
 } from '@quorate/ports'
@@ -31,13 +31,13 @@ import type { ClientChecks } from '../client-role/client-checks.ts'
 import type { Feed } from '../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../client-role/follower.ts'
 import type { RemotePins, RemotePinsComponents } from '../client-role/remote-pins.ts'
-import type { FoundingKeeper } from '../cluster/consensus/founding-id.ts'
+import type { FoundingIdRecorder } from '../cluster/consensus/founding-id.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import type { Problem } from '../cluster/monitor/alerts.ts'
 import type { MetricStore } from '../cluster/monitor/metric-store.ts'
 import type { MethodGroups } from '../cluster/rpc/method.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
-import type { SwarmKeeper } from '../cluster/swarm/swarm-keeper.ts'
+import type { SwarmPeering } from '../cluster/swarm/swarm-peering.ts'
 import type { Copies } from '../content/upload/copies.ts'
 import type { AllocatePin, LocalPins } from '../pins/requests/local-pins.ts'
 import type { ShardClaims } from '../pins/shards/shard-claims.ts'
@@ -90,7 +90,7 @@ export interface Hooks {
   /** Returns the latest record of one of the cluster's own names (`names`). */
   ownRecord(id: PeerIdString): StoredPublication | undefined
   /** Reports what an upload or a restore has left behind when it was refused for a denied block (`takedown`). */
-  onRefused(refusal: Refusal): void
+  onRefused(refusal: RefusedUpload): void
   /** Streams the events of one owner's pins (`owners`). */
   readonly ownerEvents?: OwnerEvents
   /** On a server: the pins of owners, for the versions and follows that are charged to them (`owners`). */
@@ -132,7 +132,7 @@ export interface PeerParts extends Omit<CorePeer, 'api'> {
   /** The same IPFS node, except that it refuses denied blocks. */
   readonly refusing: IpfsConnector
   readonly resolver: Names
-  readonly swarm: SwarmKeeper
+  readonly swarm: SwarmPeering
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly denyList: DenyListSource
   readonly denyFiles: { statuses(): readonly WorkerStatus[]; unusable(): readonly string[] }
@@ -153,7 +153,7 @@ export interface ServerParts {
   readonly state: PinsetState
   readonly pins: LocalPins
   readonly shards: ShardClaims
-  readonly founding: FoundingKeeper
+  readonly founding: FoundingIdRecorder
   readonly tokens: AccessTokens
   readonly allocate: AllocatePin
   /** The number of members to which pins can be allocated. */

@@ -3,7 +3,7 @@
 import type { CidString } from '@quorate/client/api'
 import type { Removal } from '@quorate/ports'
 import type { ClaimedPin } from './claims.ts'
-import type { Performed } from './op-results.ts'
+import type { CommandOutcome } from './op-results.ts'
 import type { ClaimScope } from './ops.ts'
 import type { NameOperation, StoredNames } from './stored-name.ts'
 
@@ -14,20 +14,20 @@ export interface BatchAccess {
   /** Adds an effect to the digest. */
   chain(index: number, outcome: number, effect?: Uint8Array): void
   names(): StoredNames
-  changeName(index: number, operation: NameOperation): Performed
+  changeName(index: number, operation: NameOperation): CommandOutcome
   endTokensOf(owner: string): void
   isErased(cid: CidString): boolean
 }
 
 /** The command that is being applied. */
-export interface Step {
+export interface CommandContext {
   readonly index: number
   readonly removal: Removal | undefined
   readonly scope: ClaimScope | undefined
 }
 
 /** A pin in the state. */
-export interface Stored extends ClaimedPin {
+export interface StoredPin extends ClaimedPin {
   readonly cidBytes: Uint8Array
   readonly value: Uint8Array
 }

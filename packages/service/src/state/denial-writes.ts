@@ -3,7 +3,7 @@
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
 import type { BatchAccess } from './batch-access.ts'
 import { chunkKey } from './erase-ops.ts'
-import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import { type CommandOutcome, OUTCOME, refusal } from './op-results.ts'
 import type { Refused } from './ops.ts'
 import { DENIAL_PREFIX } from './state-store.ts'
 import {
@@ -52,7 +52,7 @@ export class DenialWrites {
     this.#batch.chain(index, OUTCOME.denial, record)
   }
 
-  perform(index: number, operation: DenialOperation): Performed {
+  perform(index: number, operation: DenialOperation): CommandOutcome {
     const refused =
       operation.kind === 'deny-add'
         ? this.add(index, operation.denial)

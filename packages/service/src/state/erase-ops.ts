@@ -7,35 +7,35 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { Holder } from '@quorate/ports'
+import type { Claimant } from '@quorate/ports'
 import { cidFromBytes, cidToBytes } from './pin-codec.ts'
 import { ERASED_PREFIX } from './state-store.ts'
-import { readHolder } from './stored-claims.ts'
+import { readClaimant } from './stored-claims.ts'
 import { hashOfCid, type NewDenial, readDenial, writeDenial } from './stored-denial.ts'
 
 /** Of one chunk of a list, and of all chunks of one erased block. */
 export const listLimits = { blocks: 1024, cidBytes: 128, chunks: 8192 } as const
 
 /** The end of claims on one CID. Nothing of it goes to a trash. */
-export interface Ending {
+export interface ClaimRemoval {
   readonly cid: CidString
   /**
-   * An owner: all that it has of the CID. Another holder: its claim, and the entry of the trash. Undefined: that entry, and the claims of all holders but
+   * An owner: all that it has of the CID. Another claimant: its claim, and the entry of the trash. Undefined: that entry, and the claims of all claimants but
    * owners.
    */
-  readonly holder?: Holder | undefined
+  readonly claimant?: Claimant | undefined
 }
 
 export type EraseOperation =
   /** Denies the block, unless one of the pins is protected. An empty reason keeps that of an existing denial. */
-  | { readonly kind: 'erase-begin'; readonly denial: NewDenial; readonly endings: readonly Ending[] }
+  | { readonly kind: 'erase-begin'; readonly denial: NewDenial; readonly endings: readonly ClaimRemoval[] }
   /** Adds a chunk to the list of a denied block. */
   | { readonly kind: 'erase-list'; readonly erased: CidString; readonly blocks: readonly Uint8Array[] }
   /** Ends the claims, unless one of the pins is protected, and makes each peer wipe. `isRepeat`: fails unless the block is erased already. */
   | {
       readonly kind: 'erase'
       readonly erased: CidString
-      readonly endings: readonly Ending[]
+      readonly endings: readonly ClaimRemoval[]
       readonly isComplete: boolean
       readonly isRepeat: boolean
     }
@@ -87,19 +87,19 @@ export function writeEraseOperation(writer: ByteWriter, operation: EraseOperatio
   else writer.bytes(cidToBytes(operation.erased))
   if (operation.kind === 'erase-list') return writeBlocks(writer, operation.blocks)
   writer.varint(operation.endings.length)
-  for (const { cid, holder } of operation.endings) {
-    writer.bytes(cidToBytes(cid)).u8(Number(holder !== undefined))
-    if (holder !== undefined) writer.string(holder)
+  for (const { cid, claimant } of operation.endings) {
+    writer.bytes(cidToBytes(cid)).u8(Number(claimant !== undefined))
+    if (claimant !== undefined) writer.string(claimant)
   }
   return operation.kind === 'erase' ? writer.u8(Number(operation.isComplete)).u8(Number(operation.isRepeat)) : writer
 }
 
 /** @throws {MalformedError} */
 export function readEraseOperation(kind: EraseOperation['kind'], reader: ByteReader): EraseOperation {
-  const readEndings = (): Ending[] =>
+  const readEndings = (): ClaimRemoval[] =>
     Array.from({ length: reader.count(2) }, () => ({
       cid: cidFromBytes(reader.bytes()),
-      ...(reader.u8() === 1 && { holder: readHolder(reader) })
+      ...(reader.u8() === 1 && { claimant: readClaimant(reader) })
     }))
   if (kind === 'erase-begin') return { kind, denial: readDenial(reader), endings: readEndings() }
   const erased = cidFromBytes(reader.bytes())

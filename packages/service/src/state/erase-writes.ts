@@ -3,7 +3,7 @@
 import type { BatchAccess } from './batch-access.ts'
 import type { DenialWrites } from './denial-writes.ts'
 import { chunkKey, type EraseOperation, encodeChunk, listLimits } from './erase-ops.ts'
-import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import { type CommandOutcome, OUTCOME, refusal } from './op-results.ts'
 import type { Refused } from './ops.ts'
 import { cidToBytes, isProtected } from './pin-codec.ts'
 import { type PinWrites, pinKey } from './pin-writes.ts'
@@ -18,7 +18,7 @@ interface Writes {
 /** The reason of a denial that an erasure makes without one. */
 const NO_REASON = 'erased'
 
-export function performErase(writes: Writes, index: number, operation: EraseOperation): Performed {
+export function performErase(writes: Writes, index: number, operation: EraseOperation): CommandOutcome {
   const refused = protectionOf(writes.batch, operation) ?? change(writes, index, operation)
   if (refused === undefined) writes.batch.chain(index, OUTCOME.batch)
   else writes.batch.chain(index, OUTCOME.error, Buffer.from(refused.code))

@@ -22,7 +22,7 @@ const PLAIN = {
 export type SessionResult = Exclude<OpResult, { readonly kind: 'session-open' }>
 
 /** What applying a command returns. `record`: the bytes of the pin that an unpin has removed. */
-export interface Performed {
+export interface CommandOutcome {
   readonly result: SessionResult
   readonly record?: Uint8Array
 }

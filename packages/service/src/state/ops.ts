@@ -9,7 +9,7 @@
 
 import { ByteWriter } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import type { Holder, Removal, StoredToken } from '@quorate/ports'
+import type { Claimant, Removal, StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
 import { encodeTokenRecord } from './access-token.ts'
 import { type EraseOperation, writeEraseOperation } from './erase-ops.ts'
@@ -27,12 +27,12 @@ export type CidBytes = Uint8Array
 
 /** Whose claims a command changes. */
 export interface ClaimScope {
-  readonly holder: Holder
-  /** The new claims take the place of those of this holder. */
-  readonly replaces?: Holder | undefined
+  readonly claimant: Claimant
+  /** The new claims take the place of those of this claimant. */
+  readonly replaces?: Claimant | undefined
   /** A root gives up a shard only if the root is not pinned, or has this last shard. */
   readonly reference?: CidString | undefined
-  /** The measured size of what a series of an owner claims. Only for groups of feature level 9, as are the holders of owners. */
+  /** The measured size of what a series of an owner claims. Only for groups of feature level 9, as are the claimants of owners. */
   readonly bytes?: number | undefined
   /** With `bytes`, for the successor of a follow: the size of the blocks that its current content has too. Only for groups of feature level 10. */
   readonly sharedBytes?: number | undefined
@@ -366,9 +366,9 @@ function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter 
 }
 
 function writeScope(writer: ByteWriter, scope: ClaimScope): void {
-  const { holder, replaces = holder, reference = '', bytes, sharedBytes } = scope
+  const { claimant, replaces = claimant, reference = '', bytes, sharedBytes } = scope
   if (bytes === undefined) writer.u8(KIND.withScope)
   else if (sharedBytes === undefined) writer.u8(KIND.withMeasuredScope).varint(bytes)
   else writer.u8(KIND.withSharedScope).varint(bytes).varint(sharedBytes)
-  for (const text of [holder, replaces, reference]) writer.string(text)
+  for (const text of [claimant, replaces, reference]) writer.string(text)
 }

@@ -6,12 +6,12 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, Pin, PinMode } from '@quorate/client/api'
-import type { Claim, Holder, OwnedPin, TrashEntry } from '@quorate/ports'
-import { merge, ownerHolder, ownerOf, successorOf } from './claims.ts'
+import type { Claim, Claimant, OwnedPin, TrashEntry } from '@quorate/ports'
+import { merge, ownerClaimant, ownerOf, successorOf } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
 import { OWNED_PREFIX, PENDING_PREFIX } from './state-store.ts'
-import { readHolder } from './stored-claims.ts'
+import { readClaimant } from './stored-claims.ts'
 import { readOwnerName, type Usage } from './stored-owner.ts'
 
 /** A pin that is not measured, and so not in the pinset. */
@@ -38,7 +38,7 @@ export interface Leftover {
 export interface OwnedContent {
   readonly owner: string
   readonly cid: CidString
-  /** Sorted by holder, so the owner's own pin is the first. */
+  /** Sorted by claimant, so the owner's own pin is the first. */
   readonly claims: readonly Claim[]
   /** The largest size of any claim since there was none, because peers keep all blocks of a pin that becomes direct. 0 without claims. */
   readonly bytes: number
@@ -70,10 +70,10 @@ export const noContent = (owner: string, cid: CidString): OwnedContent => ({ own
 export const isPending = ({ request }: OwnedContent): boolean => request?.error === ''
 
 /** Whether it is the claim of a pin, a version or a follow. The claims of uploads and of the trash, and superseded claims, are in no list. */
-export const isListed = ({ holder }: Claim): boolean => !/\/(?:upload$|trash$|superseded:)/.test(holder)
+export const isListed = ({ claimant }: Claim): boolean => !/\/(?:upload$|trash$|superseded:)/.test(claimant)
 
-export const ownClaim = ({ claims }: OwnedContent, holder: Holder): Pin | undefined =>
-  claims.find((claim) => claim.holder === holder)?.pin
+export const ownClaim = ({ claims }: OwnedContent, claimant: Claimant): Pin | undefined =>
+  claims.find((claim) => claim.claimant === claimant)?.pin
 
 /** The owner's pin and versions together. */
 export function listedPin({ claims }: OwnedContent): Pin | undefined {
@@ -133,7 +133,7 @@ export function usageOf(content: OwnedContent): Usage {
     supersededBytes: isLeaving ? bytes : 0,
     pending: Number(isPending(content)),
     failed: Number(request !== undefined && !isPending(content)),
-    unpinned: Number(ownClaim(content, ownerHolder(owner, 'upload')) !== undefined),
+    unpinned: Number(ownClaim(content, ownerClaimant(owner, 'upload')) !== undefined),
     trashed: Number(removed !== undefined),
     recordBytes: recordBytesOf(content),
     leftovers: Number(left !== undefined),
@@ -142,10 +142,10 @@ export function usageOf(content: OwnedContent): Usage {
   }
 }
 
-/** Adds or replaces the claim of one holder. */
+/** Adds or replaces the claim of one claimant. */
 export function adding(content: OwnedContent, claim: Claim, bytes: number): OwnedContent {
-  const claims = [...content.claims.filter(({ holder }) => holder !== claim.holder), claim]
-  claims.sort((a, b) => (a.holder < b.holder ? -1 : 1))
+  const claims = [...content.claims.filter(({ claimant }) => claimant !== claim.claimant), claim]
+  claims.sort((a, b) => (a.claimant < b.claimant ? -1 : 1))
   return { ...content, claims, bytes: Math.max(content.bytes, bytes) }
 }
 
@@ -158,15 +158,15 @@ export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolea
 
 /** Lets the owner's trash keep a removed pin until `keptUntilMs`, or for longer if it does already. */
 export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedContent {
-  const holder = ownerHolder(content.owner, 'trash')
-  const earlierMs = ownClaim(content, holder) && content.removed?.keptUntilMs
+  const claimant = ownerClaimant(content.owner, 'trash')
+  const earlierMs = ownClaim(content, claimant) && content.removed?.keptUntilMs
   const keptUntilMs = Math.max(entry.keptUntilMs ?? 0, earlierMs ?? 0) || undefined
   const trashed = { ...content, removed: { ...entry, keptUntilMs } }
   if (keptUntilMs === undefined) return trashed
   // Records have whole seconds.
   const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
   const pin = { ...entry.pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
-  return adding(trashed, { holder, pin }, entry.bytes)
+  return adding(trashed, { claimant, pin }, entry.bytes)
 }
 
 /** @returns undefined if there is nothing to store */
@@ -189,7 +189,7 @@ export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
   }
   writer.string(owner).bytes(cidToBytes(cid))
   writer.varint(bytes).varint(claims.length)
-  for (const { holder, pin } of claims) writer.string(holder).bytes(encodePin(pin))
+  for (const { claimant, pin } of claims) writer.string(claimant).bytes(encodePin(pin))
   writer.u8(Number(request !== undefined))
   if (request !== undefined) writeCid(writer.bytes(encodePin(request.pin)).string(request.error), request.replaces)
   if (removed !== undefined) writeRemoval(writer.bytes(encodePin(removed.pin)).varint(removed.bytes), removed)
@@ -205,8 +205,8 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
   const links = version === LINKED_VERSION && readLinks(reader)
   const readPin = (): Pin => decodePin(reader.bytes()).pin
   const [owner, cid, bytes] = [readOwnerName(reader), cidFromBytes(reader.bytes()), reader.varint()]
-  const claims = Array.from({ length: reader.count(2) }, () => ({ holder: readHolder(reader), pin: readPin() }))
-  if (claims.some(({ holder, pin }) => ownerOf(holder) !== owner || pin.cid !== cid))
+  const claims = Array.from({ length: reader.count(2) }, () => ({ claimant: readClaimant(reader), pin: readPin() }))
+  if (claims.some(({ claimant, pin }) => ownerOf(claimant) !== owner || pin.cid !== cid))
     throw new MalformedError(`the owner ${owner} has a claim on ${cid} that is not its own`)
   const request = reader.u8() === 0 ? undefined : { pin: readPin(), error: reader.string(), replaces: readCid(reader) }
   const removed =

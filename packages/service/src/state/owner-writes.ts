@@ -4,12 +4,12 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import { type Claim, type Holder, type OwnedPin, ownerIn, type Removal } from '@quorate/ports'
+import { type Claim, type Claimant, type OwnedPin, ownerIn, type Removal } from '@quorate/ports'
 import type { BatchAccess } from './batch-access.ts'
-import { merge, ownerHolder, successorOf, supersededHolder } from './claims.ts'
+import { merge, ownerClaimant, successorOf, supersededClaimant } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { unmanaged } from './marks.ts'
-import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import { type CommandOutcome, OUTCOME, refusal } from './op-results.ts'
 import type { OpErrorCode, PurgedEntry, Refused } from './ops.ts'
 import {
   adding,
@@ -73,16 +73,16 @@ export type ShareClaims = (
   index: number,
   cid: CidString,
   added: readonly Claim[],
-  ended: readonly Holder[]
+  ended: readonly Claimant[]
 ) => SharedChange
 
-interface Step {
+interface CommandContext {
   readonly index: number
   readonly removal?: Removal | undefined
 }
 
 /** A change that is checked, and not yet made. */
-export interface Planned {
+export interface PlannedChange {
   write(): void
 }
 
@@ -118,7 +118,7 @@ export class OwnerWrites {
     for (const [name, owner] of this.changed) yield { key: OWNER_PREFIX + name, value: owner && encodeOwner(owner) }
   }
 
-  perform(step: Step, command: OwnerOperation): Performed {
+  perform(step: CommandContext, command: OwnerOperation): CommandOutcome {
     const { owner: name } = command
     const owner = this.get(name)
     if (command.kind === 'owner-create') {
@@ -138,8 +138,8 @@ export class OwnerWrites {
         return this.#remove(step, owner)
       case 'owner-claim': {
         const refusals = command.claims.flatMap((claim, at) => {
-          const holder = claim.isUnpinned === true ? ownerHolder(name, 'upload') : ownerHolder(name)
-          const planned = this.planClaim(step, name, holder, claim, { isUnlimited: command.isUnlimited })
+          const claimant = claim.isUnpinned === true ? ownerClaimant(name, 'upload') : ownerClaimant(name)
+          const planned = this.planClaim(step, name, claimant, claim, { isUnlimited: command.isUnlimited })
           if ('write' in planned) planned.write()
           else this.#batch.chain(step.index, OUTCOME.error, Buffer.from(planned.code))
           return 'write' in planned ? [] : [{ at, ...planned }]
@@ -158,7 +158,7 @@ export class OwnerWrites {
     }
   }
 
-  #remove(step: Step, owner: StoredOwner): Performed {
+  #remove(step: CommandContext, owner: StoredOwner): CommandOutcome {
     const { name, pins, unpinned } = owner
     const trashed = Math.max(owner.trashed, owner.superseded, owner.leftovers)
     const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
@@ -172,20 +172,20 @@ export class OwnerWrites {
     return this.#put(step, name, undefined)
   }
 
-  #put({ index }: Step, name: string, owner: StoredOwner | undefined): Performed {
+  #put({ index }: CommandContext, name: string, owner: StoredOwner | undefined): CommandOutcome {
     this.changed.set(name, owner)
     this.#batch.chain(index, OUTCOME.owner, owner === undefined ? Buffer.from(name) : encodeOwner(owner))
     return { result: { ok: true, kind: 'batch' } }
   }
 
-  /** @param how - `takesOver`: another holder of the same owner, whose claim ends */
+  /** @param how - `takesOver`: another claimant of the same owner, whose claim ends */
   planClaim(
-    step: Step,
+    step: CommandContext,
     name: string,
-    holder: Holder,
+    claimant: Claimant,
     claim: NewClaim,
-    how: { readonly isUnlimited?: boolean; readonly takesOver?: Holder | undefined } = {}
-  ): Planned | Refused {
+    how: { readonly isUnlimited?: boolean; readonly takesOver?: Claimant | undefined } = {}
+  ): PlannedChange | Refused {
     const { pin, bytes, sharedBytes } = claim
     const owner = this.get(name)
     if (owner === undefined) return missing(name)
@@ -194,16 +194,16 @@ export class OwnerWrites {
     if (pin.type !== 'pin' || pin.protected === true || pin.reference !== undefined)
       return invalid('an owner has no sharded or protected pins')
     if (pin.maxDepth > 0) return invalid('the pin of an owner is direct or recursive')
-    if (!isListed({ holder, pin }) && pin.expireAtMs === undefined) return invalid('an upload needs an expiry')
+    if (!isListed({ claimant, pin }) && pin.expireAtMs === undefined) return invalid('an upload needs an expiry')
     const before = this.#read(name, pin.cid)
-    const isPin = holder === ownerHolder(name)
+    const isPin = claimant === ownerClaimant(name)
     const size = bytes ?? (before.claims.some((one) => keepsAllOf(one.pin, pin)) ? before.bytes : undefined)
     if (size === undefined && !isPin) return invalid('its size is not measured')
-    const { replaced, skipped } = this.#replacedBy(name, holder, claim)
+    const { replaced, skipped } = this.#replacedBy(name, claimant, claim)
     const limited = { ...owner, ...(how.isUnlimited === true && { quotaBytes: 0, maxPins: 0 }) }
     const rest = skipped ? withUsage(owner, usageOf(skipped), usageOf({ ...skipped, request: undefined })) : owner
     const replacedPins = Number(isPin && replaced !== undefined && endsWithPin(replaced))
-    const attempt = (after: OwnedContent, excess: string | undefined, old?: OwnedContent): Planned | Refused => {
+    const attempt = (after: OwnedContent, excess: string | undefined, old?: OwnedContent): PlannedChange | Refused => {
       if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
       const planned = this.#plan(step, before, after)
       if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }
@@ -215,13 +215,13 @@ export class OwnerWrites {
         }
       }
     }
-    const asPending = (): Planned | Refused => {
+    const asPending = (): PlannedChange | Refused => {
       const after = { ...before, request: { pin, error: '', replaces: replaced?.cid } }
       // Several pending pins may replace the same one, so they get one spare pin together.
       return attempt(after, excessOf(limited, withUsage(rest, usageOf(before), usageOf(after)), replacedPins))
     }
     if (size === undefined) return asPending()
-    let after = ending(claiming(before, { holder, pin }, size), (other) => other.holder === how.takesOver)
+    let after = ending(claiming(before, { claimant, pin }, size), (other) => other.claimant === how.takesOver)
     const grown = withUsage(rest, usageOf(before), usageOf(after))
     let old = replaced && (isPin ? this.#replacing(step, replaced, claim) : replaced)
     if (replaced === undefined || old === undefined || sharedBytes === undefined)
@@ -229,7 +229,7 @@ export class OwnerWrites {
     if (old.claims.length > 0 && sharedBytes > 0) [old, after] = linked(old, after, Math.min(sharedBytes, size))
     // A follow keeps its current content until the successor has its copies. The quota judges what is left after that.
     const isLeaving =
-      !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.holder === holder)
+      !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.claimant === claimant)
     const usage = withUsage(grown, usageOf(replaced), usageOf(old))
     const excess = excessOf(limited, usage, 0, isLeaving ? usageOf(old).bytes : 0)
     const mustWait = excess === undefined && mustAwaitReplacements(limited, usage)
@@ -245,37 +245,37 @@ export class OwnerWrites {
   /** @returns `skipped`: a replacement that was itself pending or had failed. The new claim takes its place */
   #replacedBy(
     name: string,
-    holder: Holder,
+    claimant: Claimant,
     { pin, replaces, sharedBytes }: NewClaim
   ): { readonly replaced?: OwnedContent | undefined; readonly skipped?: OwnedContent } {
     const read = (cid: CidString | undefined) =>
       cid === undefined || cid === pin.cid ? undefined : this.#read(name, cid)
-    const isPin = holder === ownerHolder(name)
+    const isPin = claimant === ownerClaimant(name)
     const replaced = isPin || sharedBytes !== undefined ? read(replaces) : undefined
     const earlier = isPin && sharedBytes !== undefined ? replaced?.request?.replaces : undefined
-    return earlier === undefined || ownClaim(replaced!, holder) !== undefined
+    return earlier === undefined || ownClaim(replaced!, claimant) !== undefined
       ? { replaced }
       : { replaced: read(earlier), skipped: replaced! }
   }
 
   /** Ends the owner's own pin. From feature level 10 on, a superseded claim keeps its content until the successor has its copies. */
-  #replacing(step: Step, before: OwnedContent, { pin: successor, sharedBytes }: NewClaim): OwnedContent {
-    const own = ownerHolder(before.owner)
+  #replacing(step: CommandContext, before: OwnedContent, { pin: successor, sharedBytes }: NewClaim): OwnedContent {
+    const own = ownerClaimant(before.owner)
     const pin = ownClaim(before, own)
-    const holder = supersededHolder(successor.cid, before.owner)
+    const claimant = supersededClaimant(successor.cid, before.owner)
     const kept =
       pin === undefined || sharedBytes === undefined
         ? before
-        : adding(before, { holder, pin: { ...pin, allocations: [], expireAtMs: undefined } }, 0)
-    return this.#removing(step, { ...kept, request: undefined }, (claim) => claim.holder === own)
+        : adding(before, { claimant, pin: { ...pin, allocations: [], expireAtMs: undefined } }, 0)
+    return this.#removing(step, { ...kept, request: undefined }, (claim) => claim.claimant === own)
   }
 
-  #change(step: Step, name: string, cid: CidString, changes: Partial<OwnedContent>): void {
+  #change(step: CommandContext, name: string, cid: CidString, changes: Partial<OwnedContent>): void {
     const before = this.#read(name, cid)
     this.#plan(step, before, { ...before, ...changes }).write()
   }
 
-  #settle(step: Step, name: string, claim: NewClaim, error: string): Performed {
+  #settle(step: CommandContext, name: string, claim: NewClaim, error: string): CommandOutcome {
     const before = this.#read(name, claim.pin.cid)
     const { request } = before
     const recordOf = (pin: Pin): Buffer => Buffer.from(encodePin({ ...pin, allocations: [] }))
@@ -285,12 +285,12 @@ export class OwnerWrites {
       !recordOf(request.pin).equals(recordOf(claim.pin))
     )
       return this.#failed(step, 'PIN_CHANGED', `${claim.pin.cid} is not pending as it was`)
-    const failing = (why: string): Planned =>
+    const failing = (why: string): PlannedChange =>
       this.#plan(step, before, { ...before, request: { ...request, error: why } })
     const planned =
       claim.bytes === undefined
         ? failing(error || 'it cannot be fetched')
-        : this.planClaim(step, name, ownerHolder(name), claim)
+        : this.planClaim(step, name, ownerClaimant(name), claim)
     if ('code' in planned && planned.code === 'REPLACEMENTS_WAITING')
       return this.#failed(step, planned.code, planned.message)
     const settled = 'write' in planned ? planned : failing(planned.message)
@@ -303,25 +303,25 @@ export class OwnerWrites {
    *
    * @param expected - ends only this claim or request, and only if it has not been made again. For expiry
    */
-  unpin(step: Step, name: string, holder: Holder, cid: CidString, expected?: Pin): Performed {
+  unpin(step: CommandContext, name: string, claimant: Claimant, cid: CidString, expected?: Pin): CommandOutcome {
     const before = this.#read(name, cid)
-    const isPin = holder === ownerHolder(name)
+    const isPin = claimant === ownerClaimant(name)
     const isMeant = ({ timestampMs, expireAtMs }: Pin): boolean =>
       expected === undefined || (timestampMs === expected.timestampMs && expireAtMs === expected.expireAtMs)
     const isTotal = isPin && expected === undefined
     const request = isPin && before.request !== undefined && isMeant(before.request.pin) ? before.request : undefined
-    const own = isTotal ? listedPin(before) : ownClaim(before, holder)
+    const own = isTotal ? listedPin(before) : ownClaim(before, claimant)
     const pin = own !== undefined && isMeant(own) ? own : request?.pin
     if (pin === undefined)
       return this.#failed(step, own ? 'PIN_CHANGED' : 'PIN_NOT_FOUND', `cannot unpin ${cid}: it is not pinned`)
     const hasEnded = (claim: Claim): boolean =>
       isTotal
-        ? claim.holder !== ownerHolder(name, 'trash') && successorOf(claim) === undefined
-        : claim.holder === holder && isMeant(claim.pin)
+        ? claim.claimant !== ownerClaimant(name, 'trash') && successorOf(claim) === undefined
+        : claim.claimant === claimant && isMeant(claim.pin)
     let rest = request === undefined ? before : { ...before, request: undefined }
     // The retention period of a replaced pin begins again when it is released, unless its entry of the trash was purged.
     const { keptUntilMs } = step.removal ?? {}
-    if (successorOf({ holder }) !== undefined && keptUntilMs !== undefined && rest.removed !== undefined)
+    if (successorOf({ claimant }) !== undefined && keptUntilMs !== undefined && rest.removed !== undefined)
       rest = keeping(rest, { ...rest.removed, keptUntilMs })
     const planned = this.#plan(step, before, pin === own ? this.#removing(step, rest, hasEnded) : rest)
     planned.write()
@@ -331,41 +331,41 @@ export class OwnerWrites {
   }
 
   /** Deletes entries of the owner's trash, and ends the claims that keep their content. */
-  purge(step: Step, name: string, entries: readonly PurgedEntry[]): void {
+  purge(step: CommandContext, name: string, entries: readonly PurgedEntry[]): void {
     for (const { cidBytes, removedAtMs } of entries) {
       const before = this.#read(name, cidFromBytes(cidBytes))
       if (before.removed?.removedAtMs !== removedAtMs) continue
-      const after = ending(before, ({ holder }) => holder === ownerHolder(name, 'trash'))
+      const after = ending(before, ({ claimant }) => claimant === ownerClaimant(name, 'trash'))
       this.#plan(step, before, { ...after, removed: undefined }).write()
     }
   }
 
   /** Ends all that the owner has of a CID, also in its trash. */
-  erase(step: Step, name: string, cid: CidString): void {
+  erase(step: CommandContext, name: string, cid: CidString): void {
     if (this.#batch.get(ownedKey(name, cid)) !== undefined)
       this.#plan(step, this.#read(name, cid), noContent(name, cid), true).write()
   }
 
-  has(name: string, holder: Holder, cid: CidString): boolean {
-    return ownClaim(this.#read(name, cid), holder) !== undefined
+  has(name: string, claimant: Claimant, cid: CidString): boolean {
+    return ownClaim(this.#read(name, cid), claimant) !== undefined
   }
 
   /** Ends the claim of a series, and lets the owner's own pin keep what it has kept. */
-  handOver(step: Step, name: string, holder: Holder, cid: CidString): void {
+  handOver(step: CommandContext, name: string, claimant: Claimant, cid: CidString): void {
     const before = this.#read(name, cid)
-    const pin = merge([ownerHolder(name), holder].flatMap((one) => ownClaim(before, one) ?? []))
-    const own = { holder: ownerHolder(name), pin: { ...pin, metadata: unmanaged(pin.metadata), allocations: [] } }
-    const after = ending(adding(before, own, 0), (claim) => claim.holder === holder)
+    const pin = merge([ownerClaimant(name), claimant].flatMap((one) => ownClaim(before, one) ?? []))
+    const own = { claimant: ownerClaimant(name), pin: { ...pin, metadata: unmanaged(pin.metadata), allocations: [] } }
+    const after = ending(adding(before, own, 0), (claim) => claim.claimant === claimant)
     this.#plan(step, before, after).write()
   }
 
   /** Ends claims. What the owner's pins no longer keep goes to its trash, where it counts for as long as it is kept. */
-  #removing({ removal }: Step, before: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
+  #removing({ removal }: CommandContext, before: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
     const { owner, bytes, removed: earlier } = before
     const after = ending(before, hasEnded)
     const listed = listedPin(before)
     if (removal === undefined || listed === undefined || keepsAllOf(listedPin(after), listed)) return after
-    const kept = ownClaim(before, ownerHolder(owner, 'trash'))
+    const kept = ownClaim(before, ownerClaimant(owner, 'trash'))
     // An entry that keeps content is always made. `excessOf` limits those, by refusing new pins.
     const usage = this.get(owner)!
     const isFull =
@@ -380,15 +380,15 @@ export class OwnerWrites {
 
   /** Nothing else may change this CID between the plan and its `write`. */
   #plan(
-    { index }: Step,
+    { index }: CommandContext,
     before: OwnedContent,
     wanted: OwnedContent,
     leavesNothing = !this.get(before.owner)!.isCounted
-  ): Planned & { readonly isTooLarge: boolean; readonly shared: Pin | undefined } {
+  ): PlannedChange & { readonly isTooLarge: boolean; readonly shared: Pin | undefined } {
     const { owner, cid } = before
     const after = leavesNothing ? wanted : { ...wanted, left: leftoverAfter(before, wanted, index) }
     const added = after.claims.filter((claim) => !before.claims.includes(claim))
-    const ended = before.claims.map(({ holder }) => holder).filter((holder) => !ownClaim(after, holder))
+    const ended = before.claims.map(({ claimant }) => claimant).filter((claimant) => !ownClaim(after, claimant))
     const shared = this.#share(index, cid, added, ended)
     const key = ownedKey(owner, cid)
     const record = encodeOwned(after)
@@ -421,7 +421,7 @@ export class OwnerWrites {
     return record === undefined ? noContent(owner, cid) : decodeOwned(record)
   }
 
-  #failed({ index }: Step, code: OpErrorCode, message: string): Performed {
+  #failed({ index }: CommandContext, code: OpErrorCode, message: string): CommandOutcome {
     this.#batch.chain(index, OUTCOME.error, Buffer.from(code))
     return { result: refusal(code, message) }
   }
@@ -430,7 +430,7 @@ export class OwnerWrites {
 /** Whether the end of the owner's own pin leaves nothing that counts for `maxPins`. */
 const endsWithPin = (content: OwnedContent): boolean =>
   usageOf(content).pins === 1 &&
-  content.claims.every((claim) => !isListed(claim) || claim.holder === ownerHolder(content.owner))
+  content.claims.every((claim) => !isListed(claim) || claim.claimant === ownerClaimant(content.owner))
 
 /** Records that two versions share blocks, which then count for the newer one alone. */
 function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number): [OwnedContent, OwnedContent] {
@@ -445,12 +445,12 @@ function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number)
 function claiming(before: OwnedContent, claim: Claim, bytes: number): OwnedContent {
   const { owner, removed } = before
   // An upload does not shorten or narrow an earlier one of the same root.
-  const earlier = isListed(claim) ? undefined : ownClaim(before, claim.holder)
+  const earlier = isListed(claim) ? undefined : ownClaim(before, claim.claimant)
   let after = adding(before, earlier === undefined ? claim : { ...claim, pin: merge([claim.pin, earlier]) }, bytes)
   // So the links between versions never form a circle, in which shared blocks would count for none of them.
   after = { ...after, newer: undefined }
-  if (claim.holder === ownerHolder(owner)) after = { ...after, request: undefined }
+  if (claim.claimant === ownerClaimant(owner)) after = { ...after, request: undefined }
   // An entry of the trash that a pin hides stays only while it keeps content, because the pin may be removed at a server that keeps nothing.
   const isHidden = removed !== undefined && isListed(claim) && keepsAllOf(claim.pin, removed.pin)
-  return isHidden && !ownClaim(before, ownerHolder(owner, 'trash')) ? { ...after, removed: undefined } : after
+  return isHidden && !ownClaim(before, ownerClaimant(owner, 'trash')) ? { ...after, removed: undefined } : after
 }

@@ -14,7 +14,7 @@ import { encodeTokenRecord } from './access-token.ts'
 import type { BatchAccess } from './batch-access.ts'
 import { DenialWrites } from './denial-writes.ts'
 import { performErase } from './erase-writes.ts'
-import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
+import { type CommandOutcome, decodeResult, encodeResult, OUTCOME, refusal, type SessionResult } from './op-results.ts'
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
 import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
@@ -139,11 +139,15 @@ export class PinBatch {
     return result
   }
 
-  #refused(index: number, code: OpErrorCode, message: string): Performed {
+  #refused(index: number, code: OpErrorCode, message: string): CommandOutcome {
     return { result: this.#failed(index, refusal(code, message)) }
   }
 
-  #done(index: number, result: Extract<SessionResult, { kind: keyof typeof OUTCOME }>, effect: Uint8Array): Performed {
+  #done(
+    index: number,
+    result: Extract<SessionResult, { kind: keyof typeof OUTCOME }>,
+    effect: Uint8Array
+  ): CommandOutcome {
     this.#chain(index, OUTCOME[result.kind], effect)
     return { result }
   }
@@ -158,7 +162,7 @@ export class PinBatch {
     if (effect !== undefined) this.digest = crc32(effect, this.digest)
   }
 
-  #perform(index: number, operation: Exclude<DecodedOperation, { kind: 'session-open' }>): Performed {
+  #perform(index: number, operation: Exclude<DecodedOperation, { kind: 'session-open' }>): CommandOutcome {
     switch (operation.kind) {
       case 'pin':
       case 'unpin':
@@ -210,7 +214,7 @@ export class PinBatch {
     }
   }
 
-  #recordPeer(index: number, kind: Parameters<typeof nextPeerRecord>[0], given: PeerRecord): Performed {
+  #recordPeer(index: number, kind: Parameters<typeof nextPeerRecord>[0], given: PeerRecord): CommandOutcome {
     const before = this.peers.get(given.peerId)
     const record = nextPeerRecord(kind, given, before, index)
     if ('code' in record) return this.#refused(index, record.code, record.message)
@@ -225,7 +229,7 @@ export class PinBatch {
     return this.#putPeer(index, record)
   }
 
-  #drainPeer(index: number, peerId: PeerIdString, draining: boolean): Performed {
+  #drainPeer(index: number, peerId: PeerIdString, draining: boolean): CommandOutcome {
     const record = this.peers.get(peerId)
     if (record === undefined)
       return this.#refused(index, 'PEER_NOT_FOUND', `cannot drain ${peerId}: it is not a member`)
@@ -233,13 +237,13 @@ export class PinBatch {
     return this.#putPeer(index, draining ? { ...rest, draining: true } : rest)
   }
 
-  #putPeer(index: number, record: PeerRecord): Performed {
+  #putPeer(index: number, record: PeerRecord): CommandOutcome {
     this.#ownPeers().set(record.peerId, record)
     this.#touchedPeers.add(record.peerId)
     return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(record))
   }
 
-  #forgetPeer(index: number, peerId: PeerIdString): Performed {
+  #forgetPeer(index: number, peerId: PeerIdString): CommandOutcome {
     if (peerId === DIGEST_RESET.peerId) this.digest = 0
     const before = this.peers.get(peerId)
     if (before !== undefined) {
@@ -250,13 +254,13 @@ export class PinBatch {
     return this.#done(index, { ok: true, kind: 'peer-forget' }, Buffer.from(peerId))
   }
 
-  #createToken(index: number, record: StoredToken): Performed {
+  #createToken(index: number, record: StoredToken): CommandOutcome {
     if (record.owner !== undefined && this.pins.owners.get(record.owner) === undefined)
       return this.#refused(index, 'TOKEN_WITHOUT_OWNER', `there is no owner ${JSON.stringify(record.owner)}`)
     return this.#setTokens(index, addToken(this.tokens, record), encodeTokenRecord(record))
   }
 
-  #setTokens(index: number, next: ReturnType<typeof addToken>, effect: Uint8Array): Performed {
+  #setTokens(index: number, next: ReturnType<typeof addToken>, effect: Uint8Array): CommandOutcome {
     if ('code' in next) return this.#refused(index, next.code, next.message)
     this.tokens = next
     return this.#done(index, { ok: true, kind: 'token' }, effect)
@@ -270,14 +274,14 @@ export class PinBatch {
     }
   }
 
-  #restoreToken(index: number, record: StoredToken): Performed {
+  #restoreToken(index: number, record: StoredToken): CommandOutcome {
     if (this.tokens.has(record.id)) return this.#refused(index, 'TOKEN_PRESENT', `the token ${record.id} exists`)
     if (this.#values.get(REVOKED_PREFIX + record.id) !== undefined)
       return this.#refused(index, 'TOKEN_REVOKED', `the token ${record.id} was revoked`)
     return this.#createToken(index, record)
   }
 
-  #revokeToken(index: number, id: string, isRemembered: boolean): Performed {
+  #revokeToken(index: number, id: string, isRemembered: boolean): CommandOutcome {
     if (this.tokens.has(id)) {
       this.tokens = this.tokens.without(id)
       if (isRemembered) {
@@ -288,7 +292,7 @@ export class PinBatch {
     return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
   }
 
-  #changeName(index: number, operation: NameOperation): Performed {
+  #changeName(index: number, operation: NameOperation): CommandOutcome {
     const next = nextName(this.names, operation, index)
     if ('code' in next) return this.#refused(index, next.code, next.message)
     const { id, name } = next

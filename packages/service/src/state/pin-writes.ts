@@ -6,8 +6,8 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder, PinsetChange } from '@quorate/ports'
-import type { BatchAccess, Step, Stored } from './batch-access.ts'
+import type { Claim, Claimant, PinsetChange } from '@quorate/ports'
+import type { BatchAccess, CommandContext, StoredPin } from './batch-access.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -22,7 +22,7 @@ import {
   ownerOf,
   successorOf,
   superseded,
-  supersededHolder,
+  supersededClaimant,
   unlessHidden,
   withClaim,
   withOnly,
@@ -30,8 +30,8 @@ import {
   withoutClaim,
   withoutOwners
 } from './claims.ts'
-import { type Ending, erasedMessage } from './erase-ops.ts'
-import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import { type ClaimRemoval, erasedMessage } from './erase-ops.ts'
+import { type CommandOutcome, OUTCOME, refusal } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { decodeOwned, ownedKey } from './owned-content.ts'
 import { claimsIn } from './owner-ops.ts'
@@ -39,7 +39,7 @@ import { OwnerWrites, type SharedChange } from './owner-writes.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import type { DecodedOperation } from './read-op.ts'
 import { decodeEntry, encodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
-import { holderOf, listedBy, type Series } from './series.ts'
+import { claimantOf, listedBy, type Series } from './series.ts'
 import { SeriesWrites } from './series-writes.ts'
 import { OWNED_PREFIX, PIN_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
@@ -106,11 +106,11 @@ export class PinWrites {
 
   /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
   addKeys(operation: DecodedOperation, keys: Set<string>): void {
-    for (const { cid, holder } of 'endings' in operation ? operation.endings : []) {
-      const [cidBytes, owner] = [cidToBytes(cid), holder && ownerOf(holder)]
+    for (const { cid, claimant } of 'endings' in operation ? operation.endings : []) {
+      const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
       keys.add(pinKey(cidBytes)).add(owner === undefined ? trashKey(cidBytes) : ownedKey(owner, cid))
     }
-    const owner = 'owner' in operation ? operation.owner : operation.scope && ownerOf(operation.scope.holder)
+    const owner = 'owner' in operation ? operation.owner : operation.scope && ownerOf(operation.scope.claimant)
     if (owner !== undefined) {
       for (const cid of this.#cidsIn(operation)) keys.add(ownedKey(owner, cid)).add(pinKey(cidToBytes(cid)))
       return
@@ -123,7 +123,7 @@ export class PinWrites {
       for (const cid of series.retired) keys.add(trashKey(cidToBytes(cid)))
     }
     if (operation.kind === 'replace') keys.add(pinKey(cidToBytes(operation.successor)))
-    const root = operation.scope && idIn(operation.scope.holder, 'root')
+    const root = operation.scope && idIn(operation.scope.claimant, 'root')
     if (root !== undefined) keys.add(pinKey(cidToBytes(root)))
     for (const change of operation.kind === 'batch' ? operation.changes : [operation]) {
       if (!('cidBytes' in change)) continue
@@ -142,7 +142,7 @@ export class PinWrites {
     return [this.series.get(series.id) ?? series, series].flatMap(listedBy).concat(pin?.cid ?? [])
   }
 
-  perform(index: number, command: PinCommand): Performed {
+  perform(index: number, command: PinCommand): CommandOutcome {
     const first = this.changes.length
     const performed = this.#perform(index, command)
     const successor = command.kind === 'series-write' ? command.series.versions[0]?.cid : undefined
@@ -152,9 +152,9 @@ export class PinWrites {
     return performed
   }
 
-  #perform(index: number, command: PinCommand): Performed {
+  #perform(index: number, command: PinCommand): CommandOutcome {
     const step = { index, removal: command.removal, scope: command.scope }
-    const owner = command.scope && ownerOf(command.scope.holder)
+    const owner = command.scope && ownerOf(command.scope.claimant)
     if (owner !== undefined) return this.#performFor(owner, step, command.scope!, command)
     switch (command.kind) {
       case 'pin':
@@ -183,16 +183,16 @@ export class PinWrites {
   }
 
   /** The caller has checked that the pin is not protected. */
-  erase(index: number, { cid, holder }: Ending): void {
-    const step = { index, removal: undefined, scope: { holder: OPERATORS } } as const
-    const [cidBytes, owner] = [cidToBytes(cid), holder && ownerOf(holder)]
+  erase(index: number, { cid, claimant }: ClaimRemoval): void {
+    const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
+    const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
     if (owner !== undefined) {
       this.owners.erase(step, owner, cid)
       return
     }
     const before = this.#read(step, cidBytes)
-    const hasEnded = (claim: Pick<Claim, 'holder'>): boolean =>
-      holder === undefined ? !isOfOwner(claim) : claim.holder === holder
+    const hasEnded = (claim: Pick<Claim, 'claimant'>): boolean =>
+      claimant === undefined ? !isOfOwner(claim) : claim.claimant === claimant
     if (before?.claims.some(hasEnded)) this.#release(step, before, hasEnded)
     const entry = this.#batch.get(trashKey(cidBytes))
     if (entry === undefined) return
@@ -200,24 +200,24 @@ export class PinWrites {
     this.#batch.chain(index, OUTCOME.purged, entry)
   }
 
-  /** A command with the holder of an owner. Its pins have a command of their own, because each has a size and a result. */
-  #performFor(owner: string, step: Step, scope: ClaimScope, command: PinCommand): Performed {
-    const { holder } = scope
-    if (command.kind === 'unpin') return this.owners.unpin(step, owner, holder, command.cid)
+  /** A command with the claimant of an owner. Its pins have a command of their own, because each has a size and a result. */
+  #performFor(owner: string, step: CommandContext, scope: ClaimScope, command: PinCommand): CommandOutcome {
+    const { claimant } = scope
+    if (command.kind === 'unpin') return this.owners.unpin(step, owner, claimant, command.cid)
     if (command.kind === 'unpin-unchanged')
-      return this.owners.unpin(step, owner, holder, command.cid, decodePin(command.record).pin)
-    if (command.kind === 'series-write' && holder === holderOf(command.series))
+      return this.owners.unpin(step, owner, claimant, command.cid, decodePin(command.record).pin)
+    if (command.kind === 'series-write' && claimant === claimantOf(command.series))
       return this.#series.writeOwned(owner, step, scope, command)
     if (command.kind === 'purge') this.owners.purge(step, owner, command.entries)
     else if (command.kind === 'batch' && command.changes.every((change) => change.kind === 'unpin'))
-      for (const { cid } of command.changes) this.owners.unpin(step, owner, holder, cid)
-    else return this.#failed(step, 'INVALID_CLAIM', `${holder} cannot make a claim with the command ${command.kind}`)
+      for (const { cid } of command.changes) this.owners.unpin(step, owner, claimant, cid)
+    else return this.#failed(step, 'INVALID_CLAIM', `${claimant} cannot make a claim with the command ${command.kind}`)
     return this.#ended(step)
   }
 
   /** Repeats the changes of an owner's claims in the pin of the cluster. */
-  #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Holder[]): SharedChange {
-    const step = { index, removal: undefined, scope: { holder: OPERATORS } } as const
+  #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Claimant[]): SharedChange {
+    const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
     const cidBytes = cidToBytes(cid)
     const before = this.#read(step, cidBytes)
     if (added.length + ended.length === 0)
@@ -227,14 +227,14 @@ export class PinWrites {
     const write = (): void => {
       if (after !== undefined) this.#store(step, cidBytes, value!, changeOf(after, before))
       else if (before !== undefined) this.#delete(step, before)
-      this.#series.leave(step, cid, (holder) => ended.includes(holder))
+      this.#series.leave(step, cid, (claimant) => ended.includes(claimant))
     }
     const isTooLarge = (value?.length ?? 0) > Math.max(MAX_SHARED_BYTES, before?.value.length ?? 0)
     return { before: before?.pin, after: after?.pin, isTooLarge, write }
   }
 
-  #many(step: Step, { changes, untilMs }: Command<'batch'>): Performed {
-    let refused: Performed | undefined
+  #many(step: CommandContext, { changes, untilMs }: Command<'batch'>): CommandOutcome {
+    let refused: CommandOutcome | undefined
     for (const change of changes) {
       const value = untilMs === undefined ? undefined : this.#batch.get(pinKey(change.cidBytes))
       const present = value && withoutOwners(decodeClaims(value, new Map()))
@@ -248,34 +248,34 @@ export class PinWrites {
     return refused ?? this.#ended(step)
   }
 
-  #claim(step: Step, { pin, cidBytes, record }: Command<'pin'>): Performed {
+  #claim(step: CommandContext, { pin, cidBytes, record }: Command<'pin'>): CommandOutcome {
     if (this.#batch.isErased(pin.cid)) return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
-    const { holder = OPERATORS, replaces } = step.scope ?? {}
+    const { claimant = OPERATORS, replaces } = step.scope ?? {}
     const before = this.#read(step, cidBytes)
-    const isPlain = step.scope === undefined || (holder === OPERATORS && !isMarked(pin))
+    const isPlain = step.scope === undefined || (claimant === OPERATORS && !isMarked(pin))
     if (before === undefined && isPlain) return this.#store(step, cidBytes, record, { type: 'pin', pin })
-    const after = withClaim(before, { holder, pin }, replaces)
+    const after = withClaim(before, { claimant, pin }, replaces)
     if (before !== undefined && !usesClaims(step, before)) {
       const value = isProtected(before.value) && !isProtected(record) ? encodePin(after.pin) : record
       return this.#store(step, cidBytes, value, changeOf(after, before))
     }
     const value = encodeClaims(after)
-    if (holder !== OPERATORS && value.length > Math.max(MAX_STORED_BYTES, before?.value.length ?? 0))
+    if (claimant !== OPERATORS && value.length > Math.max(MAX_STORED_BYTES, before?.value.length ?? 0))
       return this.#failed(step, 'TOO_MANY_CLAIMS', `the claims of ${pin.cid} would have ${value.length} bytes`)
     return this.#store(step, cidBytes, value, changeOf(after, before))
   }
 
-  #unpin(step: Step, command: Command<'unpin' | 'unpin-unchanged'>): Performed {
+  #unpin(step: CommandContext, command: Command<'unpin' | 'unpin-unchanged'>): CommandOutcome {
     const removable = this.#removable(step, command)
     if ('result' in removable) return removable
-    const holder = step.scope?.holder ?? OPERATORS
-    return isSuperseded({ holder })
-      ? this.#endSuperseded(step, removable.before, holder)
+    const claimant = step.scope?.claimant ?? OPERATORS
+    return isSuperseded({ claimant })
+      ? this.#endSuperseded(step, removable.before, claimant)
       : this.#release(step, removable.before, removable.hasEnded)
   }
 
   /** Makes every check of both pins before it changes one. */
-  #replace(step: Step, command: Command<'replace'>): Performed {
+  #replace(step: CommandContext, command: Command<'replace'>): CommandOutcome {
     const removable = this.#removable(step, command)
     if ('result' in removable) return removable
     const { before, hasEnded } = removable
@@ -285,7 +285,7 @@ export class PinWrites {
         'INVALID_CLAIM',
         `this pin type cannot be updated: ${command.cid} is a ${before.pin.type}`
       )
-    const after = superseded(before, supersededHolder(command.successor), hasEnded)
+    const after = superseded(before, supersededClaimant(command.successor), hasEnded)
     const { length } = encodeClaims(after)
     if (length > Math.max(MAX_STORED_BYTES, before.value.length))
       return this.#failed(step, 'TOO_MANY_CLAIMS', `the claims of ${command.cid} would have ${length} bytes`)
@@ -297,11 +297,11 @@ export class PinWrites {
    * The pin went to the trash when it was replaced. Its retention period begins again now, unless the entry was purged meanwhile.
    * The operators take the claim over if the pin was protected since, and would lose content.
    */
-  #endSuperseded({ index, removal }: Step, before: Stored, holder: Holder): Performed {
-    const step = { index, removal: undefined, scope: { holder } }
-    const rest = withoutClaim(before, holder)
+  #endSuperseded({ index, removal }: CommandContext, before: StoredPin, claimant: Claimant): CommandOutcome {
+    const step = { index, removal: undefined, scope: { claimant } }
+    const rest = withoutClaim(before, claimant)
     const after =
-      before.pin.protected === true && !keepsAllOf(rest?.pin, before.pin) ? handedOver(before, holder) : rest
+      before.pin.protected === true && !keepsAllOf(rest?.pin, before.pin) ? handedOver(before, claimant) : rest
     const stored = removal?.keptUntilMs === undefined ? undefined : this.#batch.get(trashKey(before.cidBytes))
     if (stored !== undefined) {
       const { record, ...entry } = decodeEntry(stored)
@@ -310,7 +310,7 @@ export class PinWrites {
       this.#batch.set(trashKey(before.cidBytes), renewed)
       this.#batch.chain(index, OUTCOME.trashed, renewed)
     }
-    return this.#release(step, before, (claim) => claim.holder === holder, after)
+    return this.#release(step, before, (claim) => claim.claimant === claimant, after)
   }
 
   /**
@@ -319,39 +319,39 @@ export class PinWrites {
    * @returns the claims that the command ends, or its refusal
    */
   #removable(
-    step: Step,
+    step: CommandContext,
     command: Command<'unpin' | 'unpin-unchanged' | 'replace'>
-  ): { readonly before: Stored; readonly hasEnded: HasEnded } | Performed {
-    const { holder = OPERATORS, reference } = step.scope ?? {}
-    const failed = (code: OpErrorCode, why: string): Performed =>
+  ): { readonly before: StoredPin; readonly hasEnded: HasEnded } | CommandOutcome {
+    const { claimant = OPERATORS, reference } = step.scope ?? {}
+    const failed = (code: OpErrorCode, why: string): CommandOutcome =>
       this.#failed(step, code, `cannot ${command.kind === 'replace' ? 'replace' : 'unpin'} ${command.cid}: ${why}`)
     const before = this.#read(step, command.cidBytes)
-    const isTotal = command.kind !== 'unpin-unchanged' && holder === OPERATORS
-    const own = isTotal ? unlessHidden(before) : claimOf(before, holder)
+    const isTotal = command.kind !== 'unpin-unchanged' && claimant === OPERATORS
+    const own = isTotal ? unlessHidden(before) : claimOf(before, claimant)
     if (before === undefined || own === undefined) return failed('PIN_NOT_FOUND', 'it is not part of the pinset')
     if (isTotal && !before.claims.some(isOfOperators)) return failed('PIN_NEEDED', onlyOwnersHave(before))
     if (command.kind === 'unpin-unchanged') {
       const record = usesClaims(step, before) ? encodePin(own) : before.value
       if (Buffer.compare(record, command.record) !== 0) return failed('PIN_CHANGED', 'it has changed')
     }
-    if (before.pin.protected === true && !isSuperseded({ holder }))
+    if (before.pin.protected === true && !isSuperseded({ claimant }))
       return failed('PIN_PROTECTED', 'it is protected. Remove the protection first: quorate-ctl pin unprotect')
-    const [needing] = isTotal ? before.claims.flatMap((claim) => idIn(claim.holder, 'root') ?? []) : []
+    const [needing] = isTotal ? before.claims.flatMap((claim) => idIn(claim.claimant, 'root') ?? []) : []
     if (needing !== undefined) return failed('PIN_NEEDED', `${needing} needs it. Unpin that instead`)
-    const root = idIn(holder, 'root')
+    const root = idIn(claimant, 'root')
     const current = root === undefined ? undefined : this.#read(step, cidToBytes(root))?.pin
     if (current?.type === 'meta-pin' && current.reference !== reference)
       return failed('PIN_NEEDED', `${root} was pinned again`)
-    return { before, hasEnded: isTotal ? isOfOperators : (claim) => claim.holder === holder }
+    return { before, hasEnded: isTotal ? isOfOperators : (claim) => claim.claimant === claimant }
   }
 
   /** @param after - what is left of the pin */
   #release(
-    step: Step,
-    before: Stored,
+    step: CommandContext,
+    before: StoredPin,
     hasEnded: HasEnded,
     after = withOnly(before, (claim) => !hasEnded(claim))
-  ): Performed {
+  ): CommandOutcome {
     const { index, removal } = step
     const { cidBytes } = before
     // The trash does not rely on the claims of owners, because they may end without it.
@@ -364,12 +364,14 @@ export class PinWrites {
     }
     if (after === undefined) this.#delete(step, before)
     else this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
-    this.#series.leave(step, pin.cid, (holder) => (after === undefined ? !isOfOwner({ holder }) : hasEnded({ holder })))
+    this.#series.leave(step, pin.cid, (claimant) =>
+      after === undefined ? !isOfOwner({ claimant }) : hasEnded({ claimant })
+    )
     this.#batch.chain(index, OUTCOME.unpin, record)
     return { result: { ok: true, kind: 'unpin', pin }, record }
   }
 
-  #delete({ index }: Step, { pin, claims, cidBytes }: Stored): void {
+  #delete({ index }: CommandContext, { pin, claims, cidBytes }: StoredPin): void {
     this.pinCount--
     const successor = claims.map(successorOf).find((cid) => cid !== undefined)
     const change = { type: 'unpin', cid: pin.cid, pin, ...(successor && { successor }) } as const
@@ -394,7 +396,7 @@ export class PinWrites {
   }
 
   /** Changes what belongs to the pin, and no claim. */
-  #changeShared(step: Step, command: Command<'reallocate' | 'protect'>): Performed {
+  #changeShared(step: CommandContext, command: Command<'reallocate' | 'protect'>): CommandOutcome {
     const cannot = `cannot ${command.kind === 'protect' ? 'protect' : 'move'} ${command.cid}`
     const before = this.#read(step, command.cidBytes)
     if (before === undefined || (command.kind === 'protect' && isHidden(before.value)))
@@ -407,39 +409,39 @@ export class PinWrites {
     return this.#store(step, command.cidBytes, value, changeOf(after, before))
   }
 
-  #read({ scope }: Step, cidBytes: Uint8Array): Stored | undefined {
+  #read({ scope }: CommandContext, cidBytes: Uint8Array): StoredPin | undefined {
     const value = this.#batch.get(pinKey(cidBytes))
     if (value === undefined) return undefined
     if (scope !== undefined || hasClaims(value)) return { ...decodeClaims(value, this.series), cidBytes, value }
     const { pin } = decodePin(value)
-    return { pin, claims: [{ holder: OPERATORS, pin }], cidBytes, value }
+    return { pin, claims: [{ claimant: OPERATORS, pin }], cidBytes, value }
   }
 
-  #store({ index }: Step, cidBytes: Uint8Array, value: Uint8Array, change: PinChange): Performed {
+  #store({ index }: CommandContext, cidBytes: Uint8Array, value: Uint8Array, change: PinChange): CommandOutcome {
     if (change.before === undefined) this.pinCount++
     this.#write(index, cidBytes, value, change)
     this.#batch.chain(index, OUTCOME.pin, value)
     return { result: { ok: true, kind: 'pin' } }
   }
 
-  #ended({ index }: Step): Performed {
+  #ended({ index }: CommandContext): CommandOutcome {
     this.#batch.chain(index, OUTCOME.batch, NOTHING)
     return { result: { ok: true, kind: 'batch' } }
   }
 
-  #failed({ index }: Step, code: OpErrorCode, message: string): Performed {
+  #failed({ index }: CommandContext, code: OpErrorCode, message: string): CommandOutcome {
     this.#batch.chain(index, OUTCOME.error, Buffer.from(code))
     return { result: refusal(code, message) }
   }
 }
 
-type HasEnded = (claim: Pick<Claim, 'holder'>) => boolean
+type HasEnded = (claim: Pick<Claim, 'claimant'>) => boolean
 type PinChange = Extract<PinsetChange, { type: 'pin' }>
 
 /** A command without a scope may still arrive after the level has risen. It must not drop the claims that a pin has by then. */
-const usesClaims = ({ scope }: Step, { value }: Stored): boolean => scope !== undefined || hasClaims(value)
+const usesClaims = ({ scope }: CommandContext, { value }: StoredPin): boolean => scope !== undefined || hasClaims(value)
 
 function changeOf({ pin, claims }: ClaimedPin, before: { readonly pin: Pin } | undefined): PinChange {
-  const isSoleClaim = claims.length === 1 && claims[0]!.holder === OPERATORS
+  const isSoleClaim = claims.length === 1 && claims[0]!.claimant === OPERATORS
   return { type: 'pin', pin, ...(before && { before: before.pin }), ...(!isSoleClaim && { claims }) }
 }

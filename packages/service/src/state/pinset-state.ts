@@ -29,7 +29,7 @@ import { OwnersState } from './owners-state.ts'
 import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { PinBatch } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
-import { searchPins } from './pin-search.ts'
+import { scanPins } from './pin-scan.ts'
 import { pinKey, trashKey } from './pin-writes.ts'
 import { decodeOperation } from './read-op.ts'
 import { decodeEntry } from './removed-pin.ts'
@@ -90,7 +90,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
     withSuperseded?: boolean
   ): AsyncIterable<[key: string, record: Uint8Array]>
   /** Leaves out the pins that have only superseded claims. */
-  search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
+  scan(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
   readonly denials: Omit<DenialsState, 'load' | 'publish'>
@@ -366,9 +366,9 @@ class LevelPinsetState implements PinsetState {
     }
   }
 
-  async search(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
+  async scan(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
     const after = query.after === undefined ? {} : { after: pinKey(cidToBytes(query.after)) }
-    return await searchPins(this.#pages({ ...options, ...after }, false), query)
+    return await scanPins(this.#pages({ ...options, ...after }, false), query)
   }
 
   async withEntry(cid: CidString): Promise<PinAndEntry> {

@@ -21,7 +21,7 @@ import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { cidFromBytes, decodePin } from './pin-codec.ts'
 import { readRemoval } from './removed-pin.ts'
 import { readSeriesWrite, type SeriesWrite } from './series.ts'
-import { readHolder } from './stored-claims.ts'
+import { readClaimant } from './stored-claims.ts'
 import { type DenialOperation, readDenialOperation } from './stored-denial.ts'
 import { decodeName, type NameOperation } from './stored-name.ts'
 
@@ -127,9 +127,9 @@ const REMOVING_KINDS: readonly number[] = [
 const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING_KINDS]
 
 function readScope(reader: ByteReader): ClaimScope {
-  const [holder, replaces, reference] = [readHolder(reader), readHolder(reader), reader.string()]
-  if (ownerOf(holder) !== ownerOf(replaces)) throw new MalformedError(`${holder} cannot take over from ${replaces}`)
-  return { holder, ...(replaces !== holder && { replaces }), ...(reference !== '' && { reference }) }
+  const [claimant, replaces, reference] = [readClaimant(reader), readClaimant(reader), reader.string()]
+  if (ownerOf(claimant) !== ownerOf(replaces)) throw new MalformedError(`${claimant} cannot take over from ${replaces}`)
+  return { claimant, ...(replaces !== claimant && { replaces }), ...(reference !== '' && { reference }) }
 }
 
 function decodeInSession(reader: ByteReader): DecodedOperation {

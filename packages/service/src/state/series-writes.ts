@@ -1,18 +1,18 @@
 /** Applies the commands that change the versions of a name or a follow (`series.ts`), and the claims that follow from them. `pin-writes.ts` calls it. */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Claim, Holder } from '@quorate/ports'
-import type { BatchAccess, Step, Stored } from './batch-access.ts'
+import type { Claim, Claimant } from '@quorate/ports'
+import type { BatchAccess, CommandContext, StoredPin } from './batch-access.ts'
 import { type ClaimedPin, claimOf, handedOver, isOfOperators, isOfOwner } from './claims.ts'
 import { erasedMessage } from './erase-ops.ts'
 import { isManaged } from './marks.ts'
-import { OUTCOME, type Performed } from './op-results.ts'
+import { type CommandOutcome, OUTCOME } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { missing, type OwnerWrites } from './owner-writes.ts'
 import {
   cidsOf,
+  claimantOf,
   encodeSeries,
-  holderOf,
   isEmpty,
   isNamed,
   listedBy,
@@ -25,12 +25,12 @@ import { SERIES_PREFIX } from './state-store.ts'
 
 /** What a series needs of the pins in the same batch. */
 interface PinAccess {
-  read(step: Step, cid: CidString): Stored | undefined
-  claim(step: Step, pin: Pin): Performed
-  change(step: Step, before: Stored, after: ClaimedPin): void
-  release(step: Step, before: Stored, hasEnded: (claim: Pick<Claim, 'holder'>) => boolean): void
-  ended(step: Step): Performed
-  failed(step: Step, code: OpErrorCode, message: string): Performed
+  read(step: CommandContext, cid: CidString): StoredPin | undefined
+  claim(step: CommandContext, pin: Pin): CommandOutcome
+  change(step: CommandContext, before: StoredPin, after: ClaimedPin): void
+  release(step: CommandContext, before: StoredPin, hasEnded: (claim: Pick<Claim, 'claimant'>) => boolean): void
+  ended(step: CommandContext): CommandOutcome
+  failed(step: CommandContext, code: OpErrorCode, message: string): CommandOutcome
 }
 
 export class SeriesWrites {
@@ -47,8 +47,8 @@ export class SeriesWrites {
     this.all = all
   }
 
-  write(step: Step, { series, pin, name }: SeriesWrite): Performed {
-    if (isOfOwner({ holder: holderOf(series) }))
+  write(step: CommandContext, { series, pin, name }: SeriesWrite): CommandOutcome {
+    if (isOfOwner({ claimant: claimantOf(series) }))
       return this.#pins.failed(step, 'INVALID_CLAIM', `${series.id} belongs to an owner, and the command does not`)
     const before = this.all.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
@@ -63,18 +63,18 @@ export class SeriesWrites {
       if (!claimed.result.ok) return claimed
     }
     if (step.scope === undefined) this.#retirePins(step, series)
-    else this.#retireClaims(step, series, before, step.scope.holder)
+    else this.#retireClaims(step, series, before, step.scope.claimant)
     return this.#pins.ended(step)
   }
 
   /** A claim stays while a name points to its content. The operators take it over if the pin is protected, or if the series ends without a successor. */
-  #retireClaims(step: Step, series: Series, before: Series | undefined, holder: Holder): void {
+  #retireClaims(step: CommandContext, series: Series, before: Series | undefined, claimant: Claimant): void {
     const needed = cidsOf(series)
     // Read before the series changes, because it says who claims a pin of an earlier feature level.
     const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))]
       .filter((cid) => !needed.includes(cid))
       .flatMap((cid) => this.#pins.read(step, cid) ?? [])
-      .filter((stored) => claimOf(stored, holder) !== undefined)
+      .filter((stored) => claimOf(stored, claimant) !== undefined)
     const retired = unneeded
       .map(({ pin }) => pin.cid)
       .filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
@@ -83,13 +83,13 @@ export class SeriesWrites {
       const { cid } = stored.pin
       if (retired.includes(cid)) continue
       if (series.retired.includes(cid) && stored.pin.protected !== true)
-        this.#pins.release(step, stored, (claim) => claim.holder === holder)
-      else this.#pins.change(step, stored, handedOver(stored, holder))
+        this.#pins.release(step, stored, (claim) => claim.claimant === claimant)
+      else this.#pins.change(step, stored, handedOver(stored, claimant))
     }
   }
 
   /** Without claims, a pin is removed if it has the mark of a series, and no series or name needs it. */
-  #retirePins(step: Step, series: Series): void {
+  #retirePins(step: CommandContext, series: Series): void {
     const all = new Map(this.all).set(series.id, series)
     const isNeeded = (cid: CidString): boolean => seriesWith(all, cid).some((other) => cidsOf(other).includes(cid))
     const unneeded = [...new Set(series.retired)]
@@ -101,7 +101,7 @@ export class SeriesWrites {
       if (!retired.includes(stored.pin.cid)) this.#pins.release(step, stored, isOfOperators)
   }
 
-  #setSeries({ index }: Step, changed: Series): void {
+  #setSeries({ index }: CommandContext, changed: Series): void {
     const series = { ...changed, revision: index }
     const record = encodeSeries(series)
     const all = new Map(this.all)
@@ -113,8 +113,13 @@ export class SeriesWrites {
   }
 
   /** As `write` and `#retireClaims`, but the owner's own pin takes a claim over, and a protection keeps none. */
-  writeOwned(owner: string, step: Step, scope: ClaimScope, { series, pin, name }: SeriesWrite): Performed {
-    const { holder, bytes, sharedBytes, replaces: takesOver } = scope
+  writeOwned(
+    owner: string,
+    step: CommandContext,
+    scope: ClaimScope,
+    { series, pin, name }: SeriesWrite
+  ): CommandOutcome {
+    const { claimant, bytes, sharedBytes, replaces: takesOver } = scope
     const before = this.all.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#pins.failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
@@ -124,26 +129,26 @@ export class SeriesWrites {
     // Before the name changes, so that it does not point to content that is refused.
     const replaces = sharedBytes === undefined ? undefined : series.versions[0]?.cid
     const planned =
-      pin && this.#owners.planClaim(step, owner, holder, { pin, bytes, replaces, sharedBytes }, { takesOver })
+      pin && this.#owners.planClaim(step, owner, claimant, { pin, bytes, replaces, sharedBytes }, { takesOver })
     if (planned !== undefined && 'code' in planned) return this.#pins.failed(step, planned.code, planned.message)
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
     if (renamed?.ok === false) return this.#pins.failed(step, renamed.code, renamed.message)
     planned?.write()
     const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))].filter(
-      (cid) => !needed.includes(cid) && this.#owners.has(owner, holder, cid)
+      (cid) => !needed.includes(cid) && this.#owners.has(owner, claimant, cid)
     )
     const retired = unneeded.filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
     this.#setSeries(step, { ...series, retired })
     for (const cid of unneeded) {
-      if (!series.retired.includes(cid)) this.#owners.handOver(step, owner, holder, cid)
-      else if (!retired.includes(cid)) this.#owners.unpin(step, owner, holder, cid)
+      if (!series.retired.includes(cid)) this.#owners.handOver(step, owner, claimant, cid)
+      else if (!retired.includes(cid)) this.#owners.unpin(step, owner, claimant, cid)
     }
     return this.#pins.ended(step)
   }
 
   /** Takes a CID out of each series whose claim on it has ended. */
-  leave(step: Step, cid: CidString, hasEnded: (holder: Holder) => boolean): void {
+  leave(step: CommandContext, cid: CidString, hasEnded: (claimant: Claimant) => boolean): void {
     for (const series of seriesWith(this.all, cid))
-      if (hasEnded(holderOf(series)) && cidsOf(series).includes(cid)) this.#setSeries(step, withoutPin(series, cid))
+      if (hasEnded(claimantOf(series)) && cidsOf(series).includes(cid)) this.#setSeries(step, withoutPin(series, cid))
   }
 }

@@ -8,7 +8,7 @@
 import { hash } from 'node:crypto'
 import { type ByteReader, type ByteWriter, errorMessage, MalformedError } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { type Holder, ownerIn } from '@quorate/ports'
+import { type Claimant, ownerIn } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
@@ -112,11 +112,11 @@ export const listedBy = (series: Series): CidString[] => [...cidsOf(series), ...
 /** Such a series is not stored. */
 export const isEmpty = (series: Series): boolean => listedBy(series).length === 0
 
-/** A hash, because the path of a follow may be long, and each of its claims names the holder. */
-export function holderOf({ id }: Pick<Series, 'id'>): Holder {
+/** A hash, because the path of a follow may be long, and each of its claims names the claimant. */
+export function claimantOf({ id }: Pick<Series, 'id'>): Claimant {
   const owner = ownerIn(id)
-  const holder = `series:${hash('sha256', id).slice(0, 32)}` as const
-  return owner === undefined ? holder : `owner:${owner}/${holder}`
+  const claimant = `series:${hash('sha256', id).slice(0, 32)}` as const
+  return owner === undefined ? claimant : `owner:${owner}/${claimant}`
 }
 
 const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString, readonly Series[]>>()

@@ -1,7 +1,7 @@
 /**
  * How the state stores a pin with its claims. A pin that only the operators claim is its record (`pin-codec.ts`). Any other is:
  *
- *   the byte 2, the record of the derived pin, the number of claims, and for each the holder and its record. That is empty if it equals the first record
+ *   the byte 2, the record of the derived pin, the number of claims, and for each the claimant and its record. That is empty if it equals the first record
  *
  * From feature level 10 on, the first byte is 3 if a claim is superseded, and 4 if the pin is hidden because it has no other claims.
  *
@@ -15,16 +15,16 @@
 
 import { ByteReader, ByteWriter, MalformedError, orUndefined } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { type Claim, type Holder, ownerIn } from '@quorate/ports'
+import { type Claim, type Claimant, ownerIn } from '@quorate/ports'
 import {
   bare,
   type ClaimedPin,
   derivePin,
   idIn,
-  isHolder,
+  isClaimant,
   isOfOwner,
   isSuperseded,
-  mirrorHolder,
+  mirrorClaimant,
   OPERATORS,
   sharing,
   successorOf,
@@ -34,7 +34,7 @@ import {
 } from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
-import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'
+import { cidsOf, claimantOf, type Series, seriesWith } from './series.ts'
 
 const WITH_CLAIMS = 2
 const WITH_SUPERSEDED = 3
@@ -50,24 +50,24 @@ export const isHidden = (stored: Uint8Array | undefined): boolean => stored?.[0]
 export const recordIn = (stored: Uint8Array): Uint8Array =>
   hasClaims(stored) ? new ByteReader(stored.subarray(1)).bytes() : stored
 
-/** Whether the record of the pin alone would be read as the claim of another holder. */
-export const isMarked = (pin: Pin): boolean => isManaged(pin) || markedHolder(pin) !== OPERATORS
+/** Whether the record of the pin alone would be read as the claim of another claimant. */
+export const isMarked = (pin: Pin): boolean => isManaged(pin) || markedClaimant(pin) !== OPERATORS
 
-function markedHolder({ metadata, expireAtMs }: Pin): Holder {
-  if (metadata[MIRRORED_FROM]) return mirrorHolder(metadata[MIRRORED_FROM])
+function markedClaimant({ metadata, expireAtMs }: Pin): Claimant {
+  if (metadata[MIRRORED_FROM]) return mirrorClaimant(metadata[MIRRORED_FROM])
   return metadata[PART_OF] !== undefined && expireAtMs !== undefined ? UPLOAD : OPERATORS
 }
 
 export function encodeClaims({ pin, claims }: ClaimedPin): Uint8Array {
   const record = encodePin(pin)
-  if (claims.length === 1 && claims[0]!.holder === OPERATORS && !isMarked(pin)) return record
+  if (claims.length === 1 && claims[0]!.claimant === OPERATORS && !isMarked(pin)) return record
   const writer = new ByteWriter().u8(
     claims.every(isSuperseded) ? HIDDEN : claims.some(successorOf) ? WITH_SUPERSEDED : WITH_CLAIMS
   )
   writer.bytes(record)
   writer.varint(claims.length)
   for (const claim of claims) {
-    writer.string(claim.holder)
+    writer.string(claim.claimant)
     if (claims.length === 1) writer.bytes(SAME)
     else writer.bytes(isOfOwner(claim) ? encodeBare(claim.pin) : encodePin({ ...claim.pin, allocations: [] }))
   }
@@ -114,9 +114,9 @@ export function decodeClaims(stored: Uint8Array, series: ReadonlyMap<string, Ser
   const reader = new ByteReader(stored.subarray(1))
   const { pin } = decodePin(reader.bytes())
   const claims = Array.from({ length: reader.count(2) }, (): Claim => {
-    const [holder, record] = [readHolder(reader), reader.bytes()]
-    if (record.length === 0) return { holder, pin }
-    return { holder, pin: sharing(isOfOwner({ holder }) ? decodeBare(record, pin) : decodePin(record).pin, pin) }
+    const [claimant, record] = [readClaimant(reader), reader.bytes()]
+    if (record.length === 0) return { claimant, pin }
+    return { claimant, pin: sharing(isOfOwner({ claimant }) ? decodeBare(record, pin) : decodePin(record).pin, pin) }
   })
   reader.end()
   if (claims.length === 0) throw new MalformedError(`the pin of ${pin.cid} has no claim`)
@@ -124,10 +124,10 @@ export function decodeClaims(stored: Uint8Array, series: ReadonlyMap<string, Ser
 }
 
 /** @throws {MalformedError} */
-export function readHolder(reader: ByteReader): Holder {
+export function readClaimant(reader: ByteReader): Claimant {
   const text = reader.string()
-  if (!isHolder(text)) throw new MalformedError(`${JSON.stringify(text.slice(0, 80))} is not the holder of a claim`)
-  const named = idIn(text, 'root') ?? successorOf({ holder: text })
+  if (!isClaimant(text)) throw new MalformedError(`${JSON.stringify(text.slice(0, 80))} is not the holder of a claim`)
+  const named = idIn(text, 'root') ?? successorOf({ claimant: text })
   if (named !== undefined && orUndefined(() => cidToBytes(named)) === undefined)
     throw new MalformedError(`${JSON.stringify(named.slice(0, 80))} in the holder of a claim is not a CID`)
   return text
@@ -137,16 +137,16 @@ export function readHolder(reader: ByteReader): Holder {
 function claimsOfRecord(pin: Pin, all: ReadonlyMap<string, Series>): ClaimedPin {
   // Owners came after claims, so theirs are always stored.
   const listing = seriesWith(all, pin.cid).filter(({ id }) => ownerIn(id) === undefined)
-  const own: Claim = { holder: markedHolder(pin), pin }
+  const own: Claim = { claimant: markedClaimant(pin), pin }
   if (listing.length === 0) return { pin, claims: [own] }
   const claims = listing.map((series, at): Claim => {
-    const holder = holderOf(series)
+    const claimant = claimantOf(series)
     // Name and metadata are stored once, because a thousand follows may share the pin.
-    if (isManaged(pin) && at === 0) return { holder, pin }
+    if (isManaged(pin) && at === 0) return { claimant, pin }
     const isVersion = series.follow === undefined && cidsOf(series).includes(pin.cid)
     const expireAtMs = isManaged(pin) ? pin.expireAtMs : undefined
     const unnamed = { ...pin, name: '', metadata: {}, origins: [], expireAtMs }
-    return { holder, pin: isVersion ? { ...unnamed, mode: 'recursive', maxDepth: -1 } : unnamed }
+    return { claimant, pin: isVersion ? { ...unnamed, mode: 'recursive', maxDepth: -1 } : unnamed }
   })
   return { pin, claims: derivePin(isManaged(pin) ? claims : [own, ...claims], pin).claims }
 }

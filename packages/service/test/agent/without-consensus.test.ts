@@ -14,7 +14,7 @@ import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
 import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
 import { clusterTokens } from '../../src/cluster/access/cluster-tokens.ts'
 import { createMetricStore } from '../../src/cluster/monitor/metric-store.ts'
-import { SwarmKeeper } from '../../src/cluster/swarm/swarm-keeper.ts'
+import { SwarmPeering } from '../../src/cluster/swarm/swarm-peering.ts'
 import { FakeRpc, silent } from '../cluster/consensus/fakes.ts'
 import { staticMembers } from '../cluster/members/static-members.ts'
 import { FakeIpfs, FakePinset } from '../pins/tracker/fakes.ts'
@@ -60,7 +60,7 @@ class MemoryPins extends FakePinset implements Pins {
     throw new Error('not used')
   }
 
-  search(): Promise<never> {
+  scan(): Promise<never> {
     throw new Error('not used')
   }
 
@@ -143,7 +143,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
     }),
     async () => ({
       connector,
-      swarm: new SwarmKeeper({ connector, logger: silent }, 0),
+      swarm: new SwarmPeering({ connector, logger: silent }, 0),
       counts: () => {
         throw new Error('not used')
       },

@@ -98,7 +98,7 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     backups: new LocalBackupState({ raft, consensus, state, pins, shards, allocate }, 'cluster'),
     list,
     pinned: async () => (await list()).map(({ cid }) => cid),
-    holders: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),
+    claimants: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),
 
     async addSharded(file: AsyncIterable<Uint8Array>, more: Partial<AddOptions> = {}): Promise<string> {
       const options = { ...defaultAddOptions, name: 'big', rawLeaves: true, shard: true, shardSizeBytes: MiB, ...more }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
-import type { Holder } from '@quorate/ports'
+import type { Claimant } from '@quorate/ports'
 import fc from 'fast-check'
 import { claimsOfMirror } from '../../src/features/datacenters/mirrors/mirror-claims.ts'
 import { type ClaimedPin, claimOf, withClaim, withoutClaim } from '../../src/state/claims.ts'
@@ -16,7 +16,7 @@ import { HOUR_MS, openServer, openState, PEERS } from '../pins/single-server.ts'
 import { testCid, testPin } from './fixtures.ts'
 
 const cid = testCid(1)
-const holders = fc.constantFrom<Holder>('operators', 'upload', 'series:a', 'series:b', 'mirror:dc1')
+const claimants = fc.constantFrom<Claimant>('operators', 'upload', 'series:a', 'series:b', 'mirror:dc1')
 const claimedPins = fc
   .record({
     peers: fc.shuffledSubarray(PEERS),
@@ -37,15 +37,15 @@ const copies = ({ allocations }: Pin): number => allocations.length || PEERS.len
 
 describe('the pin of some claims', () => {
   it('keeps as much as the latest claim of each holder asks for, and no more than one of them does', () => {
-    const steps = fc.array(fc.tuple(holders, fc.option(claimedPins, { nil: undefined })), { maxLength: 12 })
+    const steps = fc.array(fc.tuple(claimants, fc.option(claimedPins, { nil: undefined })), { maxLength: 12 })
     const property = fc.property(steps, (changes) => {
-      const model = new Map<Holder, Pin>()
+      const model = new Map<Claimant, Pin>()
       let claimed: ClaimedPin | undefined
-      for (const [holder, claim] of changes) {
-        if (claim === undefined) model.delete(holder)
-        else model.set(holder, claim)
-        claimed = claim ? withClaim(claimed, { holder, pin: claim }) : claimed && withoutClaim(claimed, holder)
-        assert.deepEqual(new Set(claimed?.claims.map((one) => one.holder)), new Set(model.keys()))
+      for (const [claimant, claim] of changes) {
+        if (claim === undefined) model.delete(claimant)
+        else model.set(claimant, claim)
+        claimed = claim ? withClaim(claimed, { claimant, pin: claim }) : claimed && withoutClaim(claimed, claimant)
+        assert.deepEqual(new Set(claimed?.claims.map((one) => one.claimant)), new Set(model.keys()))
         if (claimed === undefined) continue
         const [{ pin }, asked] = [claimed, [...model.values()]]
         const most = Math.max(...asked.map(copies))
@@ -66,20 +66,23 @@ describe('the pin of some claims', () => {
 
   it('is stored as its record alone if only the operators have one', () => {
     const pin = testPin(1, { name: 'plain', metadata: { a: 'b' } })
-    assert.deepEqual(encodeClaims({ pin, claims: [{ holder: 'operators', pin }] }), encodePin(pin))
+    assert.deepEqual(encodeClaims({ pin, claims: [{ claimant: 'operators', pin }] }), encodePin(pin))
   })
 })
 
-const sorted = ({ pin, claims }: ClaimedPin) => [encodePin(pin), claims.map((one) => [one.holder, encodePin(one.pin)])]
+const sorted = ({ pin, claims }: ClaimedPin) => [
+  encodePin(pin),
+  claims.map((one) => [one.claimant, encodePin(one.pin)])
+]
 
 describe('damaged bytes', () => {
   const stored = encodeClaims(
-    withClaim(withClaim(undefined, { holder: 'upload', pin: testPin(1) }), { holder: 'series:a', pin: testPin(1) })
+    withClaim(withClaim(undefined, { claimant: 'upload', pin: testPin(1) }), { claimant: 'series:a', pin: testPin(1) })
   )
   const command = encodeOperation({
     kind: 'unpin',
     cid,
-    scope: { holder: `root:${cid}`, replaces: 'upload', reference: cid }
+    scope: { claimant: `root:${cid}`, replaces: 'upload', reference: cid }
   })
   const damaged = (bytes: Uint8Array) =>
     fc
@@ -115,7 +118,7 @@ describe('the claims in the state', () => {
   it('reach readers as the record of an ordinary pin, and survive a snapshot', async (t) => {
     const { state, pins } = await openServer(t)
     await pins.pin(cid, { ...defaultPinOptions, name: 'mine' })
-    await pins.pinMany([{ cid, options: defaultPinOptions }], { holder: 'mirror:dc1' })
+    await pins.pinMany([{ cid, options: defaultPinOptions }], { claimant: 'mirror:dc1' })
     const view = await state.view()
     const pages = [await Array.fromAsync(state.pages()), await Array.fromAsync(view.pages())]
     await view.close()
@@ -130,7 +133,7 @@ describe('the claims in the state', () => {
     const { pins } = await openServer(t)
     const options = { ...defaultPinOptions, metadata: { large: 'x'.repeat(60_000) } }
     const claimAll = async () => {
-      for (let at = 0; at < 20; at++) await pins.pinMany([{ cid, options }], { holder: `series:${at}` })
+      for (let at = 0; at < 20; at++) await pins.pinMany([{ cid, options }], { claimant: `series:${at}` })
     }
     await assert.rejects(claimAll, { name: 'InvalidPinError', message: /would have \d+ bytes/ })
     await pins.pin(cid, options)
@@ -138,13 +141,13 @@ describe('the claims in the state', () => {
   })
 
   it('expire one by one, and the trash keeps what a removed claim has kept', async (t) => {
-    const { pins, state, sweep, holders: holdersOf } = await openServer(t)
-    await pins.pinMany([{ cid, options: { ...defaultPinOptions, mode: 'direct' } }], { holder: 'mirror:dc1' })
+    const { pins, state, sweep, claimants: claimantsOf } = await openServer(t)
+    await pins.pinMany([{ cid, options: { ...defaultPinOptions, mode: 'direct' } }], { claimant: 'mirror:dc1' })
     await pins.pin(cid, { ...defaultPinOptions, expireAtMs: Date.now() + HOUR_MS })
     await sweep(0)
-    assert.deepEqual(await holdersOf(cid), ['operators', 'mirror dc1'])
+    assert.deepEqual(await claimantsOf(cid), ['operators', 'mirror dc1'])
     await sweep(2 * HOUR_MS)
-    assert.deepEqual([(await state.get(cid))?.mode, await holdersOf(cid)], ['direct', ['mirror dc1', 'trash expiry']])
+    assert.deepEqual([(await state.get(cid))?.mode, await claimantsOf(cid)], ['direct', ['mirror dc1', 'trash expiry']])
   })
 
   it('keep a pin of the operators that has the marks of a mirror or an upload', async (t) => {
@@ -154,8 +157,8 @@ describe('the claims in the state', () => {
     const { ours, unpinUnchanged } = claimsOfMirror('dc1', server)
     assert.equal(await ours.get(cid), undefined)
     assert.equal(await unpinUnchanged((await server.state.get(cid))!, {}), false)
-    await assert.rejects(server.pins.unpin(cid, { holder: 'upload' }), { name: 'PinNotFoundError' })
-    assert.deepEqual(await server.holders(cid), ['operators'])
+    await assert.rejects(server.pins.unpin(cid, { claimant: 'upload' }), { name: 'PinNotFoundError' })
+    assert.deepEqual(await server.claimants(cid), ['operators'])
   })
 
   it('let a mirror remove its copy of an earlier level, and not the pin that the operators have added', async (t) => {
@@ -166,7 +169,7 @@ describe('the claims in the state', () => {
     server.world.level = 8
     await server.pins.pinMany([{ cid, options: defaultPinOptions, stated: [] }])
     for await (const copy of ours.list()) assert.equal(await unpinUnchanged(copy, {}), true)
-    assert.deepEqual([await server.pinned(), await server.holders(cid)], [[cid], ['operators']])
+    assert.deepEqual([await server.pinned(), await server.claimants(cid)], [[cid], ['operators']])
   })
 
   it('get one of the operators from a backup or the trash, although a mirror has pinned the content since', async (t) => {
@@ -174,7 +177,7 @@ describe('the claims in the state', () => {
       const { pins, state, backups, trash } = await openServer(t)
       await pins.pin(cid, { ...defaultPinOptions, name: 'mine' })
       const saved = await pins.unpin(cid)
-      await pins.pinMany([{ cid, options: defaultPinOptions }], { holder: 'mirror:dc1' })
+      await pins.pinMany([{ cid, options: defaultPinOptions }], { claimant: 'mirror:dc1' })
       assert.deepEqual(await backups.pins([cid], t.signal), [undefined])
       if (from === 'backup') await backups.restorePins([saved], t.signal)
       else await Array.fromAsync(trash.restore({ cids: [cid] }))

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
-import { OPERATORS, ownerHolder } from '../../src/state/claims.ts'
+import { OPERATORS, ownerClaimant } from '../../src/state/claims.ts'
 import { type EraseOperation, listLimits } from '../../src/state/erase-ops.ts'
 import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { cidFromBytes, cidToBytes } from '../../src/state/pin-codec.ts'
@@ -11,7 +11,7 @@ import { collect, commands, temporaryFolder, testCid, testPin } from './fixtures
 import { CIDS, checkInvariants, drawMoves, NO_LIMITS, OWNERS, readContents } from './owner-fixtures.ts'
 
 const erased = CIDS[0]!
-const endings = [...OWNERS.map((owner) => ({ cid: erased, holder: ownerHolder(owner) })), { cid: erased }]
+const endings = [...OWNERS.map((owner) => ({ cid: erased, claimant: ownerClaimant(owner) })), { cid: erased }]
 const denial = { cid: erased, path: '', reason: '', by: 'admin', deniedAtMs: 1000 }
 const begin: EraseOperation = { kind: 'erase-begin', denial, endings }
 const list: EraseOperation = { kind: 'erase-list', erased, blocks: [7, 8].map((at) => cidToBytes(testCid(at))) }
@@ -79,7 +79,7 @@ it('ends all claims on a CID after any commands, keeps the others, and takes no 
 it('changes nothing while a pin is protected', async (t) => {
   const state = await open(t)
   const protect = (is: boolean): Operation => ({ kind: 'protect', cid: erased, protected: is })
-  await apply(state, { kind: 'pin', pin: testPin(1), scope: { holder: OPERATORS } }, protect(true))
+  await apply(state, { kind: 'pin', pin: testPin(1), scope: { claimant: OPERATORS } }, protect(true))
   assert.deepEqual([await apply(state, begin), state.denials.all.size], [['PIN_PROTECTED'], 0])
   assert.deepEqual(await apply(state, protect(false), begin, protect(true), end), ['ok', 'ok', 'ok', 'PIN_PROTECTED'])
   assert.deepEqual([state.count(), state.denials.isErased(erased)], [1, false])

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { Pin } from '@quorate/client/api'
-import { type Holder, ownerIn, withOwner } from '@quorate/ports'
+import { type Claimant, ownerIn, withOwner } from '@quorate/ports'
 import fc from 'fast-check'
 import {
   type ClaimedPin,
@@ -10,7 +10,7 @@ import {
   isOfOwner,
   isSuperseded,
   OPERATORS,
-  ownerHolder,
+  ownerClaimant,
   ownerOf,
   successorOf
 } from '../../src/state/claims.ts'
@@ -19,7 +19,7 @@ import { isListed, type OwnedContent } from '../../src/state/owned-content.ts'
 import type { NewClaim } from '../../src/state/owner-ops.ts'
 import { cidToBytes, encodePin } from '../../src/state/pin-codec.ts'
 import type { PinsetState } from '../../src/state/pinset-state.ts'
-import { cidsOf, holderOf, type Series } from '../../src/state/series.ts'
+import { cidsOf, claimantOf, type Series } from '../../src/state/series.ts'
 import { PEERS } from '../pins/single-server.ts'
 import { testCid, testPin } from './fixtures.ts'
 
@@ -79,7 +79,7 @@ const sizeOf = ({ cid, mode }: Pin): number => (mode === 'direct' ? 10 : 100) * 
 const SHARED_BYTES = 8
 const named = (pin: Pin, name: string): Pin => ({ ...pin, name, metadata: { by: name }, origins: [`/dns/${name}`] })
 const pickOf = <T>(items: readonly T[], { pick }: Choices): T | undefined => items[pick % items.length]
-const operators = { holder: OPERATORS } as const
+const operators = { claimant: OPERATORS } as const
 
 /** One replacement in four is made as below feature level 10. */
 const sharedIn = ({ pick }: Choices): number | undefined => (pick % 4 === 0 ? undefined : SHARED_BYTES)
@@ -104,7 +104,7 @@ function seriesWrite(owner: string | undefined, { pin, isRare, removal }: Choice
     kind: 'series-write',
     series: { id, revision, keep: 2, lastNumber: 1, versions, pending: [], retired },
     pin: isRare ? undefined : named(pin, owner ?? OPERATORS),
-    scope: { holder: holderOf({ id }), ...(owner !== undefined && { bytes: sizeOf(pin) }) },
+    scope: { claimant: claimantOf({ id }), ...(owner !== undefined && { bytes: sizeOf(pin) }) },
     removal
   }
 }
@@ -132,19 +132,21 @@ const MAKERS: Readonly<Record<string, (chosen: Choices, contents: Contents) => O
   release: ({ owner, pin, removal }) => ({
     kind: 'unpin',
     cid: pin.cid,
-    scope: { holder: ownerHolder(owner) },
+    scope: { claimant: ownerClaimant(owner) },
     removal
   }),
   expire(chosen, { pins: all, owned }) {
-    const requests = owned.flatMap(({ owner, request }) => (request ? { holder: ownerHolder(owner), ...request } : []))
+    const requests = owned.flatMap(({ owner, request }) =>
+      request ? { claimant: ownerClaimant(owner), ...request } : []
+    )
     const claim = pickOf([...[...all.values()].flatMap(({ claims }) => claims), ...requests], chosen)
     return (
-      claim && { kind: 'unpin-unchanged', pin: claim.pin, scope: { holder: claim.holder }, removal: chosen.removal }
+      claim && { kind: 'unpin-unchanged', pin: claim.pin, scope: { claimant: claim.claimant }, removal: chosen.removal }
     )
   },
   purge: ({ owner }, { owned }) => ({
     kind: 'purge',
-    scope: { holder: ownerHolder(owner, 'trash') },
+    scope: { claimant: ownerClaimant(owner, 'trash') },
     entries: owned.flatMap(({ cid, removed }) => (removed ? { ...removed, cidBytes: cidToBytes(cid) } : []))
   }),
   sweep: ({ owner, isRare }, { owned }) => ({
@@ -156,7 +158,7 @@ const MAKERS: Readonly<Record<string, (chosen: Choices, contents: Contents) => O
     kind: 'batch',
     pins: [],
     unpins: CIDS.map(cidToBytes),
-    scope: { holder: ownerHolder(owner, 'upload') }
+    scope: { claimant: ownerClaimant(owner, 'upload') }
   }),
   ownerSeries: (chosen, contents) => seriesWrite(chosen.owner, chosen, contents),
   series: (chosen, contents) => seriesWrite(undefined, chosen, contents),
@@ -215,7 +217,7 @@ export const drawMoves = (seed: number, count: number): Move[] =>
 
 /** The owner whose command it is; undefined for the operators. */
 export const authorOf = (operation: Operation): string | undefined =>
-  'owner' in operation ? operation.owner : ownerOf(('scope' in operation && operation.scope?.holder) || '')
+  'owner' in operation ? operation.owner : ownerOf(('scope' in operation && operation.scope?.claimant) || '')
 
 const needOf = (pin: Pin | undefined) =>
   pin && [pin.replicationFactorMin, pin.replicationFactorMax, pin.expireAtMs, pin.timestampMs]
@@ -243,7 +245,7 @@ export async function checkInvariants(state: PinsetState, { pins: all, owned, se
         bytes: own.reduce((sum, content) => sum + content.bytes - (content.newer?.sharedBytes ?? 0), 0),
         pending: waiting.length,
         failed: own.filter(({ request }) => request?.error).length,
-        unpinned: own.filter(({ claims }) => claims.some(({ holder }) => holder.endsWith('/upload'))).length,
+        unpinned: own.filter(({ claims }) => claims.some(({ claimant }) => claimant.endsWith('/upload'))).length,
         trashed: own.filter(({ removed }) => removed).length
       }
     )
@@ -264,17 +266,17 @@ export async function checkInvariants(state: PinsetState, { pins: all, owned, se
   for (const { pin } of shared) assert.deepEqual([pin.name, pin.metadata, pin.origins], ['', {}, []])
   for (const { owner, cid, claims, bytes, removed } of owned) {
     assert.equal(bytes > 0, claims.length > 0)
-    for (const { holder, pin } of claims) {
-      const copy = claimOf(all.get(cid), holder)
+    for (const { claimant, pin } of claims) {
+      const copy = claimOf(all.get(cid), claimant)
       assert.deepEqual(needOf(copy), needOf(pin))
-      assert.ok(pin.mode === 'direct' || all.get(cid)!.pin.mode === 'recursive', `${holder} has lost its depth`)
-      assert.ok(bytes >= sizeOf(pin), `${holder} keeps more than it pays for`)
-      assert.ok(holder !== ownerHolder(owner, 'trash') || removed !== undefined, 'kept content has no entry')
+      assert.ok(pin.mode === 'direct' || all.get(cid)!.pin.mode === 'recursive', `${claimant} has lost its depth`)
+      assert.ok(bytes >= sizeOf(pin), `${claimant} keeps more than it pays for`)
+      assert.ok(claimant !== ownerClaimant(owner, 'trash') || removed !== undefined, 'kept content has no entry')
     }
   }
   for (const one of series.values())
     for (const listed of ownerIn(one.id) === undefined ? [] : cidsOf(one))
-      assert.ok(claimOf(all.get(listed), holderOf(one)), `${one.id} lists a version without a claim`)
+      assert.ok(claimOf(all.get(listed), claimantOf(one)), `${one.id} lists a version without a claim`)
 }
 
 /** Checks that a command has changed only the claims of its author. */
@@ -287,14 +289,17 @@ export function checkOthers(author: string | undefined, before: Contents, after:
     const [old, present] = [before.pins.get(cid), after.pins.get(cid)]
     const isProtected = old?.pin.protected === true
     // A protection becomes a claim of the operators when an owner leaves.
-    const isOther = (holder: Holder): boolean => ownerOf(holder) !== author && !(isProtected && holder === OPERATORS)
+    const isOther = (claimant: Claimant): boolean =>
+      ownerOf(claimant) !== author && !(isProtected && claimant === OPERATORS)
     const claimsIn = (claimed: ClaimedPin | undefined) =>
-      (claimed?.claims ?? []).flatMap(({ holder, pin }) => (isOther(holder) ? [[holder, pin.name, needOf(pin)]] : []))
+      (claimed?.claims ?? []).flatMap(({ claimant, pin }) =>
+        isOther(claimant) ? [[claimant, pin.name, needOf(pin)]] : []
+      )
     assert.deepEqual(claimsIn(present), claimsIn(old))
     if (author !== undefined && isProtected)
       assert.ok(present?.pin.protected && (present.pin.mode === 'recursive' || old.pin.mode === 'direct'))
-    const stays = ({ holder, pin }: { holder: Holder; pin: Pin }): boolean =>
-      ownerOf(holder) !== author && isOfOwner({ holder }) && pin.mode === 'recursive'
+    const stays = ({ claimant, pin }: { claimant: Claimant; pin: Pin }): boolean =>
+      ownerOf(claimant) !== author && isOfOwner({ claimant }) && pin.mode === 'recursive'
     // Peers release the blocks of a pin that becomes sharded, and its shards when it becomes plain.
     if (old?.claims.some(stays)) assert.equal(present?.pin.type, old.pin.type)
   }

@@ -8,14 +8,14 @@ import fc from 'fast-check'
 import { OwnerLog } from '../../src/features/owners/owner-log.ts'
 import { Expiry } from '../../src/pins/placement/expiry.ts'
 import { OldEntries } from '../../src/pins/trash/old-entries.ts'
-import { ownerHolder } from '../../src/state/claims.ts'
+import { ownerClaimant } from '../../src/state/claims.ts'
 import { decodeResult, encodeResult } from '../../src/state/op-results.ts'
 import { encodeOperation, type Operation, type OpResult } from '../../src/state/ops.ts'
 import { decodeOwned, encodeOwned } from '../../src/state/owned-content.ts'
 import type { NewClaim } from '../../src/state/owner-ops.ts'
 import type { PinsetState } from '../../src/state/pinset-state.ts'
 import { decodeOperation } from '../../src/state/read-op.ts'
-import { holderOf } from '../../src/state/series.ts'
+import { claimantOf } from '../../src/state/series.ts'
 import { decodeOwner, encodeOwner } from '../../src/state/stored-owner.ts'
 import { silent, until } from '../cluster/consensus/fakes.ts'
 import { HOUR_MS, openServer, openState } from '../pins/single-server.ts'
@@ -177,7 +177,7 @@ async function openOwner(t: TestContext, limits: OwnerChanges = {}) {
     ...server,
     log,
     claim: async (pin: Pin, more: Partial<NewClaim> = {}) => (await log.claim('a', [{ pin, ...more }]))[0]?.message,
-    release: (number: number) => consensus.logUnpin(testCid(number), { holder: ownerHolder('a') }),
+    release: (number: number) => consensus.logUnpin(testCid(number), { claimant: ownerClaimant('a') }),
     usage() {
       const { pins, bytes, pending, failed, unpinned, trashed } = state.owners.all.get('a')!
       return Object.fromEntries(
@@ -283,7 +283,7 @@ describe('what an owner has', () => {
     await log.remove('a', { purgeTrash: true })
     const pending = [{ cid: testCid(1), atMs: 1 }]
     const series = { id: 'a/key', revision: 0, keep: 1, lastNumber: 0, versions: [], pending, retired: [] }
-    await consensus.commit({ kind: 'series-write', series, scope: { holder: holderOf(series) } })
+    await consensus.commit({ kind: 'series-write', series, scope: { claimant: claimantOf(series) } })
     assert.deepEqual([await pinned(), state.owners.names(), state.series().size], [[], [], 0])
   })
 })

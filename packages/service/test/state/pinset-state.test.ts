@@ -53,7 +53,7 @@ describe('the state', () => {
     )
     const pages: Pin[][] = []
     for (let after: string | undefined; pages.length === 0 || after !== undefined; ) {
-      const page = await state.search({ ...defaultPinSearch, after })
+      const page = await state.scan({ ...defaultPinSearch, after })
       pages.push([...page.pins])
       after = page.next
     }

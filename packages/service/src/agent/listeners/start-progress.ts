@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { pause } from '@quorate/base'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
-import type { Need, StartGate } from '@quorate/http'
+import type { StartGate, StartPhase } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type {
   AccessTokens,
@@ -113,7 +113,7 @@ export class StartProgress implements StartGate {
   }
 
   /** Why a request with this need cannot be answered now; undefined if it can. */
-  reason(need: Need): string | undefined {
+  reason(need: StartPhase): string | undefined {
     if (this.#role !== undefined) {
       const { peer, refusal } = this.#role
       if (need !== 'content' && need !== 'pinset') return undefined
@@ -136,7 +136,7 @@ export class StartProgress implements StartGate {
     return failure && `the IPFS node does not answer: ${failure}`
   }
 
-  admit(need: Need, request: IncomingMessage): Promise<void> | undefined {
+  admit(need: StartPhase, request: IncomingMessage): Promise<void> | undefined {
     const awaited = need === 'catalog' ? 'pinset' : need
     return this.reason(awaited) === undefined ? undefined : this.#hold(awaited, need, request)
   }
@@ -149,7 +149,7 @@ export class StartProgress implements StartGate {
     return this.#role?.leader() === undefined || this.#role.notReady() !== undefined
   }
 
-  async #hold(awaited: Need, need: Need, { socket }: IncomingMessage): Promise<void> {
+  async #hold(awaited: StartPhase, need: StartPhase, { socket }: IncomingMessage): Promise<void> {
     const endMs = performance.now() + HOLD_MS
     while (this.reason(awaited) !== undefined && this.#mayEndSoon() && performance.now() < endMs) {
       await pause(LOOK_INTERVAL_MS)

@@ -1,7 +1,7 @@
 /** The signals of a daemon. The first signal to stop starts an orderly shutdown, the second prints a warning, and the third ends the process at once. */
 
 /** Reloads the configuration on SIGHUP. A signal that arrives too early is remembered. */
-export class Hangups {
+export class SighupHandler {
   #reload: (() => void) | undefined
   #isMissed = false
 

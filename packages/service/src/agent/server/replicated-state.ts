@@ -12,14 +12,14 @@ import { type ClientChecks, createClientChecks } from '../../client-role/client-
 import { clusterTokens, spendOnServer } from '../../cluster/access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../cluster/access/trust.ts'
 import { resetMissingDigest } from '../../cluster/consensus/digest-reset.ts'
-import { FoundingKeeper } from '../../cluster/consensus/founding-id.ts'
+import { FoundingIdRecorder } from '../../cluster/consensus/founding-id.ts'
 import { Leadership } from '../../cluster/consensus/leadership.ts'
 import { Membership } from '../../cluster/consensus/membership.ts'
 import { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
 import { answerStrangers } from '../../cluster/members/introductions.ts'
 import { MembershipWatch, type Recovery } from '../../cluster/members/membership-watch.ts'
-import { PeerRecordKeeper } from '../../cluster/members/peer-record.ts'
+import { PeerRecordPublisher } from '../../cluster/members/peer-record.ts'
 import { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
@@ -72,7 +72,7 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly membership: Membership
-  readonly founding: FoundingKeeper
+  readonly founding: FoundingIdRecorder
   readonly readiness: Readiness
   readonly checks: ClientChecks
   /** See `MembershipWatch`. */
@@ -216,8 +216,8 @@ function keepFounding(
   raft: Raft<OpResult>,
   { state, consensus }: Pick<ConsensusParts, 'state' | 'consensus'>,
   parts: AsyncDisposableStack
-): FoundingKeeper {
-  const keeper = new FoundingKeeper(
+): FoundingIdRecorder {
+  const recorder = new FoundingIdRecorder(
     {
       raft,
       consensus,
@@ -227,9 +227,9 @@ function keepFounding(
     },
     bootstrap !== undefined && state.count() === 0
   )
-  keeper.start()
-  parts.defer(() => keeper.stop())
-  return keeper
+  recorder.start()
+  parts.defer(() => recorder.stop())
+  return recorder
 }
 
 /** The members, and the operations that change them. */
@@ -367,7 +367,7 @@ function startMembership(
   node: RaftNode,
   { state, membership, consensus }: ConsensusParts,
   parts: AsyncDisposableStack
-): { readonly records: PeerRecordKeeper } & Pick<ReplicatedState, 'recovery'> {
+): { readonly records: PeerRecordPublisher } & Pick<ReplicatedState, 'recovery'> {
   const { config, network, group, logger } = init
   const { id, libp2p, rpc, addressBook } = network
   const { raft, seen } = node
@@ -395,7 +395,7 @@ function startMembership(
   const admission = { isTrusted, trust, datacenter: config.cluster.datacenter }
   const isClient = (peer: PeerIdString): boolean => isClientIn(state, peer)
   answerStrangers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
-  const records = new PeerRecordKeeper(
+  const records = new PeerRecordPublisher(
     { libp2p, raft, consensus, state, addressBook, logger: logger('pstoremgr') },
     { id, peername: config.cluster.peername }
   )

@@ -1,6 +1,6 @@
 import type { PeerIdString } from '@quorate/client/api'
 import { savedServicesOf } from '@quorate/discovery'
-import type { ClusterPeer, Refusal } from '@quorate/ports'
+import type { ClusterPeer, RefusedUpload } from '@quorate/ports'
 import { createClusterPeer } from '../../api/operations/cluster-peer.ts'
 import type { Workers } from '../../api/operations/workers.ts'
 import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
@@ -48,7 +48,7 @@ export function createCore(
   const { denyList, denyFiles, registry } = node.endpoints
   const shared = { ...sources, tracker, connector, refusing: ipfs.refusing, denyList, rpc, copies, ipfsNodeOf }
   const onlyStores = (): boolean => storingIn(network, id) !== undefined
-  const onRefused = (refusal: Refusal): void => features.hooks.onRefused(refusal)
+  const onRefused = (refusal: RefusedUpload): void => features.hooks.onRefused(refusal)
   const core = createClusterPeer(
     { ...shared, health, directory, workers, onRefused, logger: logger('cluster') },
     {

@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { Kept, Pins } from '@quorate/ports'
+import type { Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
@@ -13,7 +13,7 @@ import {
   reasonToKeep
 } from '../../pins/placement/copies-confirmed.ts'
 import { createWantedPins } from '../../pins/placement/wanted-pins.ts'
-import { createTracker, type LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { adviceOf, type PeerComponents, type PeerSources, storingIn } from './components.ts'
 import { type AllCopyCalls, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
@@ -47,11 +47,11 @@ export function createHolder(
     unchecked: CopiesConfirmedComponents['unchecked'],
     cid: CidString,
     signal: AbortSignal
-  ): Promise<string | Kept | undefined> =>
+  ): Promise<string | Retention | undefined> =>
     hooks.pausedFor() ??
     (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
   // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
-  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
+  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Retention | undefined> =>
     keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
   connector.embedded?.setEmbedder({
     missingPins: createWantedPins({
@@ -66,7 +66,7 @@ export function createHolder(
     }),
     onPinsLost: () => tracker.compare()
   })
-  const tracker: LocalPinTracker = createTracker(
+  const tracker: LocalPinTracker = new LocalPinTracker(
     {
       peerId: id,
       peername: () => config.cluster.peername,

@@ -5,7 +5,7 @@ import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { forwardTo } from '@quorate/ports'
 import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
-import { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
+import { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 import type { NameResolver } from '../../features/names/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/metered-connector.ts'
@@ -13,7 +13,7 @@ import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/me
 export interface IpfsNode extends AsyncDisposable {
   readonly connector: IpfsConnector
   /** Keeps it connected with the IPFS nodes of the other members. */
-  readonly swarm: SwarmKeeper
+  readonly swarm: SwarmPeering
   /** Calls so far. */
   readonly counts: () => IpfsCounts
   /** Resolves when the node answers or fails to start. After a failure the connector tries again, and the tracker waits for it. */
@@ -30,7 +30,7 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
       return { ...id, addresses: offeredForIpfs(id.addresses, advertised, given) }
     }
   })
-  const swarm = new SwarmKeeper({ connector, logger }, section.kind === 'embedded' ? 0 : section.connectSwarmsDelayMs)
+  const swarm = new SwarmPeering({ connector, logger }, section.kind === 'embedded' ? 0 : section.connectSwarmsDelayMs)
   return {
     connector,
     swarm,

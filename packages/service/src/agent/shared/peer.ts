@@ -1,6 +1,7 @@
 /** What a peer does whatever its role is: it holds its copies, measures itself, and answers callers and members. */
 
 import { errorMessage } from '@quorate/base'
+import { noteCluster } from '@quorate/ipfs'
 import type { ClusterEvents, ClusterPeer } from '@quorate/ports'
 import { EventHub } from '../../api/events/event-hub.ts'
 import { Workers } from '../../api/operations/workers.ts'
@@ -9,7 +10,6 @@ import { knowNames } from '../../cluster/peer-names.ts'
 import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../features/feature.ts'
 import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
-import { noteCluster } from '../../pins/placement/wanted-pins.ts'
 import { heldPins } from '../../pins/tracker/held-pins.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import type { PeerComponents, PeerSources } from './components.ts'

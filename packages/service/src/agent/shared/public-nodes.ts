@@ -3,14 +3,14 @@
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { Members, PublicNode } from '@quorate/ports'
-import type { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
+import type { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 
 /** None unless this peer announces its content. A Kubo may be in a private network, which this peer cannot tell. */
 export function publicNodes(
   { ipfsConnector: section }: Pick<ServiceConfig, 'ipfsConnector'>,
   own: PeerIdString,
   members: Pick<Members, 'list'>,
-  swarm: Pick<SwarmKeeper, 'id' | 'nodeOf' | 'addressesOf'>
+  swarm: Pick<SwarmPeering, 'id' | 'nodeOf' | 'addressesOf'>
 ): PublicNode[] {
   if (section.kind !== 'embedded' || section.network !== 'public' || section.announce === 'none') return []
   return members.list().flatMap(({ id: member, status, storing }) => {

@@ -1,13 +1,13 @@
-/** Tells `cluster/swarm/swarm-keeper.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
+/** Tells `cluster/swarm/swarm-peering.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { FollowedMember } from '../../client-role/client-members.ts'
 import { ipfsAddressesIn } from '../../cluster/monitor/informers/ping.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../../cluster/swarm/remote-metrics.ts'
-import type { SwarmKeeper } from '../../cluster/swarm/swarm-keeper.ts'
+import type { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 
 export function noteMetric(
-  swarm: SwarmKeeper,
+  swarm: SwarmPeering,
   peer: PeerIdString,
   { name, value }: { readonly name: string; readonly value: string },
   isStoring = false
@@ -17,7 +17,7 @@ export function noteMetric(
   else if (name === REMOTE_READERS_METRIC) swarm.setReaders(readRemoteMetric(value))
 }
 
-export function noteMembers(swarm: SwarmKeeper, members: readonly FollowedMember[]): void {
+export function noteMembers(swarm: SwarmPeering, members: readonly FollowedMember[]): void {
   for (const { id, ipfsAddresses, farAddresses = [], farReaders, storing } of members) {
     swarm.setPeer(
       id,

@@ -6,7 +6,7 @@
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { BlockReader, ClusterPeer, Refusal, TrashApi } from '@quorate/ports'
+import type { BlockReader, ClusterPeer, RefusedUpload, TrashApi } from '@quorate/ports'
 import { ClusterBlocks, type ClusterBlocksComponents } from '../../content/blocks/cluster-blocks.ts'
 import { ContentOperations, type ContentOperationsInit } from '../../content/operations.ts'
 import type { Copies } from '../../content/upload/copies.ts'
@@ -36,7 +36,7 @@ export interface ClusterPeerComponents
   readonly copies: Copies
   readonly trash: TrashApi
   /** Called with what an upload has left behind when it was refused for a denied block. */
-  readonly onRefused: (refusal: Refusal) => void
+  readonly onRefused: (refusal: RefusedUpload) => void
   readonly workers: Pick<Workers, 'list'>
 }
 

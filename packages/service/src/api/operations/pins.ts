@@ -18,18 +18,18 @@ import { refusalOf, refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
-import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
+import { matcherOf, SCAN_RESULT_BYTES } from '../../state/pin-scan.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 
 /** A search by status ends after this time, and the next one continues. */
-const SEARCH_STATUS_MS = 250
+const SCAN_STATUS_MS = 250
 
 const PINS_PER_TURN = 32
 
 export interface PinOperationsComponents {
   readonly pins: Pick<
     Pins,
-    'pin' | 'pinMany' | 'unpin' | 'protect' | 'search' | 'claims' | 'replacements' | 'refresh'
+    'pin' | 'pinMany' | 'unpin' | 'protect' | 'scan' | 'claims' | 'replacements' | 'refresh'
   > & {
     get(cid: CidString, call?: ListOptions): Promise<Pin | undefined>
     list(call?: ListOptions): AsyncIterable<Pin>
@@ -120,11 +120,11 @@ async function searchPins(
   query: PinSearch,
   call: AbortOptions
 ): Promise<PinPage> {
-  if (query.statuses === undefined) return await pins.search(query, call)
+  if (query.statuses === undefined) return await pins.scan(query, call)
   const matches = matcherOf(query)
   const cids: CidString[] = []
   let bytes = 0
-  const endMs = performance.now() + SEARCH_STATUS_MS
+  const endMs = performance.now() + SCAN_STATUS_MS
   const asked = {
     local: false,
     filter: query.statuses,
@@ -136,7 +136,7 @@ async function searchPins(
       if (!matches.name(name) || matches.metadata?.(metadata) === false) continue
       cids.push(cid)
       bytes += approximateBytes({ name, metadata })
-      if (cids.length < query.limit && bytes < SEARCH_RESULT_BYTES) continue
+      if (cids.length < query.limit && bytes < SCAN_RESULT_BYTES) continue
       next = cid
       break
     }

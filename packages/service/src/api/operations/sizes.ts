@@ -31,7 +31,7 @@ const PAGE_BYTES = 1024 * 1024
 const MAX_HOLDERS_ASKED = 5
 const LOOK_UP_TIMEOUT_MS = 5000
 /** A holder reads the sizes of all its pins to find the largest. */
-const SEARCH_TIMEOUT_MS = 120_000
+const SCAN_TIMEOUT_MS = 120_000
 /** The time and the calls for all answers of a member that only stores, so that it cannot hold up the list. */
 const STORING_TIMEOUT_MS = 15_000
 const STORING_CALLS = 2
@@ -211,7 +211,7 @@ export class SizeOperations implements SizesApi {
     const { connector, rpc } = this.#parts
     if (peer === this.#id) return (await connector.sizes?.largest(query, call)) ?? { pins: [], isComplete: false }
     const request = { limit: query.limit, ...(query.after && { after: query.after }) }
-    return await rpc.call(peer, rpcMethods.ipfs.largest, request, { ...call, timeoutMs: SEARCH_TIMEOUT_MS })
+    return await rpc.call(peer, rpcMethods.ipfs.largest, request, { ...call, timeoutMs: SCAN_TIMEOUT_MS })
   }
 }
 

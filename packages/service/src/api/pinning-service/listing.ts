@@ -59,7 +59,7 @@ export async function listPins(
   isOwner: boolean,
   signal: AbortSignal
 ): Promise<{ readonly count: number; readonly page: readonly Listed[] }> {
-  const newest = new Newest(query.limit)
+  const newest = new NewestItems(query.limit)
   const candidates =
     query.cids.size > 0 ? pinsOf(peer, query.cids, signal) : (isOwner ? ownedPins : allPins)(peer, signal)
   for await (const candidate of candidates) {
@@ -127,7 +127,7 @@ function compareCreated(pin: ListedPin, { ms, text }: ListTime): number {
 }
 
 /** Keeps the newest items of a long list in little memory. */
-class Newest {
+class NewestItems {
   readonly #limit: number
   #items: Listed[] = []
   /** Of the items since the last call of `page`. */

@@ -19,13 +19,13 @@ import {
   holdDuringStart,
   METHODS,
   markIfStale,
-  type Need,
   otherDatacenter,
   pathOf,
   RouteServer,
   readsJson,
   roleOfRoute,
   ruleOfRoute,
+  type StartPhase,
   senderOf
 } from '@quorate/http'
 import type { DenyListSource } from '@quorate/ipfs/dag'
@@ -46,7 +46,7 @@ import { trashRoutes } from './routes/trash.ts'
 import { isUploadUrl, uploadUrlRoutes } from './routes/upload-urls.ts'
 
 /** The paths that need less than the pinset. Undefined: nothing. */
-const NEEDS = new Map<string, Need | undefined>([
+const NEEDS = new Map<string, StartPhase | undefined>([
   ['/version', undefined],
   ['/health', undefined],
   ['/health/ready', undefined],
@@ -64,7 +64,7 @@ const NEEDS = new Map<string, Need | undefined>([
   ['/workers', 'role']
 ])
 
-function needOf(path: string): Need | undefined {
+function needOf(path: string): StartPhase | undefined {
   if (NEEDS.has(path) || isDashboardPath(path)) return NEEDS.get(path)
   if (path.startsWith('/agent/'))
     return /^\/agent\/(?:leave|force-leave|invit|admit)/.test(path) ? 'catalog' : 'network'

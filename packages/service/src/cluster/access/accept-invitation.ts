@@ -15,7 +15,7 @@ import { encrypter, MAX_MESSAGE_BYTES, type SharedSettings, welcomeSchema } from
 
 const TIMEOUT_MS = 8_000
 
-export interface Welcome {
+export interface InvitationAnswer {
   /** In hexadecimal. */
   readonly secret: string
   readonly datacenter: string
@@ -32,7 +32,7 @@ export interface Welcome {
  * @param privateKey - the identity of this machine. Only it can use the invitation from now on
  * @throws {StartError} if the inviting peer cannot be reached or refuses
  */
-export async function acceptInvitation(text: string, privateKey: PrivateKey): Promise<Welcome> {
+export async function acceptInvitation(text: string, privateKey: PrivateKey): Promise<InvitationAnswer> {
   const { secret, addresses } = parseInvitation(text)
   const failures: string[] = []
   for (const address of addresses) {

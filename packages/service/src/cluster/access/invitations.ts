@@ -50,7 +50,7 @@ export const welcomeSchema = z.union([
   }),
   z.object({ error: z.string().max(1024) })
 ])
-type Welcome = z.infer<typeof welcomeSchema>
+type InvitationAnswer = z.infer<typeof welcomeSchema>
 
 const requestSchema = z.object({ secret: z.string().max(128) })
 
@@ -153,7 +153,7 @@ export class Invitations {
     await Promise.race([closed, new Promise((resolve) => options.signal?.addEventListener('abort', resolve))])
   }
 
-  async #welcome(secret: string, peer: string, address: string, options: AbortOptions): Promise<Welcome> {
+  async #welcome(secret: string, peer: string, address: string, options: AbortOptions): Promise<InvitationAnswer> {
     const { config, logger, addresses, settings } = this.#init
     const hash = hashOf(secret)
     const invitation = this.#open.find((one) => timingSafeEqual(one.hash, hash))

@@ -50,7 +50,7 @@ export interface InitPeersetInit extends Candidate {
 }
 
 /** This peer belongs to a cluster already. */
-export interface Membership {
+export interface ExistingMembership {
   readonly type: 'returns'
   readonly clusterId: string
   readonly why: string
@@ -64,7 +64,7 @@ export interface Membership {
 export async function agreeOnPeerset(
   network: Network,
   init: InitPeersetInit
-): Promise<{ readonly type: 'agreed' } | Membership> {
+): Promise<{ readonly type: 'agreed' } | ExistingMembership> {
   const { voters, signal } = init
   const others = new Set([...voters, ...init.peerstorePeers].filter((id) => id !== network.id))
   if (others.size === 0) return { type: 'agreed' }
@@ -136,7 +136,7 @@ async function awaitVerdicts(
 }
 
 /** @throws {StartError} unless the blocker is a cluster that this peer belongs to */
-async function giveWay(network: Network, blocker: Blocker, voters: readonly string[]): Promise<Membership> {
+async function giveWay(network: Network, blocker: Blocker, voters: readonly string[]): Promise<ExistingMembership> {
   const address = (await network.addressBook.addressesOf(blocker.peer)).join() || `<address of ${blocker.peer}>`
   const why = describeBlocker(blocker, voters, address)
   if (blocker.verdict.type === 'returns') return { ...blocker.verdict, why }

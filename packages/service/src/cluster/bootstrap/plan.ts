@@ -12,7 +12,7 @@
 import { peerIdOf } from '@quorate/config'
 import { clusterIdOfPeerset, type Group, type MembershipRecord, nameIn } from '../../node/data-folder/group-file.ts'
 
-export interface Found {
+export interface StartFacts {
   readonly self: string
   /** The cluster of the consensus data in the folder; undefined if there is none. */
   readonly group: Group | undefined
@@ -61,7 +61,7 @@ export type Plan =
   /** Stop, and say why. */
   | { readonly type: 'refuse'; readonly reason: string }
 
-export function planStart(found: Found): Plan {
+export function planStart(found: StartFacts): Plan {
   const { group, membership, bootstrap } = found
   const lost = found.lost ?? group?.quarantined
   if (bootstrap.length > 0) {
@@ -104,7 +104,7 @@ export function planStart(found: Found): Plan {
 }
 
 /** For a peer that was never in a cluster. */
-function planFirstStart(found: Found): Plan {
+function planFirstStart(found: StartFacts): Plan {
   const single = singleOption(found)
   if (found.hasPromised && found.bootstrapSingle) {
     return {
@@ -125,10 +125,10 @@ function planFirstStart(found: Found): Plan {
   }
 }
 
-const singleOption = ({ singleName }: Found): string => singleName ?? '--bootstrap-single'
+const singleOption = ({ singleName }: StartFacts): string => singleName ?? '--bootstrap-single'
 
 /** The cluster of which this peer is a member, as far as its folder says. */
-export function clusterOf({ group, membership, logIsEmpty }: Found): string | undefined {
+export function clusterOf({ group, membership, logIsEmpty }: StartFacts): string | undefined {
   if (membership === undefined) return logIsEmpty ? undefined : group?.clusterId
   return membership.state === 'member' ? (group ?? membership).clusterId : undefined
 }
@@ -146,7 +146,11 @@ export interface NamedAnswer {
  * @param answers - of those peers of `--bootstrap` that answer
  * @param peerstorePeers - stand for the members if the log has none
  */
-export function needsNoJoin(found: Found, answers: readonly NamedAnswer[], peerstorePeers: readonly string[]): boolean {
+export function needsNoJoin(
+  found: StartFacts,
+  answers: readonly NamedAnswer[],
+  peerstorePeers: readonly string[]
+): boolean {
   const { self, group, members } = found
   const clusterId = clusterOf(found)
   if (clusterId === undefined) return false
@@ -162,7 +166,7 @@ export function needsNoJoin(found: Found, answers: readonly NamedAnswer[], peers
 }
 
 /** Whether `init_peerset` was changed after an earlier start that never had a leader. The new list is used then. */
-function isOfOtherVoters(group: Group, found: Found): boolean {
+function isOfOtherVoters(group: Group, found: StartFacts): boolean {
   const voters = votersOf(found)
   // Before the first entry, only a peer that forms a cluster alone has a name of its own.
   if (group.name !== undefined) return voters.length > 1
@@ -171,7 +175,7 @@ function isOfOtherVoters(group: Group, found: Found): boolean {
 }
 
 /** A warning about options that have no effect, because the peer is already in a cluster. */
-function noteOf(group: Group, found: Found): string | undefined {
+function noteOf(group: Group, found: StartFacts): string | undefined {
   if (found.logIsEmpty) return undefined
   if (found.bootstrapSingle) return `${singleOption(found)} has no effect: this peer is already in a cluster`
   const voters = votersOf(found)
@@ -184,5 +188,5 @@ function noteOf(group: Group, found: Found): string | undefined {
 }
 
 /** The first members, sorted, without duplicates: those that found each other, or the peerset with this peer in it. */
-const votersOf = ({ group, initPeerset, self }: Found): string[] =>
+const votersOf = ({ group, initPeerset, self }: StartFacts): string[] =>
   [...new Set(group?.founders ?? [...initPeerset, self])].sort()

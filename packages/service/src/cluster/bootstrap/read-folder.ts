@@ -13,7 +13,7 @@ import {
 import { namesIn, peersOf } from '../consensus/member-names.ts'
 import type { BootstrapContext } from './context.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
-import { clusterOf, type Found, needsNoJoin, type Plan, planStart } from './plan.ts'
+import { clusterOf, needsNoJoin, type Plan, planStart, type StartFacts } from './plan.ts'
 import { startMode } from './start-mode.ts'
 
 /** What a disk without a log holds. */
@@ -41,7 +41,7 @@ export async function makePlan(
   const unreadable = typeof stored === 'string' ? stored : undefined
   const { position, members } =
     stored === undefined || typeof stored === 'string' ? { position: EMPTY_DISK, members: [] } : stored
-  const found: Found = {
+  const found: StartFacts = {
     self: network.id,
     group,
     lost: lost ?? unreadable ?? (group === undefined ? damage : undefined),

@@ -5,7 +5,7 @@
 
 import { type AbortOptions, errorCode, Tasks, Wakeup } from '@quorate/base'
 import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
-import { type ClusterClock, jumpSince, type Reading } from '@quorate/ports'
+import { type ClockReading, type ClusterClock, jumpSince } from '@quorate/ports'
 
 /** A later answer is dropped, because it says too little about the time. */
 const ANSWER_MS = 5_000
@@ -35,7 +35,7 @@ export interface ClockWatchComponents {
 /** The reading of a server that is down stays in use, because its clock goes on at the same rate. */
 export class ClockWatch implements AsyncDisposable {
   readonly #parts: ClockWatchComponents
-  readonly #readings = new Map<PeerIdString, Reading>()
+  readonly #readings = new Map<PeerIdString, ClockReading>()
   readonly #wakeup = new Wakeup()
   readonly #tasks = new Tasks()
 

@@ -25,7 +25,7 @@ export function foundingIn(records: Pick<PeerRecords, 'get'>): Founding | undefi
   return time === undefined ? { id } : { id, foundedAtMs: Number(time) }
 }
 
-export interface FoundingKeeperComponents {
+export interface FoundingIdRecorderComponents {
   readonly raft: Pick<Raft<OpResult>, 'status' | 'readBarrier' | 'propose' | 'on'>
   readonly consensus: { readBarrier(options: AbortOptions): Promise<unknown> }
   readonly records: Pick<PeerRecords, 'get'>
@@ -34,8 +34,8 @@ export interface FoundingKeeperComponents {
   readonly logger: Logger
 }
 
-export class FoundingKeeper {
-  readonly #parts: FoundingKeeperComponents
+export class FoundingIdRecorder {
+  readonly #parts: FoundingIdRecorderComponents
   readonly #isFounder: boolean
   /** The same for each attempt, because an attempt whose outcome is unknown may still be committed. */
   readonly #proposedId = randomBytes(16).toString('hex')
@@ -45,7 +45,7 @@ export class FoundingKeeper {
   #awaitedSinceMs: number | undefined
 
   /** @param isFounder - this process has begun the log of the cluster */
-  constructor(components: FoundingKeeperComponents, isFounder: boolean) {
+  constructor(components: FoundingIdRecorderComponents, isFounder: boolean) {
     this.#parts = components
     this.#isFounder = isFounder
   }

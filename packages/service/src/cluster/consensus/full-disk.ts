@@ -45,7 +45,7 @@ export async function proposeHere(
 function addsPins(op: Uint8Array): boolean {
   const operation = decodeOperation(op)
   // A root that is to be removed first gets its claims on shards that are pinned already.
-  if (operation.scope?.holder.startsWith('root:') === true) return false
+  if (operation.scope?.claimant.startsWith('root:') === true) return false
   if (operation.kind === 'batch') return operation.changes.some(({ kind }) => kind === 'pin')
   return operation.kind === 'pin' || operation.kind === 'owner-claim' || operation.kind === 'reallocate'
 }

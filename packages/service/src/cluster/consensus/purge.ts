@@ -2,7 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
-import { ownerHolder } from '../../state/claims.ts'
+import { ownerClaimant } from '../../state/claims.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { cidToBytes } from '../../state/pin-codec.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
@@ -14,7 +14,7 @@ export async function purgeEntries(
   options: AbortOptions,
   owner?: string
 ): Promise<void> {
-  const scope = owner === undefined ? undefined : { holder: ownerHolder(owner, 'trash') }
+  const scope = owner === undefined ? undefined : { claimant: ownerClaimant(owner, 'trash') }
   for (let at = 0; at < purged.length; at += batchLimits.changes) {
     const entries = purged
       .slice(at, at + batchLimits.changes)

@@ -42,7 +42,7 @@ import type { PeerRecord } from '../../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../../state/pin-codec.ts'
 import { checkCommand } from '../../state/read-op.ts'
 import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
-import { holderOf, type SeriesWrite } from '../../state/series.ts'
+import { claimantOf, type SeriesWrite } from '../../state/series.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
@@ -226,7 +226,7 @@ export class RaftConsensus {
     if (!this.#knows('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
-    const ending = { ...options, holder: holderOf(write.series) }
+    const ending = { ...options, claimant: claimantOf(write.series) }
     const { result } = await this.#commit(() => ({ ...write, ...this.#ending(ending) }), options)
     const error = result.ok ? undefined : errorOfOwner(result)
     if (error !== undefined) throw error
@@ -253,12 +253,18 @@ export class RaftConsensus {
     if (!this.#knows('owners')) throw new FeatureOffError(OWNERS_ARE_OFF)
   }
 
-  #scope({ holder = OPERATORS, replaces, reference, bytes, sharedBytes }: Partial<ClaimScope>): ClaimScope | undefined {
-    if (isOfOwner({ holder })) {
+  #scope({
+    claimant = OPERATORS,
+    replaces,
+    reference,
+    bytes,
+    sharedBytes
+  }: Partial<ClaimScope>): ClaimScope | undefined {
+    if (isOfOwner({ claimant })) {
       this.requireOwners()
-      return { holder, replaces, bytes, ...(this.hasSuperseded() && { sharedBytes }) }
+      return { claimant, replaces, bytes, ...(this.hasSuperseded() && { sharedBytes }) }
     }
-    return this.hasClaims() ? { holder, replaces, reference } : undefined
+    return this.hasClaims() ? { claimant, replaces, reference } : undefined
   }
 
   #ending(options: UnpinOptions): { scope: ClaimScope | undefined; removal: Removal | undefined } {

@@ -16,12 +16,12 @@ export async function logReplace(
   consensus: ReplacingConsensus,
   old: CidString,
   successor: Pin | CidString,
-  { holder = OPERATORS, ...call }: UnpinOptions
+  { claimant = OPERATORS, ...call }: UnpinOptions
 ): Promise<void> {
   const next = typeof successor === 'string' ? { successor } : { successor: successor.cid, pin: successor }
   if (next.pin !== undefined) checkPin(next.pin)
   const removal = consensus.removal(call)
-  const { result } = await consensus.commit({ kind: 'replace', old, ...next, scope: { holder }, removal }, call)
+  const { result } = await consensus.commit({ kind: 'replace', old, ...next, scope: { claimant }, removal }, call)
   if (result.ok || result.code === 'RESULT_GONE') return
   if (result.code === 'PIN_NOT_FOUND') throw new PinNotFoundError()
   if (result.code === 'PIN_PROTECTED') throw new ApiError('pin-protected', result.message)

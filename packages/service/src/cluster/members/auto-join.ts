@@ -14,7 +14,7 @@ import type { Pool } from './pool.ts'
 import { visitRendezvous } from './rendezvous.ts'
 
 /** While this node knows no other one, or has no cluster. */
-const SEARCH_INTERVAL_MS = 15_000
+const LOOKUP_INTERVAL_MS = 15_000
 /** How often it joins the peers that mDNS has found meanwhile. */
 const FOUND_INTERVAL_MS = 1_000
 /** Most peers that are joined at a time, because some may be gone. */
@@ -55,7 +55,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
     if (joined > 0) logger.info({ joined }, `joined nodes that were found ${how}`)
     else if (addresses.length > 0) logger.debug({ errors }, `cannot join the nodes that were found ${how}`)
   }
-  const isSearching = (): boolean => pool.isAlone() || pool.clusterId() === undefined
+  const needsPeers = (): boolean => pool.isAlone() || pool.clusterId() === undefined
   /** When each peer of the peer store was tried last. */
   let triedMs = new Map<string, number>()
   const joinIfSameName = async (id: PeerId, addresses: readonly string[]): Promise<void> => {
@@ -65,7 +65,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
   /** Looks into the peer store, to which mDNS adds what it finds. The events of libp2p tell of each peer only once, and a join may fail. */
   const joinFound = async (): Promise<void> => {
     for (;;) {
-      const peers = isSearching() ? await libp2p.peerStore.all() : []
+      const peers = needsPeers() ? await libp2p.peerStore.all() : []
       // The peers take turns, because those with another name stay in the store and would fill all places.
       const lastTry = ({ id }: { readonly id: PeerId }): number => triedMs.get(id.toString()) ?? 0
       triedMs = new Map(peers.map((peer) => [peer.id.toString(), lastTry(peer)]))
@@ -85,7 +85,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
     }
   }
 
-  const search = async (): Promise<void> => {
+  const lookUpInDht = async (): Promise<void> => {
     if (secret === undefined) return
     for (;;) {
       try {
@@ -99,9 +99,9 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
         signal.throwIfAborted()
         logger.warn(`cannot search for other nodes in the DHT: ${errorMessage(error)}`)
       }
-      await pauseOrThrow(isSearching() ? SEARCH_INTERVAL_MS : ANNOUNCE_INTERVAL_MS, signal)
+      await pauseOrThrow(needsPeers() ? LOOKUP_INTERVAL_MS : ANNOUNCE_INTERVAL_MS, signal)
     }
   }
-  for (const run of [joinFound, search]) tasks.run(() => run().catch(() => undefined))
+  for (const run of [joinFound, lookUpInDht]) tasks.run(() => run().catch(() => undefined))
   return () => tasks.stop()
 }

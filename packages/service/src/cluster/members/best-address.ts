@@ -22,12 +22,12 @@ export function inOrder(addresses: readonly string[]): readonly string[] {
 export function withBestAddressFirst<Member extends { readonly addresses: readonly string[]; readonly status: string }>(
   members: readonly Member[]
 ): Member[] {
-  const owners = new Map<string, number>()
+  const memberCounts = new Map<string, number>()
   for (const { addresses, status } of members) {
     if (status === 'left') continue
-    for (const host of new Set(addresses.map(hostOf))) owners.set(host, (owners.get(host) ?? 0) + 1)
+    for (const host of new Set(addresses.map(hostOf))) memberCounts.set(host, (memberCounts.get(host) ?? 0) + 1)
   }
-  const shared = (address: string): number => Math.max(1, owners.get(hostOf(address)) ?? 0)
+  const shared = (address: string): number => Math.max(1, memberCounts.get(hostOf(address)) ?? 0)
   return members.map((member) => ({
     ...member,
     addresses: inOrder(member.addresses).toSorted((a, b) => shared(a) - shared(b))

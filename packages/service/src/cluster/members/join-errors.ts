@@ -5,7 +5,7 @@ import { lookupLabel } from '@quorate/config'
 import type { JoinReport } from './join-groups.ts'
 
 /** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
-const PATIENCE_MS = 3_000
+const REPORT_DELAY_MS = 3_000
 
 export class JoinErrors {
   /** By configured address, or by the label of a lookup. Undefined: it has answered. */
@@ -28,7 +28,7 @@ export class JoinErrors {
   }
 
   list(withWarnings = false): JoinOutcome['errors'] {
-    if (performance.now() - this.#beganMs < PATIENCE_MS) return []
+    if (performance.now() - this.#beganMs < REPORT_DELAY_MS) return []
     return [...this.#errors, ...(withWarnings ? this.#warnings : [])].flatMap(([address, error]) =>
       error === undefined ? [] : [{ address, error }]
     )

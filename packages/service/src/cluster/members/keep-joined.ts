@@ -30,7 +30,7 @@ type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'> & {
   noteLookup?(label: string, outcome: JoinReport): void
 }
 
-export interface Joining {
+export interface JoinLoop {
   /** Aborts with a {@link StartError} when the daemon must stop, because it could not join. */
   readonly failed: AbortSignal
   /** Replaces the nodes of `retry_join`. */
@@ -53,7 +53,7 @@ export function keepJoined(
   }: Pick<ClusterSection, 'startJoin' | 'retryJoin' | 'retryIntervalMs' | 'retryMax'>,
   logger: Logger,
   isMember = false
-): Joining {
+): JoinLoop {
   const failed = new AbortController()
   const tasks = new Tasks()
   const { signal } = tasks

@@ -30,7 +30,7 @@ export interface PeerRecordInit {
   readonly peername: string
 }
 
-export class PeerRecordKeeper {
+export class PeerRecordPublisher {
   readonly #parts: PeerRecordComponents
   readonly #init: PeerRecordInit
   readonly #tasks = new Tasks()

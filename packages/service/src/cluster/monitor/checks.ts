@@ -129,14 +129,14 @@ export class Checks {
 
   async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {
     const node = { id, name: nameOfPeer(id) }
-    const patienceMs = status === 'alive' ? SLOW_MEMBER_MS : 0
-    const untilMs = performance.now() + patienceMs
+    const graceMs = status === 'alive' ? SLOW_MEMBER_MS : 0
+    const untilMs = performance.now() + graceMs
     const ask = () => this.#ask(id, peers, true, signal, Math.ceil(untilMs - performance.now()))
     try {
       const observed = await retry(ask, {
         signal,
         firstPauseMs: 250,
-        timeoutMs: Math.max(RECONNECT_MS, patienceMs),
+        timeoutMs: Math.max(RECONNECT_MS, graceMs),
         isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
       })
       if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
@@ -152,15 +152,15 @@ export class Checks {
     peers: PeerIdString[],
     withDatacenters: boolean,
     signal: AbortSignal,
-    patienceMs = 0
+    graceMs = 0
   ): Promise<Observed | undefined> {
     const { rpc } = this.#parts
     const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, {
       signal,
-      timeoutMs: Math.max(patienceMs, LINKS_TIMEOUT_MS)
+      timeoutMs: Math.max(graceMs, LINKS_TIMEOUT_MS)
     })
     if (hasChecks !== true) return undefined
-    const options = { signal, timeoutMs: Math.max(patienceMs, CHECK_TIMEOUT_MS) }
+    const options = { signal, timeoutMs: Math.max(graceMs, CHECK_TIMEOUT_MS) }
     const {
       anonymousApis = [],
       pageHosts = [],

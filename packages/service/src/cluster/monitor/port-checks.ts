@@ -9,7 +9,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { Member, Members } from '@quorate/ports'
 import { type Endpoint, endpointsOf, formatEndpoint, isLocal, type PortProbe } from '../network/port-probe.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { SwarmKeeper } from '../swarm/swarm-keeper.ts'
+import type { SwarmPeering } from '../swarm/swarm-peering.ts'
 
 /** How long two IPFS nodes may take to connect, once the port is known to be open. */
 const CONNECT_MS = 3_000
@@ -25,7 +25,7 @@ export interface PortChecksComponents {
   readonly wideArea: () => readonly GroupMember[]
   /** The addresses of the IPFS nodes in other datacenters. */
   readonly remoteIpfsNodes: () => readonly MultiaddrString[]
-  readonly swarm: Pick<SwarmKeeper, 'id' | 'nodeOf' | 'addressesOf' | 'connectNow'>
+  readonly swarm: Pick<SwarmPeering, 'id' | 'nodeOf' | 'addressesOf' | 'connectNow'>
   readonly connector: Pick<IpfsConnector, 'swarmPeers'>
   readonly probe: Pick<PortProbe, 'probe'>
 }

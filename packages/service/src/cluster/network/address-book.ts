@@ -16,8 +16,8 @@ import { peerIdOf } from '@quorate/config'
 import { hostOf, isLoopbackAddress } from '@quorate/wire/hosts'
 import type { ClusterHost } from './host.ts'
 
-const KEEPER_FIRST_MS = 500
-const KEEPER_LONGEST_MS = 15_000
+const REDIAL_FIRST_MS = 500
+const REDIAL_LONGEST_MS = 15_000
 /** The highest value that libp2p accepts, so that connections to members are closed last. */
 const MEMBER_TAG_VALUE = 100
 
@@ -63,7 +63,7 @@ export class AddressBook {
   readonly #libp2p: ClusterHost
   readonly #logger: Logger
   readonly #save: (addresses: readonly string[]) => Promise<void>
-  readonly #keepers = new Tasks()
+  readonly #redials = new Tasks()
   /** By peer ID. */
   readonly #fromOperator = new Map<string, PeerAddresses>()
   /** The members that the file lists, as JSON; undefined if the last write failed. */
@@ -152,21 +152,21 @@ export class AddressBook {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#keepers.stop(), this.#saving.idle()])
+    await Promise.all([this.#redials.stop(), this.#saving.idle()])
   }
 
   /** Keeps a connection to a peer whose addresses are known, until the signal aborts. */
   keepConnected(id: string, signal: AbortSignal): void {
-    this.#keep(peerIdFromString(id), id, AbortSignal.any([signal, this.#keepers.signal]))
+    this.#keep(peerIdFromString(id), id, AbortSignal.any([signal, this.#redials.signal]))
   }
 
-  #keep(target: PeerId | Multiaddr, name: string, signal = this.#keepers.signal): void {
-    this.#keepers.run(() => this.#redial(target, name, signal))
+  #keep(target: PeerId | Multiaddr, name: string, signal = this.#redials.signal): void {
+    this.#redials.run(() => this.#redial(target, name, signal))
   }
 
   /** The pause between failed attempts doubles each time. */
   async #redial(target: PeerId | Multiaddr, name: string, signal: AbortSignal): Promise<void> {
-    const backoff = new Backoff(KEEPER_FIRST_MS, KEEPER_LONGEST_MS)
+    const backoff = new Backoff(REDIAL_FIRST_MS, REDIAL_LONGEST_MS)
     let reported = false
     while (!signal.aborted) {
       try {

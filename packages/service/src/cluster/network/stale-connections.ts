@@ -16,9 +16,9 @@ const times = {
   /** Another pause for each connected peer, so that a large group is not busy with checks. */
   pausePerPeerMs: 200,
   /** A peer that does not answer in this time is dialled. */
-  patienceMs: 1000,
-  /** The limit of `patienceMs` together with the extra time of a slow peer. */
-  maxPatienceMs: 10_000,
+  pingWaitMs: 1000,
+  /** The limit of `pingWaitMs` together with the extra time of a slow peer. */
+  maxPingWaitMs: 10_000,
   dialMs: 2000
 }
 
@@ -59,7 +59,7 @@ export class StaleConnections {
   }
 
   async #check(peer: PeerId): Promise<void> {
-    const { patienceMs, maxPatienceMs, dialMs } = this.#times
+    const { pingWaitMs, maxPingWaitMs, dialMs } = this.#times
     const old = this.#libp2p.getConnections(peer)
     const extraMs = Math.max(0, ...old.map((connection) => this.#extraMs.get(connection) ?? 0))
     // Aborts when the peer has answered over an old connection, or when that has been closed.
@@ -68,17 +68,17 @@ export class StaleConnections {
     const end = () => ended.abort()
     const beganMs = performance.now()
     this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(() => {
-      const wantedMs = Math.min(maxPatienceMs, 3 * (performance.now() - beganMs)) - patienceMs
+      const wantedMs = Math.min(maxPingWaitMs, 3 * (performance.now() - beganMs)) - pingWaitMs
       for (const connection of old) this.#extraMs.set(connection, Math.floor(Math.max(extraMs / 2, wantedMs)))
       end()
     }, end)
-    await pause(patienceMs, signal, { ref: false })
+    await pause(pingWaitMs, signal, { ref: false })
     if (!signal.aborted) this.silent.add(peer.toString())
     await pause(extraMs, signal, { ref: false })
     while (!signal.aborted) {
       const dialling = AbortSignal.any([signal, AbortSignal.timeout(dialMs + extraMs)])
       const fresh = await this.#libp2p.dial(peer, { force: true, signal: dialling }).catch(() => undefined)
-      await pause(patienceMs + extraMs, signal, { ref: false })
+      await pause(pingWaitMs + extraMs, signal, { ref: false })
       if (fresh === undefined) continue
       for (const connection of signal.aborted ? [fresh] : old)
         connection.abort(new Error('the connection was replaced by one that answers'))

@@ -29,7 +29,7 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     pins.get,
     pins.list,
     pins.replacements,
-    pins.search,
+    pins.scan,
     pins.changes,
     pins.refresh,
     tracker.status,

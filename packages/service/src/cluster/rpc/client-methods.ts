@@ -59,7 +59,7 @@ export const clientMethods = {
       { after },
       { cid, name: z.string(), successor: cid, owner: z.string(), isListed: z.boolean() }
     ),
-    search: unary(
+    scan: unary(
       'Pins.search',
       'member',
       {

@@ -1,6 +1,6 @@
 /**
  * `ipfs-nodes.json` contains the IPFS nodes that may read here. With it, a peer that restarts without a majority serves the members whose metrics it cannot
- * get. The metrics replace all of it, so a peer starts without a file that is missing or damaged. Used by `swarm-keeper.ts`.
+ * get. The metrics replace all of it, so a peer starts without a file that is missing or damaged. Used by `swarm-peering.ts`.
  */
 
 import { join } from 'node:path'

@@ -91,7 +91,7 @@ export function blockOf(value: unknown): IpfsBlock {
 
 export interface CarPartsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock' | 'embedded'>
-  readonly pins: Pick<Pins, 'get' | 'pinMany' | 'unpin' | 'search'>
+  readonly pins: Pick<Pins, 'get' | 'pinMany' | 'unpin' | 'scan'>
   readonly copies: Pick<Copies, 'wait'>
 }
 
@@ -167,7 +167,7 @@ export class CarParts {
     const stored = await connector.putBlocks(listed(), { ...call, copyTo })
     try {
       const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: clusterClock.after(KEEP_PART_MS) }
-      const [refusal] = await pins.pinMany([{ cid, options }], { ...call, holder: UPLOAD })
+      const [refusal] = await pins.pinMany([{ cid, options }], { ...call, claimant: UPLOAD })
       const pin = await pins.get(cid)
       if (refusal !== undefined || pin === undefined) throw refusal ?? new PinNotFoundError()
       return await copies.wait(pin, call)
@@ -200,7 +200,7 @@ export class CarParts {
   async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
     try {
       for await (const part of this.#partsOf(roots, call))
-        await this.#parts.pins.unpin(part, { ...call, holder: UPLOAD, by: 'upload' }).catch(() => undefined)
+        await this.#parts.pins.unpin(part, { ...call, claimant: UPLOAD, by: 'upload' }).catch(() => undefined)
     } catch {
       call.signal?.throwIfAborted()
     }
@@ -208,10 +208,10 @@ export class CarParts {
 
   async *#partsOf(roots: readonly string[], call: AbortOptions): AsyncGenerator<CidString> {
     const wanted = new Set(roots)
-    const search = { ...defaultPinSearch, prefix: 'part of ', metadata: { [PART_OF]: '' } }
+    const query = { ...defaultPinSearch, prefix: 'part of ', metadata: { [PART_OF]: '' } }
     let after: CidString | undefined
     do {
-      const page = await this.#parts.pins.search({ ...search, after }, call)
+      const page = await this.#parts.pins.scan({ ...query, after }, call)
       for (const { cid, metadata } of page.pins) if (wanted.has(metadata[PART_OF]!)) yield cid
       after = page.next
     } while (after !== undefined)

@@ -20,7 +20,7 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
-import type { CopyCalls, Question } from '../../pins/placement/checked-copy.ts'
+import type { CheckQuery, CopyCalls } from '../../pins/placement/checked-copy.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 import { PARTS_UNTIL } from '../../state/marks.ts'
@@ -226,7 +226,7 @@ export class Copies {
   /** @returns why a peer has no intact copy, by peer */
   async #repairAt(
     peers: readonly PeerIdString[],
-    question: Question,
+    question: CheckQuery,
     call: AbortOptions
   ): Promise<ReadonlyMap<PeerIdString, string>> {
     const { members, calls } = this.#components

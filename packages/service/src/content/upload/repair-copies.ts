@@ -5,7 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { askCheck, type CopyCalls, type Question } from '../../pins/placement/checked-copy.ts'
+import { askCheck, type CheckQuery, type CopyCalls } from '../../pins/placement/checked-copy.ts'
 
 /** The peer may first have to learn of the pin, then to renew it, and then to repair it. Each is followed by another question. */
 const MAX_CHECKS = 5
@@ -16,7 +16,7 @@ export interface RepairInit {
   readonly calls: CopyCalls
   readonly peer: PeerIdString
   readonly isStoring: boolean
-  readonly question: Question
+  readonly question: CheckQuery
   /** Waits while the peer fetches blocks. @returns why it has no copy; undefined if it has one */
   readonly awaitCopy: (signal: AbortSignal) => Promise<string | undefined>
 }

@@ -25,7 +25,7 @@ import {
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DeniedBlockError, inlineBytes, parseCid, RAW } from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
-import { clusterClock, type Pins, type PinsetRequest, type Refusal } from '@quorate/ports'
+import { clusterClock, type Pins, type PinsetRequest, type RefusedUpload } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { SHARD_OF } from '../../state/marks.ts'
 import { blockOf } from './car-parts.ts'
@@ -47,7 +47,7 @@ export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly pins: Pick<Pins, 'get' | 'listed' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
-  readonly onRefused?: (refusal: Refusal) => void
+  readonly onRefused?: (refusal: RefusedUpload) => void
 }
 
 export class ShardedUploads {

@@ -3,7 +3,7 @@
  * which read the whole cluster and write to it. In `scheduled/`, the servers take turns in running that package.
  */
 
-import type { BackupState, Refusal } from '@quorate/ports'
+import type { BackupState, RefusedUpload } from '@quorate/ports'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { backupMethods } from './calls.ts'
 import { LocalBackupState } from './local-state.ts'
@@ -38,6 +38,6 @@ export const backups: Feature = {
 }
 
 function onEveryPeer(peer: PeerParts, backupState: BackupState): FeatureParts {
-  const onRefused = (refusal: Refusal): void => peer.features.hooks.onRefused(refusal)
+  const onRefused = (refusal: RefusedUpload): void => peer.features.hooks.onRefused(refusal)
   return { api: { backup: backupOperations({ ...peer, backupState, onRefused }, peer.id) } }
 }

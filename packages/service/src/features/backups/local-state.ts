@@ -215,7 +215,7 @@ export class LocalBackupState implements BackupState {
 /** The claims of the operators and of roots. An expired claim only waits for its removal. */
 const lastingOf = (claimed: ClaimedPin | undefined): Pin[] =>
   (claimed?.claims ?? [])
-    .filter(({ holder, pin }) => (holder === OPERATORS || holder.startsWith('root:')) && !isExpired(pin))
+    .filter(({ claimant, pin }) => (claimant === OPERATORS || claimant.startsWith('root:')) && !isExpired(pin))
     .map(({ pin }) => pin)
 
 /** The parts of sharded content keep all that they stand for, whatever their mode. */

@@ -14,7 +14,7 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { cidText, type DenyListSource, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
-import type { BackupState, Members, Pins, Refusal } from '@quorate/ports'
+import type { BackupState, Members, Pins, RefusedUpload } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { isCid } from '../../cluster/rpc/schemas.ts'
 import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
@@ -42,7 +42,7 @@ export interface RestorePinsComponents {
   readonly self: PeerIdString
   readonly denyList?: DenyListSource | undefined
   /** A restore had this erased block, and may have left the blocks below it on disks. */
-  readonly onRefused?: ((refusal: Refusal) => void) | undefined
+  readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
 }
 
 export interface RestoreRequest {

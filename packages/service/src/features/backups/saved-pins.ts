@@ -40,7 +40,7 @@ export function readLine(line: string): SavedPin {
 }
 
 /** Makes one call for the items of the operators, then one for those of owners. @returns the results in the order of the items */
-async function byHolder<T extends { readonly owner?: string | undefined }, R>(
+async function byClaimant<T extends { readonly owner?: string | undefined }, R>(
   items: readonly T[],
   ofOperators: (items: readonly T[]) => Promise<readonly R[]>,
   ofOwners: (items: readonly (T & { readonly owner: string })[]) => Promise<readonly R[]>
@@ -57,7 +57,7 @@ export const findSaved = (
   asked: readonly { readonly cid: CidString; readonly owner?: string | undefined }[],
   signal: AbortSignal
 ): Promise<readonly (Pin | undefined)[]> =>
-  byHolder(
+  byClaimant(
     asked,
     (some) =>
       state.pins(
@@ -72,7 +72,7 @@ export const commitSaved = (
   saved: readonly SavedPin[],
   signal: AbortSignal
 ): Promise<readonly RestoreResult[]> =>
-  byHolder(
+  byClaimant(
     saved,
     (some) =>
       state.restorePins(

@@ -1,5 +1,5 @@
 /**
- * Finds the IPFS nodes of the other datacenters, while this server leads. All servers learn them through two metrics (`cluster/swarm/swarm-keeper.ts`):
+ * Finds the IPFS nodes of the other datacenters, while this server leads. All servers learn them through two metrics (`cluster/swarm/swarm-peering.ts`):
  *
  * - The nodes of the datacenters in which this one may read. The own nodes connect with them, so a pin finds content that only another datacenter has.
  * - The nodes of the datacenters that may read here. A private node gives blocks only to them and to the members.
@@ -11,7 +11,7 @@ import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
 import { measured } from '../../cluster/monitor/informers/measured.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../../cluster/swarm/remote-metrics.ts'
-import { nodeIn } from '../../cluster/swarm/swarm-keeper.ts'
+import { nodeIn } from '../../cluster/swarm/swarm-peering.ts'
 
 const METRIC_TTL_MS = 10_000
 

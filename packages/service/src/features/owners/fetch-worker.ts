@@ -195,13 +195,13 @@ export class FetchWorker extends LoopWorker {
   async #attempt(owner: string, queue: Queue, pin: Pin, signal: AbortSignal): Promise<Disposable | undefined> {
     const { pending, contentOf } = this.#parts
     const { cid, mode, origins, timestampMs } = pin
-    const patienceMs = TIMEOUTS_TO_FAIL * this.#pinTimeoutMs
+    const failAfterMs = TIMEOUTS_TO_FAIL * this.#pinTimeoutMs
     const first = {
       timestampMs,
       progress: { bytes: 0 },
       count: 0,
       nextAtMs: 0,
-      failAtMs: performance.now() + patienceMs
+      failAtMs: performance.now() + failAfterMs
     }
     const attempts = queue.attempts.get(cid) ?? first
     queue.attempts.set(cid, attempts)
@@ -218,9 +218,9 @@ export class FetchWorker extends LoopWorker {
       this.activity.advance()
       return held
     } catch (error) {
-      if (progress.bytes > bytesBefore) attempts.failAtMs = performance.now() + patienceMs
+      if (progress.bytes > bytesBefore) attempts.failAtMs = performance.now() + failAfterMs
       const isLate = performance.now() >= attempts.failAtMs
-      const reason = signal.aborted ? undefined : failureOf(error, isLate ? patienceMs : undefined)
+      const reason = signal.aborted ? undefined : failureOf(error, isLate ? failAfterMs : undefined)
       if (reason !== undefined) await settle({ error: reason }).catch((cause) => this.activity.noteError(cause))
       else if (!signal.aborted && !(error instanceof ApiError)) this.activity.noteError(error)
       return undefined

@@ -27,7 +27,7 @@ import { isExpired } from '../../pins/requests/local-pins.ts'
 import { weakening } from '../../pins/requests/pin-request.ts'
 import type { KeptContent } from '../../pins/trash/kept-content.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
-import { ownerHolder } from '../../state/claims.ts'
+import { ownerClaimant } from '../../state/claims.ts'
 import { splitBatch } from '../../state/ops.ts'
 import {
   listedPin,
@@ -44,7 +44,7 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 import { excessOf, NO_USAGE, withUsage } from '../../state/stored-owner.ts'
 import type { LocalOwnersComponents } from './local-owners.ts'
-import type { Asker, OwnerRequests } from './owner-request.ts'
+import type { OwnerRequests, Requester } from './owner-request.ts'
 
 /** A reader of changes that is further behind gets `restored`. */
 const MAX_UNREAD_BYTES = 256 * 1024
@@ -145,7 +145,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     for (const claim of outcomes) {
       if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
       const [content] = found.get(claim.pin.cid)!
-      const warning = weakening(content && ownClaim(content, ownerHolder(name)), claim.pin)
+      const warning = weakening(content && ownClaim(content, ownerClaimant(name)), claim.pin)
       if (warning !== undefined) warn?.(warning, claim.pin.cid)
     }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
@@ -181,7 +181,7 @@ export class LocalOwnerClaims implements OwnerClaims {
 
   /** @returns undefined if the pin stays as it is */
   #prepare(
-    owner: Asker,
+    owner: Requester,
     request: OwnerRequest,
     known: {
       readonly content: OwnedContent | undefined
@@ -193,7 +193,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     const { requests } = this.#parts
     const { bytes, isUnpinned, replaces, placed, stated } = request
     const { content, source, holders, earlier } = known
-    const pinned = content && ownClaim(content, ownerHolder(owner.name))
+    const pinned = content && ownClaim(content, ownerClaimant(owner.name))
     const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
     if (stated?.length === 0 && replaces === undefined && own !== undefined && own === pinned && !isExpired(own))
       return undefined
@@ -248,7 +248,7 @@ export class LocalOwnerClaims implements OwnerClaims {
   }
 
   release(owner: string, cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
-    return this.#parts.consensus.logUnpin(cid, { ...call, holder: ownerHolder(owner) })
+    return this.#parts.consensus.logUnpin(cid, { ...call, claimant: ownerClaimant(owner) })
   }
 
   trashed(owner: string, selection: TrashSelection, call: PageOptions = {}): AsyncIterable<readonly OwnedTrashEntry[]> {

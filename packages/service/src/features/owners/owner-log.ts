@@ -13,7 +13,7 @@ import { clusterClock, type Measurement, ownerIn, type RemovalOptions, type Tras
 import { errorOfOwner, keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
-import { ownerHolder, successorOf } from '../../state/claims.ts'
+import { ownerClaimant, successorOf } from '../../state/claims.ts'
 import type { Operation, OpResult } from '../../state/ops.ts'
 import { type OwnedContent, ownClaim } from '../../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owner-ops.ts'
@@ -70,9 +70,9 @@ export class OwnerLog {
         .names()
         .values()
         .some(({ label }) => ownerIn(label) === owner)
-    const holder = ownerHolder(owner, 'upload')
+    const claimant = ownerClaimant(owner, 'upload')
     const isKept = (content: OwnedContent): boolean => {
-      const upload = ownClaim(content, holder)
+      const upload = ownClaim(content, claimant)
       return (
         keepsContent(content.removed) ||
         (upload !== undefined && !clusterClock.hasPassed(upload.expireAtMs ?? Infinity))
@@ -93,15 +93,15 @@ export class OwnerLog {
         page.flatMap(({ removed }) => removed ?? []),
         own
       )
-      const uploads = page.filter((content) => ownClaim(content, holder) !== undefined)
+      const uploads = page.filter((content) => ownClaim(content, claimant) !== undefined)
       await consensus.logUnpins(
         uploads.map(({ cid }) => cid),
-        { ...own, holder }
+        { ...own, claimant }
       )
       // Their successors are gone, so the leader would release them in a moment.
       for (const { cid, claims } of page)
         for (const claim of claims.filter(successorOf))
-          await consensus.logUnpins([cid], { ...own, holder: claim.holder })
+          await consensus.logUnpins([cid], { ...own, claimant: claim.claimant })
     }
     if (isIdle()) await this.#forgetLeftovers(owner, own)
     await this.#commit({ kind: 'owner-remove', owner }, call)

@@ -30,7 +30,7 @@ export interface OwnerRequestsComponents {
   readonly replication: ReplicationDefaults
 }
 
-export interface Asker {
+export interface Requester {
   readonly name: string
   /** 0: no limit. */
   readonly maxCopies: number
@@ -51,7 +51,7 @@ export class OwnerRequests {
    * @param own - the owner's pin of this CID
    * @param source - the owner's pin that `pinUpdate` names
    */
-  prepare(owner: Asker, { cid, options, stated }: PinRequest, own?: Pin, source?: Pin): Pin {
+  prepare(owner: Requester, { cid, options, stated }: PinRequest, own?: Pin, source?: Pin): Pin {
     refuseOptions(owner, options)
     const { replication } = this.#parts
     let pin: Pin
@@ -72,7 +72,7 @@ export class OwnerRequests {
   }
 
   /** Lowers the replication factors, and their defaults, to `maxCopies`. In place of every peer, the minimum is what the cluster can give. */
-  capped<T extends Factors>({ maxCopies }: Asker, asked: T): T {
+  capped<T extends Factors>({ maxCopies }: Requester, asked: T): T {
     if (maxCopies === 0) return asked
     const { replication, holderCount } = this.#parts
     if (asked.replicationFactorMin !== 0 && asked.replicationFactorMax !== 0)
@@ -119,13 +119,13 @@ export class OwnerRequests {
   }
 
   /** The claim of a version or a follow. @param options - `userAllocations` are those that an upload has chosen */
-  ofSeries(owner: Asker, cid: CidString, options: PinOptions, holders: readonly PeerIdString[]): Pin {
+  ofSeries(owner: Requester, cid: CidString, options: PinOptions, holders: readonly PeerIdString[]): Pin {
     const pin = this.prepare(owner, { cid, options: { ...options, userAllocations: [] } })
     return this.allocated(pin, holders, { placed: options.userAllocations, isLenient: this.asksForAll(options) })
   }
 }
 
-function refuseOptions(owner: Asker, options: PinOptions): void {
+function refuseOptions(owner: Requester, options: PinOptions): void {
   const what =
     options.protected === true ? 'protect a pin' : options.userAllocations.length > 0 && 'choose the peers of a pin'
   if (what)
@@ -134,7 +134,7 @@ function refuseOptions(owner: Asker, options: PinOptions): void {
 }
 
 /** Only the defaults and -1 are lowered to the limit. @throws {InvalidPinError} if the request names more copies */
-export function refuseCopies({ name, maxCopies }: Asker, options: Factors): void {
+export function refuseCopies({ name, maxCopies }: Requester, options: Factors): void {
   const copies = Math.max(options.replicationFactorMin, options.replicationFactorMax)
   if (maxCopies > 0 && copies > maxCopies)
     throw new InvalidPinError(`cannot keep ${copies} copies: the limit of the owner ${name} is ${maxCopies}`)

@@ -18,7 +18,7 @@ import {
 } from '@quorate/client/api'
 import { clusterClock, type RestoreResult, type SavedClaim } from '@quorate/ports'
 import { isExpired } from '../../pins/requests/local-pins.ts'
-import { merge, ownerHolder, successorOf } from '../../state/claims.ts'
+import { merge, ownerClaimant, successorOf } from '../../state/claims.ts'
 import { completePin } from '../../state/complete-pin.ts'
 import { isManaged } from '../../state/marks.ts'
 import { splitBatch } from '../../state/ops.ts'
@@ -62,7 +62,7 @@ export async function* saveOwners({ state }: SavedOwnersComponents, call: AbortO
 
 /** The owner's own pin, unless it has expired. */
 function lastingPin(content: OwnedContent | undefined): Pin | undefined {
-  const pin = content && ownClaim(content, ownerHolder(content.owner))
+  const pin = content && ownClaim(content, ownerClaimant(content.owner))
   return pin && !isExpired(pin) ? pin : undefined
 }
 

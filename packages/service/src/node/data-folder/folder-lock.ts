@@ -54,7 +54,7 @@ export function lockFolder(folder: string): FolderLock {
 function lockError(file: string, error: unknown): ConfigFolderError {
   const code: unknown = error instanceof Error && 'errcode' in error ? error.errcode : undefined
   if (code === busy) {
-    const pid = holderOf(file)
+    const pid = pidWithLock(file)
     const who = pid === undefined ? 'another process' : pid === process.pid ? 'this process' : `process ${pid}`
     return new ConfigFolderError(
       'LOCKED',
@@ -70,7 +70,7 @@ function lockError(file: string, error: unknown): ConfigFolderError {
  * Returns the ID of the process that holds the lock, for the error message. Undefined if the system does not provide it. Only Linux does,
  * within a container.
  */
-function holderOf(file: string): number | undefined {
+function pidWithLock(file: string): number | undefined {
   try {
     const inode = statSync(file).ino
     const line = readFileSync('/proc/locks', 'utf8')

@@ -103,9 +103,9 @@ function chooseWithStoring(
     const alive = open.filter(({ isAlive }) => isAlive)
     chosen.push(...spread(ranked(alive.length >= wanted ? alive : open, userAllocations), chosen, wanted))
   }
-  const wishes = named([...here, ...complete], userAllocations).filter(isCounted)
+  const preferred = named([...here, ...complete], userAllocations).filter(isCounted)
   // The user may choose only storing members.
-  if (wishes.length < max || wishes.some(isFullMember)) fill(1, isFullMember)
+  if (preferred.length < max || preferred.some(isFullMember)) fill(1, isFullMember)
   fill(wantedMin, isCounted)
   if (chosen.length < min) {
     const present = here.filter(isCounted).length
@@ -148,12 +148,12 @@ const idsOf = (candidates: readonly Candidate[]): PeerIdString[] => candidates.m
 
 /** Sorts from best to worst: first the peers that the user names. */
 function ranked(candidates: readonly Candidate[], userAllocations: readonly PeerIdString[]): readonly Candidate[] {
-  const wishes = named(candidates, userAllocations)
-  const others = wishes.length === 0 ? candidates : candidates.filter((one) => !wishes.includes(one))
+  const preferred = named(candidates, userAllocations)
+  const others = preferred.length === 0 ? candidates : candidates.filter((one) => !preferred.includes(one))
   // A holder with a full disk has no valid metric for the ranking, so it comes last.
   const incomplete = others.filter(({ isComplete }) => !isComplete).sort(byPeer)
   const complete = incomplete.length === 0 ? others : others.filter(({ isComplete }) => isComplete)
-  return [...wishes, ...balancedOrder(complete), ...incomplete]
+  return [...preferred, ...balancedOrder(complete), ...incomplete]
 }
 
 /**

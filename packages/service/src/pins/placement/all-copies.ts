@@ -9,13 +9,13 @@ import { type AbortOptions, each, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
 import { concerns } from '../tracker/decide.ts'
-import { confirmMovedCopy, type Unconfirmed } from './checked-copy.ts'
+import { confirmMovedCopy, type UnconfirmedCopy } from './checked-copy.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
 
 const CONCURRENT_PINS = 8
 
 /** Repeats a step until it returns undefined. Rejects only if the work is aborted. */
-export type Insist = (step: () => Promise<Unconfirmed | undefined>) => Promise<void>
+export type RetryUntilConfirmed = (step: () => Promise<UnconfirmedCopy | undefined>) => Promise<void>
 
 export interface AllCopiesInit {
   readonly lost: PeerIdString
@@ -23,7 +23,7 @@ export interface AllCopiesInit {
   readonly successor: PeerIdString
   /** Gets each peer that has confirmed a copy. The result is void if one of them fails. */
   readonly witnesses: Set<PeerIdString>
-  readonly insist: Insist
+  readonly retryUntilConfirmed: RetryUntilConfirmed
   readonly onPin: () => void
   /** Called when the pins are done. Content of the trash that no peer has takes long to fail, because each peer tries to fetch it. */
   readonly onTrash: () => void
@@ -32,7 +32,7 @@ export interface AllCopiesInit {
 /** Resolves only when everything is confirmed, which may be never. */
 export async function confirmAllCopies(
   components: HandOverComponents & { readonly pins: Pick<PinsetReader, 'get'> },
-  { lost, successor, witnesses, insist, onPin, onTrash }: AllCopiesInit,
+  { lost, successor, witnesses, retryUntilConfirmed, onPin, onTrash }: AllCopiesInit,
   options: AbortOptions
 ): Promise<void> {
   const { members, pins, statusAt } = components
@@ -48,7 +48,7 @@ export async function confirmAllCopies(
   const parts = { ...components, checkAt }
   const sinceMs = performance.now()
 
-  async function confirmPin(cid: CidString): Promise<Unconfirmed | undefined> {
+  async function confirmPin(cid: CidString): Promise<UnconfirmedCopy | undefined> {
     // The pin may have moved since it was listed. If it was removed, the check of the trash covers it.
     const pin = await pins.get(cid)
     if (pin === undefined || pin.type === 'meta-pin') return undefined
@@ -62,13 +62,13 @@ export async function confirmAllCopies(
 
   await each(pins.list(options), CONCURRENT_PINS, async ({ cid }) => {
     options.signal?.throwIfAborted()
-    await insist(() => confirmPin(cid))
+    await retryUntilConfirmed(() => confirmPin(cid))
     onPin()
   })
   onTrash()
   // For a peer that is down, a drain checks nothing. So this treats the member as one that runs and may keep every entry.
   const trash = new HandOver({ ...parts, contentAt: async () => [] }, lost, false)
-  await insist(async () => {
+  await retryUntilConfirmed(async () => {
     let count = 0
     await trash.passRemoved((isSafe) => isSafe || count++, options)
     const reason = `no other peer keeps the content of ${count} removed ${count === 1 ? 'pin' : 'pins'}. "pin purge" gives it up`

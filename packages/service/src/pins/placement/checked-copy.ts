@@ -15,7 +15,7 @@ export interface CopyCalls {
 }
 
 /** @param sinceMs - by `performance.now()`: when the reason to ask arose. Earlier checks do not count */
-export type Question = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: number }
+export type CheckQuery = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: number }
 
 /** `old`: the peer runs a release that cannot check. */
 export type Answer = CheckAnswer | { readonly state: 'old'; readonly detail: string }
@@ -27,7 +27,7 @@ const isRefusal = (error: unknown): boolean => errorCode(error) === 'forbidden' 
 export async function askCheck(
   { checkAt, statusAt }: CopyCalls,
   peer: PeerIdString,
-  { cid, mode, reason, sinceMs }: Question,
+  { cid, mode, reason, sinceMs }: CheckQuery,
   options: AbortOptions
 ): Promise<Answer> {
   const ask = (): Promise<CheckAnswer | undefined> =>
@@ -57,7 +57,7 @@ export function inOrderFor(cid: CidString, holders: readonly PeerIdString[]): re
 }
 
 /** Why no checked copy is known. */
-export interface Unconfirmed {
+export interface UnconfirmedCopy {
   /** A holder is reading or fetching its copy. */
   readonly isPending: boolean
   readonly reason: string
@@ -73,11 +73,11 @@ export interface Unconfirmed {
 export async function confirmCopy(
   calls: CopyCalls,
   holders: readonly PeerIdString[],
-  question: Question,
+  question: CheckQuery,
   options: AbortOptions
-): Promise<Unconfirmed | undefined> {
-  let pending: Unconfirmed | undefined
-  let failed: Unconfirmed = { isPending: false, reason: 'no other peer holds it' }
+): Promise<UnconfirmedCopy | undefined> {
+  let pending: UnconfirmedCopy | undefined
+  let failed: UnconfirmedCopy = { isPending: false, reason: 'no other peer holds it' }
   let hasOld = false
   for (const peer of inOrderFor(question.cid, holders)) {
     const { state, detail } = await askCheck(calls, peer, question, options)
@@ -94,9 +94,9 @@ export async function confirmCopy(
 export async function confirmMovedCopy(
   calls: CopyCalls,
   holders: readonly PeerIdString[],
-  question: Omit<Question, 'reason'>,
+  question: Omit<CheckQuery, 'reason'>,
   options: AbortOptions
-): Promise<Unconfirmed | undefined> {
+): Promise<UnconfirmedCopy | undefined> {
   const peek = (peer: PeerIdString) => askCheck(calls, peer, { ...question, reason: 'peek' }, options)
   const known = holders.length > 1 ? await Promise.all(holders.map(peek)) : []
   if (known.some(({ state }) => state === 'intact')) return undefined

@@ -6,7 +6,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
-import type { Kept, KeptLookUp } from '@quorate/ports'
+import type { KeptLookUp, Retention } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
@@ -34,7 +34,7 @@ export async function reasonToKeep(
   { id, holdsPins, lookUp, caughtUp, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
   cid: CidString,
   signal: AbortSignal
-): Promise<string | Kept | undefined> {
+): Promise<string | Retention | undefined> {
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // A peer that has joined again, or lost its state, holds pins that are not in its pinset yet.

@@ -8,12 +8,12 @@ import type { CidString } from '@quorate/client/api'
 import { type Claim, clusterClock, type PinsetChange, type PinsetListener } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { idIn, isOfOwner, OPERATORS, ownerHolder } from '../../state/claims.ts'
+import { idIn, isOfOwner, OPERATORS, ownerClaimant } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
-import type { Needs, ShardClaims } from '../shards/shard-claims.ts'
+import type { ShardClaims, ShardNeeds } from '../shards/shard-claims.ts'
 
 /** The root of sharded content is committed after its shards. A shard without a root is left alone for this time. */
 const ROOT_MS = 60 * 60 * 1000
@@ -116,7 +116,7 @@ export class Expiry extends LoopWorker {
     // Raised before the list is opened: later changes lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
     this.#hadClaims = consensus.hasClaims()
-    let needs: Needs | undefined
+    let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
       this.activity.advance()
       // Before any shard loses a claim.
@@ -136,7 +136,7 @@ export class Expiry extends LoopWorker {
     for await (const page of pinset.owners.having('request', { signal })) {
       for (const { owner, request } of page) {
         const { pin } = request!
-        const call = { signal, by: 'expiry', holder: ownerHolder(owner) }
+        const call = { signal, by: 'expiry', claimant: ownerClaimant(owner) }
         if ((pin.expireAtMs ?? Infinity) <= nowMs && (await consensus.logUnpinUnchanged(pin, call))) count++
         else this.#expiresAt(pin.expireAtMs)
       }
@@ -145,7 +145,7 @@ export class Expiry extends LoopWorker {
   }
 
   /** @returns how many claims were ended */
-  async #end(cid: CidString, nowMs: number, needs: Needs | undefined): Promise<number> {
+  async #end(cid: CidString, nowMs: number, needs: ShardNeeds | undefined): Promise<number> {
     const { pinset, consensus, shards, logger } = this.#parts
     const call = { signal: this.tasks.signal, by: 'expiry' }
     const hasClaims = consensus.hasClaims()
@@ -157,17 +157,17 @@ export class Expiry extends LoopWorker {
     if (!hasClaims && ended.length < claimed.claims.length) return 0
     const former = claimed.pin.type === 'meta-pin' ? await shards.prepare(claimed.pin, call) : undefined
     let count = 0
-    for (const { holder, reason, pin } of hasClaims ? ended : [{ ...ended[0]!, pin: claimed.pin }]) {
-      if (await consensus.logUnpinUnchanged(pin, { ...call, holder })) {
+    for (const { claimant, reason, pin } of hasClaims ? ended : [{ ...ended[0]!, pin: claimed.pin }]) {
+      if (await consensus.logUnpinUnchanged(pin, { ...call, claimant })) {
         count++
-        logger.info({ cid, holder }, `unpinned ${reason}`)
+        logger.info({ cid, holder: claimant }, `unpinned ${reason}`)
       } else this.#expiresAt(nowMs)
     }
     if (former !== undefined) await shards.finish(cid, former, call)
     return count
   }
 
-  async #ended(claims: readonly Claim[], nowMs: number, needs: Needs | undefined): Promise<EndedClaim[]> {
+  async #ended(claims: readonly Claim[], nowMs: number, needs: ShardNeeds | undefined): Promise<EndedClaim[]> {
     const ended: EndedClaim[] = []
     for (const claim of claims) {
       const reason = await this.#reasonToEnd(claim, nowMs, needs)
@@ -176,14 +176,18 @@ export class Expiry extends LoopWorker {
     return ended
   }
 
-  async #reasonToEnd({ holder, pin }: Claim, nowMs: number, needs: Needs | undefined): Promise<string | undefined> {
-    if (pin.protected === true && !isOfOwner({ holder })) return undefined
+  async #reasonToEnd(
+    { claimant, pin }: Claim,
+    nowMs: number,
+    needs: ShardNeeds | undefined
+  ): Promise<string | undefined> {
+    if (pin.protected === true && !isOfOwner({ claimant })) return undefined
     // The other datacenter may have protected the pin or extended its expiry, and the mirror may not know it yet.
-    if (this.#parts.followsSource?.({ holder, pin }) === true) return undefined
+    if (this.#parts.followsSource?.({ claimant, pin }) === true) return undefined
     // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
-    const isGiven = isPart(pin) && holder === OPERATORS
+    const isGiven = isPart(pin) && claimant === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined
-    const root = isGiven ? pin.metadata[SHARD_OF] : idIn(holder, 'root')
+    const root = isGiven ? pin.metadata[SHARD_OF] : idIn(claimant, 'root')
     if (root !== undefined && (await this.#parts.shards.isPinned(root))) return undefined
     if (pin.expireAtMs !== undefined && pin.expireAtMs <= nowMs)
       return `a pin that has expired at ${new Date(pin.expireAtMs).toISOString()}`

@@ -12,7 +12,7 @@ import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
-import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type Unconfirmed } from './checked-copy.ts'
+import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from './checked-copy.ts'
 
 const CONCURRENT_PINS = 16
 const PAUSE_MS = 250
@@ -56,7 +56,7 @@ interface Removed extends PinRoot {
   /** Set if the CID was pinned again. The holders of that pin may still have to fetch it from the drained peer. */
   readonly pin: Pin | undefined
   /** The peers that stay and have it pinned. */
-  readonly keepers: readonly PeerIdString[]
+  readonly holders: readonly PeerIdString[]
 }
 
 /** The peers whose copies can replace those of `leaving`. Another drained peer may be removed first. */
@@ -82,7 +82,7 @@ export class HandOver {
   /** The number of removed pins whose content the peer may keep, and no peer that stays does. */
   async countRemoved(options: AbortOptions): Promise<number> {
     let count = 0
-    for await (const { pin, keepers } of this.#removed(options)) if (pin === undefined && keepers.length === 0) count++
+    for await (const { pin, holders } of this.#removed(options)) if (pin === undefined && holders.length === 0) count++
     return count
   }
 
@@ -105,13 +105,13 @@ export class HandOver {
   /** @param onDone - not called for content that was safe before */
   async passRemoved(onDone: OnDone, options: AbortOptions): Promise<void> {
     await each(this.#removed(options), CONCURRENT_PINS, async (removed) => {
-      const { pin, keepers } = removed
-      let isSafe = pin !== undefined || keepers.length > 0
+      const { pin, holders } = removed
+      let isSafe = pin !== undefined || holders.length > 0
       if (!this.#isDown)
         isSafe = await (pin === undefined
           ? this.#pass(removed, options)
           : this.#confirm(pin, async () => true, options))
-      if (!isSafe || (pin === undefined && keepers.length === 0)) onDone(isSafe)
+      if (!isSafe || (pin === undefined && holders.length === 0)) onDone(isSafe)
     })
   }
 
@@ -128,7 +128,7 @@ export class HandOver {
       const holders = this.#staying().filter((id) => concerns(pin, id))
       // The word of one storing member replaces that of another.
       if (isStoring && holders.length === 0) return true
-      const open: Unconfirmed | undefined = await confirmCopy(this.#parts, holders, question, options)
+      const open: UnconfirmedCopy | undefined = await confirmCopy(this.#parts, holders, question, options)
       if (open === undefined) {
         const staying = this.#staying()
         if (holders.every((id) => staying.includes(id))) return true
@@ -149,14 +149,14 @@ export class HandOver {
   }
 
   /** @returns whether a peer that stays keeps the content, or the trash does not need it any more */
-  async #pass({ cid, mode, keepers }: Removed, options: AbortOptions): Promise<boolean> {
+  async #pass({ cid, mode, holders }: Removed, options: AbortOptions): Promise<boolean> {
     const { lookUp, logger } = this.#parts
     const question = { cid, mode, reason: 'removed', sinceMs: this.#sinceMs } as const
     let reason = 'no other peer can hold pins'
-    for (const taker of new Set([...keepers, ...inOrderFor(cid, this.#staying())])) {
+    for (const taker of new Set([...holders, ...inOrderFor(cid, this.#staying())])) {
       let answer = await askCheck(this.#parts, taker, question, options)
       while (answer.state === 'checking') answer = await askCheck(this.#parts, taker, question, options)
-      const isKept = answer.state === 'intact' || (answer.state === 'old' && keepers.includes(taker))
+      const isKept = answer.state === 'intact' || (answer.state === 'old' && holders.includes(taker))
       if (isKept && this.#staying().includes(taker)) return true
       reason = answer.detail
     }
@@ -180,9 +180,9 @@ export class HandOver {
       const pinned = await Promise.all(staying.map((id) => pinnedAt(id, roots, options).catch(unknown)))
       for (const [at, root] of roots.entries()) {
         const { pin, kept } = await lookUp(root.cid, options)
-        const keepers = staying.filter((_id, position) => pinned[position]![at] === true)
-        if (kept !== undefined) yield { ...root, pin: undefined, keepers }
-        else if (pin !== undefined && pin.type !== 'meta-pin') yield { ...root, pin, keepers }
+        const holders = staying.filter((_id, position) => pinned[position]![at] === true)
+        if (kept !== undefined) yield { ...root, pin: undefined, holders }
+        else if (pin !== undefined && pin.type !== 'meta-pin') yield { ...root, pin, holders }
       }
     }
   }

@@ -122,33 +122,33 @@ export class Replacements extends LoopWorker {
    */
   async #progressOf(first: Claim, known: Map<string, Progress>, call: AbortOptions): Promise<Progress> {
     const { state, hasCopies } = this.#parts
-    const owner = ownerOf(first.holder)
-    const distances = new Map([[first.holder, 0]])
+    const owner = ownerOf(first.claimant)
+    const distances = new Map([[first.claimant, 0]])
     const ends: Progress[] = []
     // The loop also visits what it adds.
-    for (const [holder, distance] of distances) {
-      let end = known.get(holder)
+    for (const [claimant, distance] of distances) {
+      let end = known.get(claimant)
       if (end === undefined) {
-        const cid = successorOf({ holder })!
-        const own = (await state.claims(cid))?.claims.filter((claim) => ownerOf(claim.holder) === owner) ?? []
+        const cid = successorOf({ claimant })!
+        const own = (await state.claims(cid))?.claims.filter((claim) => ownerOf(claim.claimant) === owner) ?? []
         const isPinned = own.some(owner === undefined ? isOfOperators : isListed)
         for (const next of isPinned ? [] : own.filter(successorOf))
-          if (!distances.has(next.holder)) distances.set(next.holder, distance + 1)
+          if (!distances.has(next.claimant)) distances.set(next.claimant, distance + 1)
         end = { outcome: !isPinned ? 'gone' : (await hasCopies(cid, owner, call)) ? 'complete' : 'waiting', steps: 1 }
-        if (isPinned) known.set(holder, end)
+        if (isPinned) known.set(claimant, end)
       }
       ends.push({ outcome: end.outcome, steps: end.steps + distance })
     }
     const outcome = (['waiting', 'complete'] as const).find((one) => ends.some((end) => end.outcome === one)) ?? 'gone'
     const progress = { outcome, steps: ends.reduce((most, { steps }) => Math.max(most, steps), 0) } as const
-    known.set(first.holder, progress)
+    known.set(first.claimant, progress)
     return progress
   }
 
-  async #end({ holder, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {
+  async #end({ claimant, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {
     const { consensus, logger } = this.#parts
-    if (!(await consensus.logUnpinUnchanged(pin, { ...call, holder, by: 'replacement' }))) return false
-    const fields = { cid: pin.cid, successor: successorOf({ holder }), owner: ownerOf(holder) }
+    if (!(await consensus.logUnpinUnchanged(pin, { ...call, claimant, by: 'replacement' }))) return false
+    const fields = { cid: pin.cid, successor: successorOf({ claimant }), owner: ownerOf(claimant) }
     if (outcome === 'complete') logger.debug(fields, 'released a replaced pin, because its successor has its copies')
     else logger.warn(fields, 'released a replaced pin, because its successor was removed before it had its copies')
     return true

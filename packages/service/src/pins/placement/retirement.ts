@@ -11,7 +11,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
 import { namesakesOf } from '../../cluster/members/predecessors.ts'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { confirmAllCopies, type Insist } from './all-copies.ts'
+import { confirmAllCopies, type RetryUntilConfirmed } from './all-copies.ts'
 import { type HandOverComponents, stayingPeers } from './hand-over.ts'
 
 const CHECK_INTERVAL_MS = 1_000
@@ -153,7 +153,7 @@ export class Retirement extends LoopWorker {
   ): Promise<void> {
     const { members, content, pins, readBarrier, hasCaughtUp, remove, logger } = this.#parts
     let isLogged = false
-    const insist: Insist = async (step) => {
+    const retryUntilConfirmed: RetryUntilConfirmed = async (step) => {
       for (let attempt = 0; ; attempt++) {
         const open = await step().catch((error: unknown) => ({ isPending: false, reason: errorMessage(error) }))
         if (open === undefined) return
@@ -179,10 +179,10 @@ export class Retirement extends LoopWorker {
       )
     await confirmAllCopies(
       { ...content, members, pins, logger },
-      { lost, successor, witnesses, insist, onPin, onTrash },
+      { lost, successor, witnesses, retryUntilConfirmed, onPin, onTrash },
       { signal }
     )
-    await insist(async () => {
+    await retryUntilConfirmed(async () => {
       watch()
       signal.throwIfAborted()
       if (isServer && !hasCaughtUp(successor)) return { isPending: true, reason: 'its replacement has not caught up' }

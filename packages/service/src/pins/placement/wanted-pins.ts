@@ -6,7 +6,7 @@
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import { type Embedder, noteCluster, type PinRoot } from '@quorate/ipfs'
-import type { Kept, PinsetReader } from '@quorate/ports'
+import type { PinsetReader, Retention } from '@quorate/ports'
 import { isStaged } from '../../state/imported-pins.ts'
 import { concerns } from '../tracker/decide.ts'
 
@@ -22,12 +22,10 @@ export interface WantedPinsComponents {
   /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
   /** Why a copy that is allocated to other peers must stay; undefined if they have theirs. */
-  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Retention | undefined>
   /** The removed pins whose content this peer keeps. */
   readonly keptPins: (signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 }
-
-export { noteCluster }
 
 type Lacking = Parameters<Embedder['missingPins']>[0]
 

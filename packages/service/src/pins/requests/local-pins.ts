@@ -38,7 +38,7 @@ import {
   claimOf,
   OPERATORS,
   onlyOwnersHave,
-  rootHolder,
+  rootClaimant,
   UPLOAD,
   unlessHidden,
   withClaim,
@@ -85,7 +85,7 @@ export interface LocalPinsComponents {
     | 'get'
     | 'list'
     | 'count'
-    | 'search'
+    | 'scan'
     | 'claims'
     | 'withEntry'
     | 'names'
@@ -110,10 +110,10 @@ export const isExpired = (pin: Pin): boolean =>
   pin.protected !== true && clusterClock.hasPassed(pin.expireAtMs ?? Infinity)
 
 /** The holder of a shard follows from the request, because clients of earlier releases name none. */
-function scopeOf(request: PinsetRequest | undefined, holder: ClaimOptions['holder'] = OPERATORS): ClaimScope {
-  if (request?.part?.type !== 'shard-pin') return { holder }
+function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['claimant'] = OPERATORS): ClaimScope {
+  if (request?.part?.type !== 'shard-pin') return { claimant }
   const root = request.options.metadata[SHARD_OF]
-  return root === undefined ? { holder: UPLOAD } : { holder: rootHolder(root), replaces: UPLOAD }
+  return root === undefined ? { claimant: UPLOAD } : { claimant: rootClaimant(root), replaces: UPLOAD }
 }
 
 /** For the further commands of a request. The number of a client's write is good for one command only. */
@@ -180,7 +180,7 @@ export class LocalPins implements Pins {
     } else await this.#replace(replaces, pin, call)
     const warning = weakening(claimOf(existing, OPERATORS), pin)
     if (warning !== undefined) warn?.(warning, cid)
-    const isShared = existing?.claims.some(({ holder }) => holder !== OPERATORS) === true
+    const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
     return (isShared ? await state.listed(cid) : undefined) ?? pin
   }
 
@@ -199,11 +199,11 @@ export class LocalPins implements Pins {
 
   async pinMany(
     requests: readonly PinsetRequest[],
-    { holder: named, warn, ...call }: WriteOptions & ClaimOptions = {}
+    { claimant: named, warn, ...call }: WriteOptions & ClaimOptions = {}
   ): Promise<readonly (Error | undefined)[]> {
     const { state, consensus, shards } = this.#parts
     const scope = scopeOf(requests[0], named)
-    const { holder } = scope
+    const { claimant } = scope
     // A pin that another peer has acknowledged must be seen here, or it would be replaced.
     if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
     // The state reads everything that is asked for in one turn together.
@@ -218,23 +218,23 @@ export class LocalPins implements Pins {
       const { cid, options } = request
       try {
         this.#refuseErased(cid)
-        if (scopeOf(request, named).holder !== holder)
+        if (scopeOf(request, named).claimant !== claimant)
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
         const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
         const existing = pins.get(cid)
         const pin =
-          holder === OPERATORS || !consensus.hasClaims()
+          claimant === OPERATORS || !consensus.hasClaims()
             ? this.#prepare(request, existing, source)
             : this.#claimOfOther(request, existing?.pin)
         if (pin === claimOf(existing, OPERATORS)) return undefined
         onlyNew &&= existing === undefined && request.stated?.length === 0
         checkPin(pin)
         records.set(cid, encodePin(pin))
-        const warning = holder === OPERATORS ? weakening(claimOf(existing, holder), pin) : undefined
+        const warning = claimant === OPERATORS ? weakening(claimOf(existing, claimant), pin) : undefined
         if (warning !== undefined) warnings.set(cid, warning)
         if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // For a later request of the same CID.
-        pins.set(cid, withClaim(existing, { holder, pin }))
+        pins.set(cid, withClaim(existing, { claimant, pin }))
         return undefined
       } catch (error) {
         return asError(error)
@@ -315,8 +315,8 @@ export class LocalPins implements Pins {
     return isSame ? existing : { ...pin, allocations }
   }
 
-  search(query: PinSearch, call?: AbortOptions): Promise<PinPage> {
-    return this.#parts.state.search(query, call)
+  scan(query: PinSearch, call?: AbortOptions): Promise<PinPage> {
+    return this.#parts.state.scan(query, call)
   }
 
   async plan(options: PinOptions): Promise<Pin> {
@@ -335,7 +335,7 @@ export class LocalPins implements Pins {
     const own = ownCall(call)
     const existing = await state.claims(cid)
     // Below feature level 8, the command would remove the whole pin.
-    if (call.holder !== undefined && existing !== undefined && claimOf(existing, call.holder) === undefined)
+    if (call.claimant !== undefined && existing !== undefined && claimOf(existing, call.claimant) === undefined)
       throw new PinNotFoundError()
     if (existing !== undefined && isPart(existing.pin)) {
       await shards.free(existing, own)

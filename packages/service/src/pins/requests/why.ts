@@ -8,14 +8,14 @@ import {
   idIn,
   OPERATORS,
   ownerOf,
-  rootHolder,
+  rootClaimant,
   successorOf,
   unlessHidden,
   withoutOwners
 } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
-import { holderOf, pointsInto, seriesWith } from '../../state/series.ts'
+import { claimantOf, pointsInto, seriesWith } from '../../state/series.ts'
 import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
 
 export interface WhyComponents {
@@ -32,9 +32,9 @@ export async function whyKept(
   const held = [...(claimed?.claims ?? [])]
   // The claims that are not derived yet.
   for (const root of claimed === undefined ? [] : await shards.rootsOf(claimed, call)) {
-    const [holder, { pin }] = [rootHolder(root), await state.withEntry(root)]
-    if (pin !== undefined && !held.some((claim) => claim.holder === holder))
-      held.push({ holder, pin: claimOfRoot(pin, claimed!.pin) })
+    const [claimant, { pin }] = [rootClaimant(root), await state.withEntry(root)]
+    if (pin !== undefined && !held.some((claim) => claim.claimant === claimant))
+      held.push({ claimant, pin: claimOfRoot(pin, claimed!.pin) })
   }
   const claims = held.map((claim) => describe(claim, state))
   if (
@@ -49,26 +49,28 @@ export async function whyKept(
 
 /** The superseded claims of a pin. */
 export const replacementsIn = (claimed: ClaimedPin): Replacement[] =>
-  claimed.claims.filter(successorOf).map(({ holder, pin: { cid, name } }) => ({
+  claimed.claims.filter(successorOf).map(({ claimant, pin: { cid, name } }) => ({
     cid,
     name,
-    successor: successorOf({ holder })!,
-    owner: ownerOf(holder) ?? '',
+    successor: successorOf({ claimant })!,
+    owner: ownerOf(claimant) ?? '',
     isListed: unlessHidden(claimed) !== undefined
   }))
 
-function describe({ holder, pin }: Claim, state: WhyComponents['state']): PinClaim {
-  const owner = ownerOf(holder)
+function describe({ claimant, pin }: Claim, state: WhyComponents['state']): PinClaim {
+  const owner = ownerOf(claimant)
   if (owner !== undefined) {
-    const use = holder.split(/[/:]/)[2]
+    const use = claimant.split(/[/:]/)[2]
     return { holder: use === undefined ? 'owner' : `owner-${use}`, id: owner, pin }
   }
   for (const kind of ['mirror', 'root', 'superseded'] as const) {
-    const id = idIn(holder, kind)
+    const id = idIn(claimant, kind)
     if (id !== undefined) return { holder: kind, id, pin }
   }
-  if (idIn(holder, 'series') === undefined) return { holder: holder === OPERATORS ? holder : 'upload', id: '', pin }
-  const { id = '', follow } = seriesWith(state.series(), pin.cid).find((series) => holderOf(series) === holder) ?? {}
+  if (idIn(claimant, 'series') === undefined)
+    return { holder: claimant === OPERATORS ? claimant : 'upload', id: '', pin }
+  const { id = '', follow } =
+    seriesWith(state.series(), pin.cid).find((series) => claimantOf(series) === claimant) ?? {}
   return follow === undefined
     ? { holder: 'version', id: state.names().get(id)?.label ?? id, pin }
     : { holder: 'follow', id: follow.path, pin }

@@ -7,9 +7,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, InvalidPinError, type Pin } from '@quorate/client/api'
-import type { Holder, PinsetChange, RemovalOptions } from '@quorate/ports'
+import type { Claimant, PinsetChange, RemovalOptions } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { type ClaimedPin, claimOf, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
+import { type ClaimedPin, claimOf, idIn, OPERATORS, rootClaimant } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -23,7 +23,7 @@ export interface ShardClaimsComponents extends ShardListComponents {
 }
 
 /** What the roots need whose claims may be incomplete. */
-export interface Needs {
+export interface ShardNeeds {
   /** By shard. */
   readonly roots: ReadonlyMap<CidString, readonly CidString[]>
   /** The list of a root cannot be read, so it may need any shard. */
@@ -44,7 +44,7 @@ export class ShardClaims {
   #changeCount = 0
   /** The number of the last change after which any root may be unsettled, and of the last one before a search of the whole pinset. */
   #unknownAt = 0
-  #searchedAt = -1
+  #scannedAt = -1
 
   constructor(components: ShardClaimsComponents) {
     this.#parts = components
@@ -62,7 +62,7 @@ export class ShardClaims {
   async rootsOf({ pin, claims }: ClaimedPin, call: AbortOptions): Promise<readonly CidString[]> {
     if (!isPart(pin)) return []
     const roots = new Set((await this.#readUnsettled(call)).needs.roots.get(pin.cid))
-    for (const root of claims.flatMap(({ holder }) => idIn(holder, 'root') ?? []))
+    for (const root of claims.flatMap(({ claimant }) => idIn(claimant, 'root') ?? []))
       if (await this.isPinned(root)) roots.add(root)
     return [...roots]
   }
@@ -81,12 +81,12 @@ export class ShardClaims {
     const { cid, type } = shard.pin
     const [root] = await this.rootsOf(shard, call)
     if (root !== undefined) throw new InvalidPinError(`cannot unpin a ${type}: ${root} needs it. Unpin that instead`)
-    for (const { holder } of shard.claims)
-      if (holder.startsWith('root:')) await this.#parts.consensus.logUnpins([cid], { ...call, holder })
+    for (const { claimant } of shard.claims)
+      if (claimant.startsWith('root:')) await this.#parts.consensus.logUnpins([cid], { ...call, claimant })
   }
 
   /** Gives every root its claims. The operators' claim on a shard is only that of an import or an earlier release, so it ends when roots have taken over. */
-  async settle(call: AbortOptions): Promise<Needs> {
+  async settle(call: AbortOptions): Promise<ShardNeeds> {
     const { unsettled, needs } = await this.#readUnsettled(call)
     if (!this.#parts.consensus.hasClaims()) return needs
     for (const { root, shards } of unsettled) await this.#claim(root, shards, undefined, call)
@@ -121,7 +121,7 @@ export class ShardClaims {
     const hasClaims = consensus.hasClaims()
     const needs = await this.settle(call)
     if (!hasClaims) ended = ended.filter((shard) => !needs.roots.has(shard))
-    await consensus.logUnpins(ended, { ...call, holder: rootHolder(cid), reference: root?.reference })
+    await consensus.logUnpins(ended, { ...call, claimant: rootClaimant(cid), reference: root?.reference })
   }
 
   /** Empty if the list cannot be read. */
@@ -134,13 +134,13 @@ export class ShardClaims {
     }
   }
 
-  async #readUnsettled(call: AbortOptions): Promise<{ unsettled: readonly Unsettled[]; needs: Needs }> {
+  async #readUnsettled(call: AbortOptions): Promise<{ unsettled: readonly Unsettled[]; needs: ShardNeeds }> {
     const { state } = this.#parts
-    if (this.#searchedAt < this.#unknownAt) {
+    if (this.#scannedAt < this.#unknownAt) {
       const beganAt = this.#changeCount
       for await (const { cid, type } of state.list(call))
         if (type === 'meta-pin') this.#unsettled.set(cid, ++this.#changeCount)
-      this.#searchedAt = beganAt
+      this.#scannedAt = beganAt
     }
     const unsettled: Unsettled[] = []
     const roots = new Map<CidString, CidString[]>()
@@ -166,13 +166,13 @@ export class ShardClaims {
   }
 
   /** Makes the claims that the root lacks or that have other copies than it, or those that take the place of the claims of `replaces`. */
-  async #claim(root: Pin, shards: readonly Pin[], replaces: Holder | undefined, call: AbortOptions): Promise<void> {
+  async #claim(root: Pin, shards: readonly Pin[], replaces: Claimant | undefined, call: AbortOptions): Promise<void> {
     const { state, consensus } = this.#parts
-    const holder = rootHolder(root.cid)
+    const claimant = rootClaimant(root.cid)
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
       const some = shards.slice(at, at + batchLimits.changes).map(async (shard) => {
         const claimed = await state.claims(shard.cid)
-        const own = claimOf(claimed, holder)
+        const own = claimOf(claimed, claimant)
         const wanted = claimOfRoot(root, own ?? claimOf(claimed, OPERATORS) ?? shard)
         const hasCopies =
           own?.replicationFactorMin === wanted.replicationFactorMin &&
@@ -182,7 +182,7 @@ export class ShardClaims {
       const records = (await Promise.all(some)).flat()
       // The root may have been removed meanwhile, and its shards must not come back.
       if (records.length > 0 && (await this.isPinned(root.cid)))
-        await consensus.logPins(records, { ...call, holder, replaces })
+        await consensus.logPins(records, { ...call, claimant, replaces })
     }
   }
 }

@@ -40,13 +40,13 @@ import {
   withGap
 } from './global-status.ts'
 import { ownCount } from './own-count.ts'
-import { chainOf, type Gap } from './shard-chain.ts'
+import { type ContentGap, chainOf } from './shard-chain.ts'
 import { ShardedRoots } from './sharded-roots.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
 import { checkedList } from './storing-lists.ts'
 
 /** The statuses of sharded content that is not known to be whole. */
-const gapStatuses: readonly Gap['status'][] = ['pin_error', 'pinning', 'cluster_error']
+const gapStatuses: readonly ContentGap['status'][] = ['pin_error', 'pinning', 'cluster_error']
 
 export interface ClusterStatusComponents {
   readonly connector: Pick<IpfsConnector, 'id' | 'getBlock'>
@@ -155,7 +155,7 @@ export class ClusterStatus {
   }
 
   /** @param local - asks no other peer, and so finds only the shards that the pinset lacks */
-  #gapFinder(local: boolean, call: AbortOptions): (root: Pin) => Promise<Gap | undefined> {
+  #gapFinder(local: boolean, call: AbortOptions): (root: Pin) => Promise<ContentGap | undefined> {
     if (local) return async (root) => (await chainOf(root, this.#parts, call)).gap
     const survey = this.survey(call)
     return (root) => survey.gapOf(root)

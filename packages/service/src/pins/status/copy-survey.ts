@@ -7,7 +7,7 @@ import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { ADD_AGAIN, type ChainComponents, chainOf, type Gap } from './shard-chain.ts'
+import { ADD_AGAIN, type ChainComponents, type ContentGap, chainOf } from './shard-chain.ts'
 
 const SHARDS_AT_ONCE = 16
 /** After so many questions, a peer whose counters show only finished copies is believed without one. */
@@ -37,11 +37,11 @@ export class CopySurvey {
   }
 
   /** Undefined if there is a copy. */
-  async gapOf(pin: Pin): Promise<Gap | undefined> {
+  async gapOf(pin: Pin): Promise<ContentGap | undefined> {
     if (pin.type !== 'meta-pin') return await this.#gapOfCopies(pin, pin.cid, 'add the content again')
     const { shards, gap } = await chainOf(pin, this.#parts, this.#call)
     if (gap !== undefined) return gap
-    let first: Gap | undefined
+    let first: ContentGap | undefined
     for (let from = 0; from < shards.length; from += SHARDS_AT_ONCE) {
       const some = shards.slice(from, from + SHARDS_AT_ONCE)
       const gaps = await Promise.all(some.map((shard) => this.#gapOfCopies(shard, `its shard ${shard.cid}`, ADD_AGAIN)))
@@ -53,7 +53,7 @@ export class CopySurvey {
   }
 
   /** @param what - names the pin in a message */
-  async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<Gap | undefined> {
+  async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<ContentGap | undefined> {
     const { allocations, cid, timestampMs } = pin
     const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))
     const see = `"status ${cid}" shows its copies`

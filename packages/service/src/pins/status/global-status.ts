@@ -20,7 +20,7 @@ import { decodePin } from '../../state/pin-codec.ts'
 import { concerns, settledStatus } from '../tracker/decide.ts'
 import { mergePages, noPages } from '../tracker/merge.ts'
 import { nextOfSettled } from '../tracker/next-step.ts'
-import type { Gap } from './shard-chain.ts'
+import type { ContentGap } from './shard-chain.ts'
 import { shortOf } from './status-pages.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */
@@ -63,7 +63,7 @@ export const markedAs = ({ peername, storing }: PeerLabel, copy: PinInfoShort): 
   storing === undefined ? copy : { ...copy, peername, storing }
 
 /** What a peer shows for the root of sharded content that is not known to be whole. A peer that has its own work or problem shows that. */
-export const withGap = (copy: PinInfoShort, gap: Gap | undefined): PinInfoShort =>
+export const withGap = (copy: PinInfoShort, gap: ContentGap | undefined): PinInfoShort =>
   gap === undefined || (copy.status !== 'sharded' && copy.status !== 'remote')
     ? copy
     : { ...copy, status: gap.status, error: gap.reason, next: gap.next }
@@ -112,7 +112,7 @@ export interface MergeOptions {
   /** The roots of sharded content, if neither the pinset nor the lists have them. Those with a gap are shown. */
   readonly roots?: AsyncIterable<readonly PinRecord[]> | undefined
   /** Why sharded content is not known to be whole. @default it always is */
-  readonly gapOf?: (root: Pin) => Promise<Gap | undefined>
+  readonly gapOf?: (root: Pin) => Promise<ContentGap | undefined>
   /** The ID of a pin. It and those before it are left out, even if a peer sends them. */
   readonly after?: string | undefined
   /** Undefined for all. */
@@ -156,7 +156,7 @@ class PeerList {
     pin: Pin,
     listed: UnsettledCopy | undefined,
     isStored: boolean,
-    gap: Gap | undefined
+    gap: ContentGap | undefined
   ): PinInfoShort | undefined {
     if (listed !== undefined) return withGap(shortOf(listed.copy, listed.timestampMs), gap)
     if (this.failure !== undefined) return undefined
@@ -227,7 +227,7 @@ async function* describeRows(
 function combineCopies(
   pin: Pin,
   row: Row,
-  gap: Gap | undefined,
+  gap: ContentGap | undefined,
   lists: readonly PeerList[],
   { filter, withRemote = false }: MergeOptions
 ): GlobalPinInfo | undefined {

@@ -10,7 +10,7 @@ import { type ShardList, walkShards } from '../shards/shard-list.ts'
 const LIST_TIMEOUT_MS = 2_000
 
 /** Why content is not known to be whole. */
-export interface Gap {
+export interface ContentGap {
   /** `pin_error`: a part is lacking. `pinning`: it is being fetched. `cluster_error`: nothing is known of it. */
   readonly status: Extract<TrackerStatus, 'pin_error' | 'pinning' | 'cluster_error'>
   readonly reason: string
@@ -25,7 +25,7 @@ export interface ChainComponents {
 export interface Chain {
   /** Those that were found. */
   readonly shards: readonly Pin[]
-  readonly gap?: Gap
+  readonly gap?: ContentGap
 }
 
 export const ADD_AGAIN =

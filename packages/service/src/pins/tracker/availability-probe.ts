@@ -55,7 +55,7 @@ export class AvailabilityProbe {
   }
 
   start(): void {
-    if (this.#components.connector.embedded !== undefined) this.#tasks.run(() => this.#search())
+    if (this.#components.connector.embedded !== undefined) this.#tasks.run(() => this.#probe())
   }
 
   async stop(): Promise<void> {
@@ -70,7 +70,7 @@ export class AvailabilityProbe {
     }
   }
 
-  async #search(): Promise<void> {
+  async #probe(): Promise<void> {
     const { runner, clock } = this.#components
     while (!this.#tasks.signal.aborted) {
       // An unavailable node or a damaged store is reported by others, which need them more.

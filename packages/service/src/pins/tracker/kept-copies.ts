@@ -7,7 +7,7 @@
 
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { clusterClock, type Kept, type KeptLookUp } from '@quorate/ports'
+import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
 import { concerns } from './decide.ts'
 import { queuedOperation } from './operation.ts'
@@ -108,7 +108,7 @@ export class KeptCopies {
     const { store, clock, stopping } = this.#parts
     let earliestMs = Number.POSITIVE_INFINITY
     for await (const page of store.kept(stopping)) {
-      const due: (Kept & { readonly id: string })[] = []
+      const due: (Retention & { readonly id: string })[] = []
       for (const note of page) {
         if (checksAll || bySystemClock(note.untilMs) <= clock.now()) due.push(note)
         else earliestMs = Math.min(earliestMs, note.untilMs)
@@ -120,7 +120,7 @@ export class KeptCopies {
   }
 
   /** An outdated answer does no harm, because each operation asks again. @returns as `#releaseOnce` */
-  async #check(notes: readonly (Kept & { readonly id: string })[]): Promise<number> {
+  async #check(notes: readonly (Retention & { readonly id: string })[]): Promise<number> {
     const { peerId, store, lookUp, write, clock, stopping } = this.#parts
     const answers = await Promise.all(
       notes.map(async (note) => {

@@ -18,7 +18,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { BoundedMap, Lock, orUndefined } from '@quorate/base'
-import type { Kept, PageOptions } from '@quorate/ports'
+import type { PageOptions, Retention } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
 import { beginBatch, makeDurable, ShortReads, scanPages } from '../../state/level-store.ts'
 import { openVerifiedStore } from '../../state/level-tables.ts'
@@ -76,7 +76,7 @@ export interface Entry {
 /** The entry of a CID before and after a change. */
 export interface Update {
   /** Notes that the IPFS node keeps removed content. `false` deletes the note. @default it stays as it is */
-  readonly kept?: Kept | false | undefined
+  readonly kept?: Retention | false | undefined
   readonly id: string
   readonly before: Entry
   readonly after: Entry
@@ -341,10 +341,10 @@ export class OperationStore {
   }
 
   /** The CIDs whose removed content the IPFS node keeps, many at a time. */
-  async *kept(signal: AbortSignal): AsyncGenerator<readonly (Kept & { readonly id: string })[]> {
+  async *kept(signal: AbortSignal): AsyncGenerator<readonly (Retention & { readonly id: string })[]> {
     for await (const page of scanPages(this.#store, KEPT_PREFIX, { signal }))
       yield page.map(([key, value]) => ({
-        ...(JSON.parse(Buffer.from(value).toString()) as Kept),
+        ...(JSON.parse(Buffer.from(value).toString()) as Retention),
         id: key.slice(KEPT_PREFIX.length)
       }))
   }

@@ -1,7 +1,7 @@
 import { errorMessage } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
-import { clusterClock, type Kept, type KeptLookUp } from '@quorate/ports'
+import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
 import { awaitsParts, MIRRORED_FROM } from '../../state/marks.ts'
 import type { KuboRepair } from './kubo-repair.ts'
@@ -23,7 +23,11 @@ type EndReason = 'superseded' | 'stalled' | 'timeout' | 'stopped' | 'tried' | 'f
  *
  * @param waitedMs - since the removal was queued
  */
-export type ReasonToKeep = (cid: CidString, signal: AbortSignal, waitedMs: number) => Promise<string | Kept | undefined>
+export type ReasonToKeep = (
+  cid: CidString,
+  signal: AbortSignal,
+  waitedMs: number
+) => Promise<string | Retention | undefined>
 
 export interface RunComponents {
   readonly connector: IpfsConnector
@@ -69,7 +73,7 @@ export class Run {
   isWaiting: boolean | undefined
   ended: EndReason | undefined
   /** The IPFS node was left as it is, because it keeps removed content. */
-  kept: Kept | undefined
+  kept: Retention | undefined
   /** The call has ended, and its result is being written. */
   settling = false
   cancelTimer = (): void => {}

@@ -93,11 +93,6 @@ export interface TrackerComponents {
 /** The status of this peer's copy of a pin has changed. */
 export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
 
-/** Creates a tracker. `start` opens its files. */
-export function createTracker(components: TrackerComponents, config: TrackerConfig): LocalPinTracker {
-  return new LocalPinTracker(components, config)
-}
-
 /** The parts that exist between `start` and `stop`. */
 interface Parts {
   readonly store: OperationStore

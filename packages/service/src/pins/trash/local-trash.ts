@@ -11,8 +11,8 @@ import {
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
+  type Claimant,
   clusterClock,
-  type Holder,
   type KeptLookUp,
   type PageOptions,
   type Pins,
@@ -21,7 +21,7 @@ import {
 } from '@quorate/ports'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
+import { claimOf, OPERATORS, rootClaimant, withoutOwners } from '../../state/claims.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
 import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { withoutMarks } from '../../state/marks.ts'
@@ -165,7 +165,7 @@ export class LocalTrash implements Trash {
   async #restorePins(
     removed: readonly Pin[],
     find: Find,
-    call: AbortOptions & { readonly holder?: Holder }
+    call: AbortOptions & { readonly claimant?: Claimant }
   ): Promise<readonly TrashOutcome[]> {
     const { state, consensus } = this.#parts
     const found = await find(removed)
@@ -183,7 +183,7 @@ export class LocalTrash implements Trash {
     const present = await Promise.all(removed.map(({ cid }) => state.get(cid)))
     await consensus.logPins(records, {
       ...call,
-      onlyNew: call.holder === undefined && present.every((pin) => pin === undefined)
+      onlyNew: call.claimant === undefined && present.every((pin) => pin === undefined)
     })
     return results
   }
@@ -198,7 +198,7 @@ export class LocalTrash implements Trash {
       return failure(root, `cannot read the list of its shards: ${errorMessage(error)}`)
     }
     const shards = list.shards.map((shard) => claimOfRoot(root, shard))
-    const asRoot = { ...call, holder: rootHolder(root.cid) }
+    const asRoot = { ...call, claimant: rootClaimant(root.cid) }
     let content: TrashOutcome['content'] = list.fault === undefined ? 'present' : 'collected'
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
       for (const shard of await this.#restorePins(shards.slice(at, at + batchLimits.changes), find, asRoot)) {

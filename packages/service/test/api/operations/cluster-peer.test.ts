@@ -116,14 +116,14 @@ function setUp({
     list: () => listOf(...pins),
     async claims(cid: string) {
       const pin = await state.get(cid)
-      return pin && { pin, claims: [{ holder: 'operators' as const, pin }] }
+      return pin && { pin, claims: [{ claimant: 'operators' as const, pin }] }
     },
     withEntry: () => assert.fail('not used'),
     names: () => new Map(),
     series: () => new Map(),
     denials: { isErased: () => false } as unknown as LocalPinsComponents['state']['denials'],
     count: () => pins.length,
-    search: async () => ({ pins, next: undefined })
+    scan: async () => ({ pins, next: undefined })
   }
   const members = staticMembers('a', 'b', 'c')
   const parts = {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Found, type NamedAnswer, needsNoJoin, planStart } from '../../../src/cluster/bootstrap/plan.ts'
+import { type NamedAnswer, needsNoJoin, planStart, type StartFacts } from '../../../src/cluster/bootstrap/plan.ts'
 import { clusterIdOfPeerset, type Group, type MembershipRecord } from '../../../src/node/data-folder/group-file.ts'
 
 const group: Group = { clusterId: 'c', incarnation: '0'.repeat(32) }
@@ -11,7 +11,7 @@ const bootstrapExpect: Group = { ...group, clusterId: clusterIdOfPeerset(['a', '
 const member: MembershipRecord = { clusterId: 'c', state: 'member' }
 const removed: MembershipRecord = { clusterId: 'c', state: 'removed' }
 
-const empty: Found = {
+const empty: StartFacts = {
   self: 'me',
   group: undefined,
   lost: undefined,
@@ -28,7 +28,7 @@ const restart = { type: 'restart', group, forming: false, voters: undefined, not
 
 const rejoin = (why: string) => ({ type: 'rejoin', clusterId: 'c', why })
 
-const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
+const rows: [fact: string, found: Partial<StartFacts>, plan: object | RegExp][] = [
   ['an empty folder forms a cluster of one', {}, { type: 'form', voters: ['me'], asks: true }],
   [
     'an empty folder with a peerset forms a cluster of it, itself included, in one order',
@@ -188,7 +188,7 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
 describe('the start of a daemon', () => {
   it('says that a peerset has no effect which names others than the members', () => {
     const found = { group: bootstrapExpect, logIsEmpty: false, membership: member, members: ['a', 'me'] }
-    const noteOf = (more: Partial<Found>): string | undefined => {
+    const noteOf = (more: Partial<StartFacts>): string | undefined => {
       const plan = planStart({ ...empty, ...found, ...more })
       return plan.type === 'restart' ? plan.note : undefined
     }
@@ -210,10 +210,10 @@ describe('the start of a daemon', () => {
 describe('a peer that has data and --bootstrap', () => {
   const id = '12D3KooWJb7EpamPJ4kyLNBqfsQTZ4Xy2gAmoiypRJwgykqtoEFs'
   const bootstrap = [`/ip4/127.0.0.1/tcp/1/p2p/${id}`]
-  const found: Found = { ...empty, bootstrap, group, logIsEmpty: false, membership: member, members: ['me', id] }
+  const found: StartFacts = { ...empty, bootstrap, group, logIsEmpty: false, membership: member, members: ['me', id] }
   const own: NamedAnswer = { clusterId: 'c', confirmed: true, names: ['me'] }
   const joined = { index: 1, peers: [id], proof: '' }
-  const cases: [fact: string, found: Partial<Found>, answers: NamedAnswer[], restarts: boolean][] = [
+  const cases: [fact: string, found: Partial<StartFacts>, answers: NamedAnswer[], restarts: boolean][] = [
     ['restarts if the named peer confirms that it is a member', {}, [own], true],
     ['restarts if the named peer has no leader', {}, [{ ...own, confirmed: false, names: [] }], true],
     ['restarts if the named member is down', {}, [], true],

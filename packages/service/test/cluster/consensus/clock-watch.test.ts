@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ClusterClock, clusterClock, type Reading } from '@quorate/ports'
+import { type ClockReading, ClusterClock, clusterClock } from '@quorate/ports'
 import { ClockWatch } from '../../../src/cluster/consensus/clock-watch.ts'
 import { onClusterTime } from '../../../src/cluster/consensus/removal-time.ts'
 import { encodeOperation } from '../../../src/state/ops.ts'
@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000
 const inHours = (ms: number): number => Math.round((ms - Date.now()) / HOUR_MS) + 0
 const timesOf = (clock: ClusterClock): number[] => [clock.earliest(), clock.now(), clock.after(0)].map(inHours)
 
-const reading = (hours: number): Reading => ({
+const reading = (hours: number): ClockReading => ({
   timeMs: Date.now() + hours * HOUR_MS,
   systemMs: Date.now(),
   elapsedMs: performance.now(),
@@ -120,7 +120,7 @@ describe('a removal that a server of an earlier release has dated', () => {
       const removal = { removedAtMs, keptUntilMs: removedAtMs + 2 * HOUR_MS, by: 'ann' }
       const cid = 'QmRE7SM5EgjXQyaXAn89duKaN8v23iKpBe6DMAGQ8h4iDX'
       const stamp = { session: 7, sequence: 2, answeredThrough: 1 }
-      const sent = encodeOperation({ kind: 'unpin', cid, removal, scope: { holder: 'owner:ann' } }, stamp)
+      const sent = encodeOperation({ kind: 'unpin', cid, removal, scope: { claimant: 'owner:ann' } }, stamp)
       const dated = decodeOperation(await onClusterTime(sent, removal, new AbortController().signal))
       assert.deepEqual([dated.removal!.removedAtMs, dated.removal!.keptUntilMs!].map(inHours), [0, 2])
       assert.deepEqual({ ...dated, removal: dated.removal!.by }, { ...decodeOperation(sent), removal: 'ann' })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Founding } from '@quorate/client/api'
-import { FoundingKeeper, type FoundingKeeperComponents } from '../../../src/cluster/consensus/founding-id.ts'
+import { FoundingIdRecorder, type FoundingIdRecorderComponents } from '../../../src/cluster/consensus/founding-id.ts'
 import type { PeerRecord } from '../../../src/state/peer-record.ts'
 import { decodeOperation } from '../../../src/state/read-op.ts'
 import { silent, until } from './fakes.ts'
@@ -22,24 +22,24 @@ function server(t: TestContext, isFounder: boolean, given: object = {}) {
       seen.proposals++
       records.set(record.peerId, record)
     }
-  } as unknown as FoundingKeeperComponents['raft']
+  } as unknown as FoundingIdRecorderComponents['raft']
   const onKnown = async (noted: Founding) => void Object.assign(seen, { noted })
   const consensus = { readBarrier: async () => undefined }
-  const keeper = new FoundingKeeper({ raft, consensus, records, onKnown, logger: silent }, isFounder)
-  keeper.start()
-  t.after(() => keeper.stop())
-  return { keeper, status, records, seen }
+  const recorder = new FoundingIdRecorder({ raft, consensus, records, onKnown, logger: silent }, isFounder)
+  recorder.start()
+  t.after(() => recorder.stop())
+  return { recorder, status, records, seen }
 }
 
 describe('the founding ID', () => {
   it('is committed in an existing cluster once all servers know it', async (t) => {
-    const { keeper, status, seen } = server(t, false)
+    const { recorder, status, seen } = server(t, false)
     await until(() => seen.checks > 2)
-    assert.equal(await keeper.confirmed(), undefined)
+    assert.equal(await recorder.confirmed(), undefined)
     status.level = 10
-    await assert.rejects(keeper.confirmed(), { code: 'not-ready' })
+    await assert.rejects(recorder.confirmed(), { code: 'not-ready' })
     await until(() => seen.noted !== undefined)
-    assert.deepEqual(await keeper.confirmed(), { id: seen.noted!.id })
+    assert.deepEqual(await recorder.confirmed(), { id: seen.noted!.id })
   })
 
   it('is committed at once in a new cluster, unless a server is known to run an older release', async (t) => {

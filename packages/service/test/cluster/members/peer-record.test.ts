@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { type PeerRecordComponents, PeerRecordKeeper } from '../../../src/cluster/members/peer-record.ts'
+import { type PeerRecordComponents, PeerRecordPublisher } from '../../../src/cluster/members/peer-record.ts'
 import type { PeerRecord } from '../../../src/state/peer-record.ts'
 import { silent, turn } from '../consensus/fakes.ts'
 
@@ -31,22 +31,22 @@ function setUp(context: TestContext) {
     addressBook: { setMembers: async (members: unknown) => void world.learned.push(members) },
     logger: silent
   } as unknown as PeerRecordComponents
-  const keeper = new PeerRecordKeeper(parts, { id: 'me', peername: 'myself' })
+  const publisher = new PeerRecordPublisher(parts, { id: 'me', peername: 'myself' })
   const pass = async (times = 1): Promise<void> => {
     for (let i = 0; i < times; i++) {
       context.mock.timers.tick(1_000)
       await turn()
     }
   }
-  return { world, keeper, pass }
+  return { world, publisher, pass }
 }
 
 const own = { peerId: 'me', peername: 'myself', addresses: ['/ip4/127.0.0.1/tcp/2', '/ip4/127.0.0.1/tcp/1'] }
 
 describe('the record of a peer', () => {
   it('is written once, and again when the peer listens elsewhere or has another name', async (context) => {
-    const { world, keeper, pass } = setUp(context)
-    keeper.start()
+    const { world, publisher, pass } = setUp(context)
+    publisher.start()
     await turn()
     assert.deepEqual(world.committed, [{ kind: 'peer-record', record: own }])
     world.records = [...world.records, { ...own, addresses: own.addresses.toReversed() }]
@@ -55,13 +55,13 @@ describe('the record of a peer', () => {
     world.addresses = ['/ip4/127.0.0.1/tcp/3']
     await pass()
     assert.equal(world.committed.length, 2)
-    await keeper.stop()
+    await publisher.stop()
   })
 
   it('is not written by a peer that is no member, sees no leader, or listens nowhere', async (context) => {
-    const { world, keeper, pass } = setUp(context)
+    const { world, publisher, pass } = setUp(context)
     world.leader = undefined
-    keeper.start()
+    publisher.start()
     await pass()
     world.leader = 'b'
     world.peers = ['b']
@@ -70,21 +70,21 @@ describe('the record of a peer', () => {
     world.addresses = []
     await pass()
     assert.deepEqual(world.committed, [])
-    await keeper.stop()
+    await publisher.stop()
   })
 
   it('is tried again when it could not be committed, one try at a time', async (context) => {
-    const { world, keeper, pass } = setUp(context)
+    const { world, publisher, pass } = setUp(context)
     const first = Promise.withResolvers<void>()
     world.commit = () => first.promise
-    keeper.start()
+    publisher.start()
     await pass(3)
     assert.equal(world.committed.length, 1)
     first.reject(new Error('no leader'))
     await turn()
     await pass()
     assert.equal(world.committed.length, 2)
-    await keeper.stop()
+    await publisher.stop()
     await pass(3)
     assert.equal(world.committed.length, 2)
   })
@@ -92,11 +92,11 @@ describe('the record of a peer', () => {
 
 describe('the records of the others', () => {
   it('go into the address book while they are members', async (context) => {
-    const { world, keeper } = setUp(context)
+    const { world, publisher } = setUp(context)
     world.records = [...world.records, { peerId: 'gone', peername: '', addresses: ['/ip4/127.0.0.1/tcp/8'] }]
-    keeper.start()
+    publisher.start()
     await turn()
     assert.deepEqual(world.learned, [[{ id: 'b', addresses: ['/ip4/127.0.0.1/tcp/9'] }]])
-    await keeper.stop()
+    await publisher.stop()
   })
 })

@@ -7,7 +7,7 @@ import { StaleConnections } from '../../../src/cluster/network/stale-connections
 import { until } from '../consensus/fakes.ts'
 import { openHost, type TestHost } from '../rpc/hosts.ts'
 
-const times = { pauseMs: 50, pausePerPeerMs: 0, patienceMs: 500, dialMs: 5000 }
+const times = { pauseMs: 50, pausePerPeerMs: 0, pingWaitMs: 500, dialMs: 5000 }
 
 /** A network to a host. `freeze` keeps back the data of all connections, but lets new ones through. Answers take `delayMs`. */
 async function network({ address, id }: TestHost, delayMs: number) {
@@ -79,7 +79,7 @@ describe('a connection that carries no data any more', () => {
     let dialCount = 0
     near.libp2p.addEventListener('connection:open', () => dialCount++)
     // A ping takes two round trips.
-    const checks = new StaleConnections(near.libp2p, { ...times, patienceMs: 700, maxPatienceMs: 1500 })
+    const checks = new StaleConnections(near.libp2p, { ...times, pingWaitMs: 700, maxPingWaitMs: 1500 })
     using _checks = disposable(checks)
     for (let round = 0; round < 3; round++) {
       await until(() => checks.silent.has(far.id))

@@ -48,10 +48,10 @@ it('restores more claims than one command holds, and answers each in its place',
 })
 
 it('does not take the claim of an owner for a version of the operators', async (t) => {
-  const { backups, holders } = await openWithOwners(t)
+  const { backups, claimants } = await openWithOwners(t)
   await backups.restoreClaims([claimOf('a', 1)], t.signal)
   await backups.restorePins([pinOf(1, { metadata: { [MANAGED_BY]: 'publish' } })], t.signal)
-  assert.deepEqual(await holders(testCid(1)), ['operators', 'owner a'])
+  assert.deepEqual(await claimants(testCid(1)), ['operators', 'owner a'])
 })
 
 it('widens the direct pin of an owner, which keeps its name', async (t) => {

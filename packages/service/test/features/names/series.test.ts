@@ -147,12 +147,12 @@ describe('a version and a pin of the operators', () => {
   })
 
   it('keep the content for as long as one of them needs it', async (t) => {
-    const { pins, state, publish, sweep, holders } = await openAt(8, t)
+    const { pins, state, publish, sweep, claimants } = await openAt(8, t)
     await pins.pin(a, { ...defaultPinOptions, ...weaker[0] })
     await pins.pin(b, { ...defaultPinOptions, ...weaker[1] })
     for (const cid of [a, b]) await publish(cid, 2)
     await sweep(2 * HOUR_MS)
-    assert.deepEqual([await holders(a), await holders(b)], [['version blog'], ['operators', 'version blog']])
+    assert.deepEqual([await claimants(a), await claimants(b)], [['version blog'], ['operators', 'version blog']])
     assert.deepEqual([(await state.get(b))?.mode, (await pins.claims(b)).names], ['recursive', ['blog']])
     await publish(c, 1)
     assert.deepEqual([await state.get(a), (await state.get(b))?.mode], [undefined, 'direct'])
@@ -160,14 +160,14 @@ describe('a version and a pin of the operators', () => {
 
   for (const level of [7, 8]) {
     it(`do not end together when the pin gets an expiry at level ${level}`, async (t) => {
-      const { world, pins, publish, follows, sweep, holders } = await openAt(level, t)
+      const { world, pins, publish, follows, sweep, claimants } = await openAt(level, t)
       await publish(a)
       await follows.add(PATH, defaultPinOptions)
       await pins.pin(a, { ...defaultPinOptions, ...weaker[0] })
       await sweep(2 * HOUR_MS)
       world.level = 8
       await sweep(2 * HOUR_MS)
-      assert.deepEqual((await holders(a)).sort(), [`follow ${PATH}`, 'version blog'])
+      assert.deepEqual((await claimants(a)).sort(), [`follow ${PATH}`, 'version blog'])
     })
   }
 
@@ -199,12 +199,12 @@ describe('a version and a pin of the operators', () => {
   })
 
   it('leave a protected pin as it is when the version ends', async (t) => {
-    const { pins, state, publish, holders } = await openAt(8, t)
+    const { pins, state, publish, claimants } = await openAt(8, t)
     await pins.pin(a, { ...defaultPinOptions, mode: 'direct' })
     await publish(a)
     await pins.protect(a, true)
     await publish(b)
-    assert.deepEqual([(await state.get(a))?.mode, await holders(a)], ['recursive', ['operators']])
+    assert.deepEqual([(await state.get(a))?.mode, await claimants(a)], ['recursive', ['operators']])
   })
 })
 

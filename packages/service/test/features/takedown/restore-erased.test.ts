@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import type { Pin } from '@quorate/client/api'
 import { DenyList } from '@quorate/ipfs/dag'
-import type { Refusal } from '@quorate/ports'
+import type { RefusedUpload } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { type RestorePinsComponents, restorePins } from '../../../src/features/backups/restore-pins.ts'
@@ -19,7 +19,7 @@ it('restores the pins of a request that contain no erased block, and stores no s
   const [bad, good] = [await blockOf('bad'), await blockOf('good')]
   const blocks = [bad, await blockOf([bad.cid]), good]
   const stored = new Map<string, Uint8Array>()
-  const refusals: Refusal[] = []
+  const refusals: RefusedUpload[] = []
   const denyList = DenyList.of([
     { cid: String(bad.cid), erasedIndex: 3 },
     { cid: String(good.cid), erasedIndex: 0 }
@@ -40,7 +40,7 @@ it('restores the pins of a request that contain no erased block, and stores no s
     manyCopies: { wait: async (pins: Pin[]) => pins.map((pin) => ({ pin, copies: 1, wanted: 1 })) },
     connector,
     denyList: { get: () => denyList },
-    onRefused: (refusal: Refusal) => refusals.push(refusal)
+    onRefused: (refusal: RefusedUpload) => refusals.push(refusal)
   } as unknown as RestorePinsComponents
   const everywhere = { allocations: [], replicationFactorMin: -1, replicationFactorMax: -1 }
   const lines = blocks.map(({ cid }) => lineOf(encodePin(testPin(1, { ...everywhere, cid: String(cid) }))))

@@ -7,7 +7,7 @@ import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { stream, testCid, testPin } from '../../state/fixtures.ts'
 import { FakePinset } from '../tracker/fakes.ts'
 
-const claimed = (pin: Pin) => ({ pin, claims: [{ holder: 'operators' as const, pin }] })
+const claimed = (pin: Pin) => ({ pin, claims: [{ claimant: 'operators' as const, pin }] })
 
 /** The leader of a cluster with a clock that the test moves. */
 class Leader {

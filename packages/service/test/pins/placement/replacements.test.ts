@@ -6,7 +6,7 @@ import { defaultPinOptions } from '@quorate/client/api'
 import { finishImport } from '../../../src/agent/server/finish-import.ts'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
 import { Replacements } from '../../../src/pins/placement/replacements.ts'
-import { ownerHolder } from '../../../src/state/claims.ts'
+import { ownerClaimant } from '../../../src/state/claims.ts'
 import { stagePins } from '../../../src/state/imported-pins.ts'
 import { decodePin } from '../../../src/state/pin-codec.ts'
 import { silent, until } from '../../cluster/consensus/fakes.ts'
@@ -117,14 +117,14 @@ describe('a replaced pin of the operators', () => {
   })
 
   it('can be pinned again by a bulk request, and protected', async (t) => {
-    const { pin, replace, release, complete, pins, holders } = await open(t)
+    const { pin, replace, release, complete, pins, claimants } = await open(t)
     await pin(A)
     await replace(A, B)
     await pins.pinMany([{ cid: A, options: defaultPinOptions, stated: [] }])
     await pins.protect(A, true)
     complete.add(B)
     await release()
-    assert.deepEqual(await holders(A), ['operators'])
+    assert.deepEqual(await claimants(A), ['operators'])
   })
 
   for (const level of [9, 10]) {
@@ -167,7 +167,7 @@ describe('a replaced pin of an owner', () => {
     assert.deepEqual([bytes(), await saved()], [615, [A, B].sort()])
     complete.add(B)
     await release()
-    await consensus.logUnpin(B, { holder: ownerHolder('a') })
+    await consensus.logUnpin(B, { claimant: ownerClaimant('a') })
     assert.deepEqual([bytes(), await saved()], [615, []])
     await purge(server, B)
     assert.equal(bytes(), 600)
@@ -186,7 +186,7 @@ describe('a replaced pin of an owner', () => {
     await release()
     await log.settle('a', testPin(3), { bytes: 600 })
     assert.deepEqual(await waiting(), [B])
-    await consensus.logUnpin(C, { holder: ownerHolder('a') })
+    await consensus.logUnpin(C, { claimant: ownerClaimant('a') })
     await log.remove('a')
     assert.deepEqual(await waiting(), [])
   })

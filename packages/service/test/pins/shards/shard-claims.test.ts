@@ -64,7 +64,7 @@ for (const [made, used] of [
       const server = await openServer(t, made)
       const { old, grown, oldShards } = await shareShards(server)
       server.world.level = used
-      const roots = (await server.holders(oldShards[0]!)).filter((holder) => holder !== 'operators')
+      const roots = (await server.claimants(oldShards[0]!)).filter((claimant) => claimant !== 'operators')
       assert.deepEqual(roots.sort(), [`root ${old}`, `root ${grown}`].sort())
       await server.pins.unpin(old)
       await assert.rejects(server.pins.unpin(oldShards[0]!), { message: new RegExp(`${grown} needs it`) })
@@ -177,7 +177,7 @@ describe('the shards of a root', () => {
     const server = await openServer(t)
     const root = await server.addSharded(fileOf(10))
     const shards = await shardsOf(server, root)
-    await server.consensus.logUnpins(shards, { holder: `root:${root}` })
+    await server.consensus.logUnpins(shards, { claimant: `root:${root}` })
     await server.consensus.logUnpins(shards, {})
     await assertOnly(server, [root, ...shards])
   })
@@ -186,7 +186,7 @@ describe('the shards of a root', () => {
     const server = await openServer(t)
     const root = await server.addSharded(fileOf(10), { expireAtMs: Date.now() + HOUR_MS })
     for (const _time of [1, 2]) {
-      await server.pins.pinMany([{ cid: root, options: defaultPinOptions }], { holder: 'series:a' })
+      await server.pins.pinMany([{ cid: root, options: defaultPinOptions }], { claimant: 'series:a' })
       await server.sweep(2 * HOUR_MS)
       assert.equal((await server.state.get(root))?.type, 'meta-pin')
       assert.equal((await server.pinned()).length, 4)

@@ -5,7 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import type { Pin, TrackerStatus } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { TrackerConfig } from '../../../src/pins/tracker/operation.ts'
-import { createTracker, type LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
+import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { openLevelStore } from '../../../src/state/level-store.ts'
 import { PARTS_UNTIL } from '../../../src/state/marks.ts'
 import { cidFromBytes } from '../../../src/state/pin-codec.ts'
@@ -57,7 +57,7 @@ class Peer {
 
   async start(): Promise<void> {
     const { ipfs: connector, pinset, clock, logger, folder } = this
-    this.tracker = createTracker(
+    this.tracker = new LocalPinTracker(
       {
         peerId: SELF,
         peername: () => 'self',

@@ -68,8 +68,8 @@ export async function awsAddresses(lookup: AwsLookup, context: AwsContext): Prom
     performance.now() < deadlineMs
   )
   if (addresses.length === 0) {
-    const searched = token === undefined ? '' : ` on the first ${pages} pages`
-    throw new Error(`no running instance in ${region} has this tag and a ${lookup.addressType} address${searched}`)
+    const scanned = token === undefined ? '' : ` on the first ${pages} pages`
+    throw new Error(`no running instance in ${region} has this tag and a ${lookup.addressType} address${scanned}`)
   }
   const { port } = lookup
   return addresses.map((address) =>

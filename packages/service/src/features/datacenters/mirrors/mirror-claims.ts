@@ -5,7 +5,7 @@ import type { Pin } from '@quorate/client/api'
 import type { Pins } from '@quorate/ports'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import { logReplace, type ReplacingConsensus } from '../../../cluster/consensus/replace-log.ts'
-import { type ClaimedPin, claimOf, mirrorHolder } from '../../../state/claims.ts'
+import { type ClaimedPin, claimOf, mirrorClaimant } from '../../../state/claims.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { MirrorComponents } from './mirror.ts'
 
@@ -19,10 +19,10 @@ export function claimsOfMirror(
   from: string,
   { pins, state, consensus }: MirrorClaimsComponents
 ): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
-  const holder = mirrorHolder(from)
+  const claimant = mirrorClaimant(from)
   // Below feature level 8, a copy would replace the pin of another holder, so the mirror must see that pin.
   const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
-    consensus.hasClaims() ? claimOf(claimed, holder) : claimed?.pin
+    consensus.hasClaims() ? claimOf(claimed, claimant) : claimed?.pin
   return {
     ours: {
       get: async (cid) => own(await state.claims(cid)),
@@ -32,7 +32,7 @@ export function claimsOfMirror(
           if (pin !== undefined) yield pin
         }
       },
-      pinMany: (requests, call) => pins.pinMany(requests, { ...call, holder }),
+      pinMany: (requests, call) => pins.pinMany(requests, { ...call, claimant }),
       follow: (listener, after) =>
         pins.follow((change, index) => {
           const replacesNothing = change.type === 'pin' && consensus.hasClaims()
@@ -40,7 +40,7 @@ export function claimsOfMirror(
         }, after)
     },
     async unpinUnchanged(pin, options, successor) {
-      const call = { ...options, holder, by: 'mirror' }
+      const call = { ...options, claimant, by: 'mirror' }
       if (successor === undefined || pin.type !== 'pin' || !consensus.hasSuperseded())
         return await consensus.logUnpinUnchanged(pin, call)
       return await logReplace(consensus, pin.cid, successor, call).then(

@@ -2,7 +2,7 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'
-import type { FoundingKeeper } from '../../../cluster/consensus/founding-id.ts'
+import type { FoundingIdRecorder } from '../../../cluster/consensus/founding-id.ts'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { mirrorMethods } from '../calls.ts'
@@ -11,7 +11,7 @@ import type { Mirrors } from './mirrors.ts'
 export interface MirrorsApiComponents {
   readonly rpc: Pick<PeerRpc, 'call' | 'handle'>
   readonly consensus: Pick<RaftConsensus, 'withLeader'>
-  readonly founding: Pick<FoundingKeeper, 'confirmed'>
+  readonly founding: Pick<FoundingIdRecorder, 'confirmed'>
   readonly mirrors: Pick<Mirrors, 'decide'>
 }
 

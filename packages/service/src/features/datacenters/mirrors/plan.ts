@@ -71,8 +71,8 @@ export const isSelected = (copy: Pin, rules: readonly MirrorRule[]): boolean =>
   rules.some(({ name, metadata: { [MANAGED_BY]: _mark, ...metadata } }) => matches(copy, { name, metadata }))
 
 /** Whether a claim is a copy that ends when its source removes the pin. Such a claim must not expire by the clock of this datacenter. */
-export function followsSource({ holder, pin }: Claim, allRules: readonly MirrorRule[]): boolean {
-  const source = idIn(holder, 'mirror')
+export function followsSource({ claimant, pin }: Claim, allRules: readonly MirrorRule[]): boolean {
+  const source = idIn(claimant, 'mirror')
   if (source === undefined) return false
   const rules = allRules.filter(({ from }) => from === source)
   return isSelected(pin, rules)

@@ -10,7 +10,7 @@
 export const STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
 
 /** The most requests that search among the pins of one time. */
-const MAX_SEARCHES = 5000
+const MAX_SCAN_REQUESTS = 5000
 
 export interface Listed {
   /** Differs for each request to pin. */
@@ -67,7 +67,7 @@ export async function* readAllPages<Item extends Listed>(
     if (wanted > tied.length) {
       const before = cursor?.created
       for (const { id } of tied) seen.add(id)
-      for await (const item of searchTied((filter) => readPage({ before, ...filter }), tied, seen, wanted)) {
+      for await (const item of scanTied((filter) => readPage({ before, ...filter }), tied, seen, wanted)) {
         read++
         yield item
       }
@@ -112,7 +112,7 @@ function describeGap(
  * @param seen - the IDs of those that were yielded. The others are added
  * @param wanted - how many there are
  */
-async function* searchTied<Item extends Listed>(
+async function* scanTied<Item extends Listed>(
   readPage: ReadPage<Item>,
   known: readonly Item[],
   seen: Set<string>,
@@ -123,7 +123,7 @@ async function* searchTied<Item extends Listed>(
   if (letters.size > 0) for (const digit of '0123456789') letters.add(digit)
   const longer = (start: string): PageFilter[] => [...letters].map((letter) => ({ name: start + letter }))
   const filters: PageFilter[] = [...STATUSES.map((status) => ({ status })), ...longer('')]
-  for (let left = MAX_SEARCHES; left > 0 && seen.size < wanted && filters.length > 0; left--) {
+  for (let left = MAX_SCAN_REQUESTS; left > 0 && seen.size < wanted && filters.length > 0; left--) {
     const filter = filters.shift()!
     const { items } = await readPage(filter)
     const tied = items.filter((item) => item.createdNs === createdNs)

@@ -36,7 +36,7 @@ export interface UniteTarget {
   commit(records: readonly Uint8Array[], untilMs: number, options: AbortOptions): Promise<void>
 }
 
-export interface United {
+export interface MergedPinset {
   readonly added: number
   /** The CIDs that the cluster had with older options. */
   readonly replaced: readonly CidString[]
@@ -47,7 +47,7 @@ export async function unite(
   records: readonly Uint8Array[],
   target: UniteTarget,
   options: AbortOptions
-): Promise<United> {
+): Promise<MergedPinset> {
   const offers = records.map((record) => ({ record, ...decodePin(record) }))
   for (const { pin } of offers) checkPin(pin)
   const taken: Uint8Array[] = []

@@ -1,4 +1,4 @@
-/** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-keeper.ts` takes on the leader. */
+/** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-updater.ts` takes on the leader. */
 
 import { type AbortOptions, Deadline, Lock } from '@quorate/base'
 import {

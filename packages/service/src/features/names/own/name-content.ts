@@ -19,7 +19,7 @@ const NAMES_AT_ONCE = 16
 const CHECK_MS = 4_000
 /** For the lookup of a name that is not the cluster's, and for the search in the pinned DAGs. */
 const STEP_MS = 1_500
-const MAX_SEARCHED_BLOCKS = 10_000
+const MAX_SCANNED_BLOCKS = 10_000
 const BLOCKS_AT_ONCE = 64
 const REMEMBERED_OWNERS = 256
 
@@ -98,7 +98,7 @@ export class NameContents {
       else contents.set(name.id, found)
     })
     if (unpinned.length === 0) return contents
-    const { places, isComplete } = await this.#search(unpinned.map(({ root }) => root))
+    const { places, isComplete } = await this.#scan(unpinned.map(({ root }) => root))
     // A member that is away may have the blocks that the search has missed.
     const hasAskedAll = this.#parts.members.list().every(({ holdsPins, status }) => !holdsPins || status === 'alive')
     for (const one of unpinned) {
@@ -163,7 +163,7 @@ export class NameContents {
    *
    * @returns by `blockKey`, a pin that contains the block, or `nowhere` if no member has it; and whether all pins were searched
    */
-  async #search(roots: readonly CID[]): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
+  async #scan(roots: readonly CID[]): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
     const { pins, blocks } = this.#parts
     const signal = AbortSignal.timeout(STEP_MS)
     const places = new Map<string, Pin | 'nowhere'>()
@@ -176,7 +176,7 @@ export class NameContents {
       const key = blockKey(cid)
       if (wanted.delete(key)) places.set(key, pin)
       if (!isRead || cid.code === RAW || seen.has(key)) return
-      if (seen.size < MAX_SEARCHED_BLOCKS) open.set(cid, pin)
+      if (seen.size < MAX_SCANNED_BLOCKS) open.set(cid, pin)
       else isComplete = false
       if (open.has(cid)) seen.add(key)
     }
@@ -186,7 +186,7 @@ export class NameContents {
           const pin = open.get(cid)!
           open.delete(cid)
           // A block that no member has keeps nothing below it.
-          for (const [link, isRead] of bytes === undefined ? [] : linksToSearch(cid, bytes)) meet(link, pin, isRead)
+          for (const [link, isRead] of bytes === undefined ? [] : linksToScan(cid, bytes)) meet(link, pin, isRead)
         }
       }
     }
@@ -244,7 +244,7 @@ function spellingsOf(cid: CID): CidString[] {
 }
 
 /** The links of a block, each with whether its own links matter. A link of dag-pb without a name leads to a chunk of a file. */
-function linksToSearch(cid: CID, bytes: Uint8Array): readonly (readonly [CID, boolean])[] {
+function linksToScan(cid: CID, bytes: Uint8Array): readonly (readonly [CID, boolean])[] {
   if (cid.code !== DAG_PB) return linksOf(cid, bytes).map((link) => [link, true])
   return decodeNamed(bytes).Links.map(({ Hash, Name }) => [Hash, Boolean(Name)])
 }

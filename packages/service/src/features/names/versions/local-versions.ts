@@ -17,9 +17,9 @@ import {
   ownerIn,
   type PublishOptions,
   type StageOptions,
-  type Switch,
   type SwitchOptions,
   type VersionStore,
+  type VersionSwitch,
   withoutOwner
 } from '@quorate/ports'
 import { MAX_BY_LENGTH } from '../../../state/removed-pin.ts'
@@ -75,7 +75,7 @@ export class LocalVersions implements VersionStore {
     return await this.#writer.pinOf(cid, owner)
   }
 
-  async switchTo(which: string, to: Switch, call: SwitchOptions = {}): Promise<NameVersions> {
+  async switchTo(which: string, to: VersionSwitch, call: SwitchOptions = {}): Promise<NameVersions> {
     const { cid } = to
     const name = await this.#names.get(which, call)
     await this.#writer.change(async () => {
@@ -152,7 +152,7 @@ export function checkVersionOptions(options: PinOptions): void {
 }
 
 /** The same content as in the newest version makes no new one. */
-function withVersion(series: Series, { cid, keep: wanted }: Switch, by: string): Series {
+function withVersion(series: Series, { cid, keep: wanted }: VersionSwitch, by: string): Series {
   const keep = wanted || series.keep
   const [newest] = series.versions
   const version =

@@ -5,7 +5,7 @@ import type { CidString } from '@quorate/client/api'
 import { forwardTo } from '@quorate/ports'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
-import { FollowKeeper } from '../follow/follow-keeper.ts'
+import { FollowUpdater } from '../follow/follow-updater.ts'
 import { LocalFollows } from '../follow/local-follows.ts'
 import { MeasuredFollows } from '../follow/measured-follows.ts'
 import type { LocalNames } from '../own/local-names.ts'
@@ -30,6 +30,11 @@ export function createSeries(
     refuseDenied: (cid) => refuseDenied(denyList, cid),
     measure: (...call) => measured.measure(...call)
   })
-  const worker = new FollowKeeper({ follows, isLeader: server.isLeader, copiesOf, tidy: (call) => versions.tidy(call) })
+  const worker = new FollowUpdater({
+    follows,
+    isLeader: server.isLeader,
+    copiesOf,
+    tidy: (call) => versions.tidy(call)
+  })
   return { series: { versions, follows }, worker, stop: () => measured.stop() }
 }

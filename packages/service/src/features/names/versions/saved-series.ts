@@ -5,13 +5,13 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimits } from '@quorate/client/api'
-import { type Holder, ownerIn, withoutOwner } from '@quorate/ports'
+import { type Claimant, ownerIn, withoutOwner } from '@quorate/ports'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { type ClaimedPin, claimOf, OPERATORS, ownerHolder, withoutOwners } from '../../../state/claims.ts'
+import { type ClaimedPin, claimOf, OPERATORS, ownerClaimant, withoutOwners } from '../../../state/claims.ts'
 import { isManaged, MANAGED_BY } from '../../../state/marks.ts'
 import { listedPin } from '../../../state/owned-content.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import { holderOf, readSeries, type Series } from '../../../state/series.ts'
+import { claimantOf, readSeries, type Series } from '../../../state/series.ts'
 import { followIdOf, refusalOfFollow } from '../follow/local-follows.ts'
 import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from './series-writer.ts'
 
@@ -26,9 +26,9 @@ export interface SavedSeriesComponents {
 }
 
 /** The holder of the ordinary pins of the owner of a series, or of the operators. */
-function plainHolderOf({ id }: Series): Holder {
+function plainClaimantOf({ id }: Series): Claimant {
   const owner = ownerIn(id)
-  return owner === undefined ? OPERATORS : ownerHolder(owner)
+  return owner === undefined ? OPERATORS : ownerClaimant(owner)
 }
 
 /** What the owner of a series has of a CID, or the operators. `bytes`: the size that an owner is charged. */
@@ -49,7 +49,7 @@ export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<
   for (const series of parts.state.series().values()) {
     if (series.versions.length === 0) continue
     const claims = await Promise.all(series.versions.map(({ cid }) => heldWith(parts, series, cid)))
-    const pinned = claims.flatMap((claimed) => claimOf(claimed, plainHolderOf(series))?.cid ?? [])
+    const pinned = claims.flatMap((claimed) => claimOf(claimed, plainClaimantOf(series))?.cid ?? [])
     const follow = series.follow && { ...series.follow, error: '' }
     yield JSON.stringify({
       version: VERSION,
@@ -87,10 +87,10 @@ export async function restoreSeries(
     await writer.change(() => withVersion(parts, saved, version, label), call)
     const claimed = await heldWith(parts, saved, cid)
     const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
-    if (claimOf(claimed, holderOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
+    if (claimOf(claimed, claimantOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
     // Without claims, the pin is that of the series already.
     else if (restored !== undefined && consensus.hasClaims())
-      await consensus.logUnpinUnchanged(restored, { ...call, holder: plainHolderOf(saved) })
+      await consensus.logUnpinUnchanged(restored, { ...call, claimant: plainClaimantOf(saved) })
   }
   if (left.length === 0) return []
   const reason = saved.follow === undefined ? 'has no room for more versions' : 'is not followed at this CID'
@@ -99,7 +99,7 @@ export async function restoreSeries(
 
 /** The ordinary pin, if a restore has made it from the claim of a series. */
 async function restoredClaim(parts: SavedSeriesComponents, saved: Series, cid: CidString): Promise<Pin | undefined> {
-  const claim = claimOf(await heldWith(parts, saved, cid), plainHolderOf(saved))
+  const claim = claimOf(await heldWith(parts, saved, cid), plainClaimantOf(saved))
   return claim !== undefined && isManaged(claim) ? claim : undefined
 }
 

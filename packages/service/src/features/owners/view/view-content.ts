@@ -23,7 +23,7 @@ import {
   type OwnedContent,
   type OwnerRequest,
   reserveMemory,
-  type UploadKeeper
+  type UploadHandler
 } from '@quorate/ports'
 import { type Copies, worse } from '../../../content/upload/copies.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
@@ -73,9 +73,9 @@ export function ownerContent(
       refuseOptions(options)
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
-      const keeper = new OwnerUpload(parts, room, options, { ...call, warn })
+      const handler = new OwnerUpload(parts, room, options, { ...call, warn })
       // The cluster has all blocks of an upload, so its origins have no use.
-      yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, keeper })
+      yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, handler })
     },
 
     owned: {
@@ -153,7 +153,7 @@ const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad
 
 class MissingBlockError extends InvalidPinError {}
 
-class OwnerUpload implements UploadKeeper {
+class OwnerUpload implements UploadHandler {
   readonly #parts: OwnerContentComponents
   readonly #room: Room
   readonly #isUnpinned: boolean

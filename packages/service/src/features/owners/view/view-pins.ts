@@ -28,7 +28,7 @@ import {
 } from '@quorate/ports'
 import { pinOperations } from '../../../api/operations/pins.ts'
 import { cidToBytes, idOfCid } from '../../../state/pin-codec.ts'
-import { matcherOf, SEARCH_RESULT_BYTES } from '../../../state/pin-search.ts'
+import { matcherOf, SCAN_RESULT_BYTES } from '../../../state/pin-scan.ts'
 import { approximateBytes } from '../../../state/recent-list.ts'
 import { pointsInto } from '../../../state/series.ts'
 import { resolveCounting } from '../resolve-counting.ts'
@@ -38,7 +38,7 @@ import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
 /** How long a single pin waits for its measurement, so that content that is at hand is pinned or refused at once. */
 const SETTLE_MS = 2_000
 /** A search ends after this time, and the next one continues. */
-const SEARCH_MS = 100
+const SCAN_MS = 100
 /** Of the pins that a request names, each of which may have 64 KiB of metadata. */
 const READ_AT_ONCE = 16
 
@@ -85,7 +85,7 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
         for await (const page of ownerClaims.pages(owner, call))
           for (const owned of page) yield shownPin(owned, members)
       },
-      search: (query, call = {}) => search(parts, owner, query, call),
+      scan: (query, call = {}) => scan(parts, owner, query, call),
       claims: (cid, call = {}) => claimsOf(parts, owner, cid, call),
       refresh: (consistency, call) => pins.refresh(consistency, call)
     }
@@ -120,14 +120,14 @@ async function pinOne(
   throw new ApiError('over-quota', owned.error)
 }
 
-async function search(
+async function scan(
   { peer, members }: OwnerViewComponents,
   owner: string,
   query: PinSearch,
   call: AbortOptions
 ): Promise<PinPage> {
   const matches = matcherOf(query)
-  const endMs = performance.now() + SEARCH_MS
+  const endMs = performance.now() + SCAN_MS
   const after = query.after && idOfCid(cidToBytes(query.after))
   const pins: Pin[] = []
   let bytes = 0
@@ -138,7 +138,7 @@ async function search(
       next = owned.pin.cid
       if (!matches.name(owned.pin.name) || matches.metadata?.(owned.pin.metadata) === false) continue
       bytes += approximateBytes(owned.pin)
-      if (pins.push(shownPin(owned, members)) === query.limit || bytes >= SEARCH_RESULT_BYTES) return { pins, next }
+      if (pins.push(shownPin(owned, members)) === query.limit || bytes >= SCAN_RESULT_BYTES) return { pins, next }
     }
   }
   return { pins, next: undefined }

@@ -38,7 +38,7 @@ import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 const MAX_GIVEN_VARIANTS = 64
 const ASK_MS = 10_000
 /** A member that only stores could say for ever that it works. */
-const STORING_PATIENCE_MS = 10_000
+const STORING_WAIT_MS = 10_000
 
 export interface EraseComponents extends UnsearchedComponents {
   readonly members: Members
@@ -182,7 +182,7 @@ async function* awaitPeers(
   const answers = new Map<PeerIdString, Progress & { readonly index: number }>()
   const isOpen = ({ id, storing }: Member): boolean => {
     const { state, index = 0 } = answers.get(id) ?? {}
-    if (state === 'working') return storing === undefined || performance.now() - beganMs < STORING_PATIENCE_MS
+    if (state === 'working') return storing === undefined || performance.now() - beganMs < STORING_WAIT_MS
     return state === undefined || (state === 'erased' && index < latestIndex())
   }
   for (let open = members; open.length > 0; ) {

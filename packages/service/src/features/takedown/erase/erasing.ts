@@ -28,7 +28,7 @@ import type {
   LocalSearch,
   Pins,
   ReadBlocks,
-  Refusal
+  RefusedUpload
 } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
@@ -47,7 +47,7 @@ const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.strin
 const RETRY_FIRST_MS = 1000
 const RETRY_LONGEST_MS = 5 * 60_000
 /** How long one attempt waits for the tracker, and for uploads and reads that have a listed block. */
-const PATIENCE_MS = 30_000
+const WAIT_MS = 30_000
 const ANSWER_MS = 1000
 const POLL_MS = 25
 /** The blocks of a refused upload may still be on their way. It also limits how often a sender can make all peers wipe. */
@@ -88,7 +88,7 @@ export class Erasing extends LoopWorker {
   /** All four by `hashOfCid`. */
   #completed = new Map<string, number>()
   readonly #failures = new Map<string, Failure>()
-  readonly #refusals = new Map<string, Refusal>()
+  readonly #refusals = new Map<string, RefusedUpload>()
   /** The erased blocks whose pins in Kubo were reported. Kubo would pin them again for a mirror, so this happens once. */
   readonly #reported = new Set<string>()
   #erased: { readonly of: readonly DeniedBlock[]; readonly byHash: ReadonlyMap<string, DeniedBlock> } | undefined
@@ -119,7 +119,7 @@ export class Erasing extends LoopWorker {
   }
 
   /** If the block is erased, the blocks that came with it are wiped. */
-  refused({ cid, bytes, shards = [] }: Refusal): void {
+  refused({ cid, bytes, shards = [] }: RefusedUpload): void {
     const hash = hashOfCid(cid)
     if (!this.#erasedBlocks().has(hash)) return
     const [before, { size }] = [this.#refusals.get(hash), this.#refusals]
@@ -308,8 +308,8 @@ export class Erasing extends LoopWorker {
   }
 
   async #until(isReached: () => Promise<boolean>, blocker: string, { signal }: Required<AbortOptions>): Promise<void> {
-    const endMs = performance.now() + PATIENCE_MS
-    const backoff = new Backoff(POLL_MS, PATIENCE_MS / 10)
+    const endMs = performance.now() + WAIT_MS
+    const backoff = new Backoff(POLL_MS, WAIT_MS / 10)
     while (!(await isReached())) {
       if (performance.now() > endMs) throw new Error(`${blocker} at the moment`)
       await backoff.wait(signal)

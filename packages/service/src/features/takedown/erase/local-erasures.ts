@@ -12,8 +12,8 @@ import {
 } from '@quorate/ports'
 import type { ShardClaims } from '../../../pins/shards/shard-claims.ts'
 import { listShards, type ShardListComponents } from '../../../pins/shards/shard-list.ts'
-import { claimOf, ownerHolder, ownerOf, rootHolder, UPLOAD } from '../../../state/claims.ts'
-import type { Ending } from '../../../state/erase-ops.ts'
+import { claimOf, ownerClaimant, ownerOf, rootClaimant, UPLOAD } from '../../../state/claims.ts'
+import type { ClaimRemoval } from '../../../state/erase-ops.ts'
 import { protectedMessage } from '../../../state/erase-writes.ts'
 import { SHARD_OF } from '../../../state/marks.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
@@ -82,7 +82,7 @@ export class LocalErasures implements ErasureLog {
     found: readonly CidString[],
     uploaded: readonly CidString[],
     call: AbortOptions
-  ): Promise<[Ending[], ...Ending[][]]> {
+  ): Promise<[ClaimRemoval[], ...ClaimRemoval[][]]> {
     const { raft, state, pins } = this.#parts
     await pins.refresh('linearizable', call)
     requireDenials(raft)
@@ -90,14 +90,14 @@ export class LocalErasures implements ErasureLog {
     const endings = await this.#withSharded(roots, uploaded, call)
     for (const cid of roots) {
       const { claims = [] } = (await state.claims(cid)) ?? {}
-      for (const owner of new Set(claims.flatMap(({ holder }) => ownerOf(holder) ?? [])))
-        endings.push({ cid, holder: ownerHolder(owner) })
+      for (const owner of new Set(claims.flatMap(({ claimant }) => ownerOf(claimant) ?? [])))
+        endings.push({ cid, claimant: ownerClaimant(owner) })
       endings.push({ cid })
     }
     // No pin names the owners that have only these.
     for (const part of roots.size === 0 ? [] : (['request', 'removed', 'left'] as const))
       for await (const page of state.owners.having(part, call))
-        for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, holder: ownerHolder(owner) })
+        for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, claimant: ownerClaimant(owner) })
     for (const cid of new Set(endings.map((ending) => ending.cid)))
       if ((await state.withEntry(cid)).pin?.protected === true)
         throw new ApiError('pin-protected', protectedMessage(cid))
@@ -110,9 +110,13 @@ export class LocalErasures implements ErasureLog {
    * @param uploaded - the shards of an upload that has failed
    * @returns the endings for the other shards, which have the blocks below the erased one
    */
-  async #withSharded(roots: Set<CidString>, uploaded: readonly CidString[], call: AbortOptions): Promise<Ending[]> {
+  async #withSharded(
+    roots: Set<CidString>,
+    uploaded: readonly CidString[],
+    call: AbortOptions
+  ): Promise<ClaimRemoval[]> {
     const { state, shards } = this.#parts
-    const endings = uploaded.map((cid): Ending => ({ cid, holder: UPLOAD }))
+    const endings = uploaded.map((cid): ClaimRemoval => ({ cid, claimant: UPLOAD }))
     /** The roots, also those that are gone, whose shards in the trash go. */
     const marks = new Set<string | undefined>()
     // The loop also gets the roots that it adds.
@@ -123,7 +127,7 @@ export class LocalErasures implements ErasureLog {
       if (claimed === undefined || !isPart(claimed.pin)) continue
       for (const root of await shards.rootsOf(claimed, call)) roots.add(root)
       for (const shard of (claimOf(claimed, UPLOAD) && (await this.#shardsOf(claimed.pin, call))) ?? [])
-        endings.push({ cid: shard.cid, holder: UPLOAD })
+        endings.push({ cid: shard.cid, claimant: UPLOAD })
     }
     if (marks.size + endings.length === 0) return []
     const lists: [root: CidString, shards: readonly Pin[] | undefined][] = []
@@ -132,7 +136,7 @@ export class LocalErasures implements ErasureLog {
         if (pin.type === 'meta-pin') lists.push([pin.cid, await this.#shardsOf(pin, { ...call, removedAtMs })])
         // No root lists the shards that a later upload of the same content has replaced.
         const mark = isPart(pin) ? pin.metadata[SHARD_OF] : undefined
-        if (mark !== undefined && marks.has(mark)) endings.push({ cid: pin.cid, holder: UPLOAD })
+        if (mark !== undefined && marks.has(mark)) endings.push({ cid: pin.cid, claimant: UPLOAD })
       }
     for (const [root, list] of lists) if (list?.some(({ cid }) => roots.has(cid))) roots.add(root)
     for (const root of roots) {
@@ -144,7 +148,7 @@ export class LocalErasures implements ErasureLog {
     const isInDoubt = others.some(([, list]) => list === undefined)
     for (const [root, list = []] of lists.filter(([root]) => roots.has(root)))
       for (const { cid, metadata } of list)
-        if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, holder: rootHolder(root) })
+        if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, claimant: rootClaimant(root) })
     // The leader moves a shard that another removed root has to the trash, as after any removal.
     const needed = new Set(others.flatMap(([, list = []]) => list.map(({ cid }) => cid)))
     return endings.filter(({ cid }) => !needed.has(cid))
@@ -160,11 +164,11 @@ export class LocalErasures implements ErasureLog {
   }
 }
 
-function split(endings: readonly Ending[]): [Ending[], ...Ending[][]] {
-  const lists: [Ending[], ...Ending[][]] = [[]]
+function split(endings: readonly ClaimRemoval[]): [ClaimRemoval[], ...ClaimRemoval[][]] {
+  const lists: [ClaimRemoval[], ...ClaimRemoval[][]] = [[]]
   let characters = 0
   for (const ending of endings) {
-    const length = ending.cid.length + (ending.holder?.length ?? 0)
+    const length = ending.cid.length + (ending.claimant?.length ?? 0)
     if (characters + length > COMMAND_CHARACTERS) {
       lists.push([])
       characters = 0

@@ -88,12 +88,12 @@ describe('a mirror', () => {
   })
 
   it('leaves the expiry of a copy to its source, as long as a rule selects the copy', () => {
-    const claim = { holder: 'mirror:dc1', pin: testPin(1, { name: 'photos/a' }) } as const
+    const claim = { claimant: 'mirror:dc1', pin: testPin(1, { name: 'photos/a' }) } as const
     assert.equal(followsSource(claim, [{ ...everything, name: 'photos/' }]), true)
     assert.equal(followsSource(claim, [{ ...everything, metadata: { 'managed-by-quorate': 'x' } }]), true)
     assert.equal(followsSource(claim, [{ ...everything, name: 'videos/' }]), false)
     assert.equal(followsSource(claim, [{ ...everything, from: 'dc3' }]), false)
-    assert.equal(followsSource({ ...claim, holder: 'operators' }, [everything]), false)
+    assert.equal(followsSource({ ...claim, claimant: 'operators' }, [everything]), false)
   })
 
   it('adopts the copies of a datacenter that was set up again, and removes none that are missing there', () => {

@@ -27,7 +27,7 @@ const MEMBERS_INTERVAL_MS = 500
 /** The ID at the end of an address. */
 export const nodeIn = (address: MultiaddrString): PeerIdString => address.slice(address.lastIndexOf('/') + 1)
 
-export interface Membership {
+export interface SwarmMembership {
   /** The ID of this peer. */
   readonly id: PeerIdString
   readonly members: Members
@@ -37,13 +37,13 @@ export interface Membership {
   readonly folder: string
 }
 
-export interface SwarmKeeperComponents {
+export interface SwarmPeeringComponents {
   readonly connector: IpfsConnector
   readonly logger: Logger
 }
 
-export class SwarmKeeper {
-  readonly #parts: SwarmKeeperComponents
+export class SwarmPeering {
+  readonly #parts: SwarmPeeringComponents
   readonly #firstDelayMs: number
   readonly #addresses = new Map<PeerIdString, readonly MultiaddrString[]>()
   /** Those of the members that only store. Their nodes give and read blocks, and are not trusted. They are not stored. */
@@ -53,7 +53,7 @@ export class SwarmKeeper {
   #readers: readonly PeerIdString[] | undefined
   /** The members that only the file has named so far. */
   readonly #remembered = new Set<PeerIdString>()
-  #membership: Membership | undefined
+  #membership: SwarmMembership | undefined
   /** The members at the last comparison, and the servers among them. */
   #ids: readonly PeerIdString[] = []
   #servers: readonly PeerIdString[] = []
@@ -73,7 +73,7 @@ export class SwarmKeeper {
   #connectedMs = Number.NEGATIVE_INFINITY
 
   /** @param firstDelayMs - `connect_swarms_delay`: how long after the start the first connections are made */
-  constructor(components: SwarmKeeperComponents, firstDelayMs: number) {
+  constructor(components: SwarmPeeringComponents, firstDelayMs: number) {
     this.#parts = components
     this.#firstDelayMs = firstDelayMs
   }
@@ -100,7 +100,7 @@ export class SwarmKeeper {
   }
 
   /** Reads the nodes of the last run, and from then on keeps only the nodes of members. Never rejects. */
-  async follow(membership: Membership): Promise<void> {
+  async follow(membership: SwarmMembership): Promise<void> {
     this.#membership = membership
     this.#addresses.delete(membership.id)
     const file = new KnownNodesFile(membership.folder, this.#parts.logger)
@@ -177,7 +177,7 @@ export class SwarmKeeper {
   }
 
   /** Removes the nodes of former members. The own node no longer treats them as nodes of the cluster. */
-  #compare({ id, members, leader }: Membership): void {
+  #compare({ id, members, leader }: SwarmMembership): void {
     const ids = members.ids()
     const hasLeader = leader() !== undefined
     const servers =

@@ -11,12 +11,12 @@ const TICK_MS = 1000
 const SHORTEST_PAUSE_MS = 5_000
 const LONGEST_PAUSE_MS = 5 * 60_000
 /** A successor that has no copies by then is reported. */
-const PATIENCE_MS = 60_000
+const OVERDUE_MS = 60_000
 /** For the operators, and again for all owners together. */
 const MAX_RUNNING = 16
 const MAX_RUNNING_OF_OWNER = 2
 
-export interface FollowKeeperComponents {
+export interface FollowUpdaterComponents {
   readonly follows: LocalFollows
   readonly isLeader: () => boolean
   /** Whether a pin has its minimum number of copies. */
@@ -33,13 +33,13 @@ interface Schedule {
   lookUpError: string
 }
 
-export class FollowKeeper extends LoopWorker {
-  readonly #parts: FollowKeeperComponents
+export class FollowUpdater extends LoopWorker {
+  readonly #parts: FollowUpdaterComponents
   /** By the ID of the follow. The empty ID is that of `tidy`. */
   readonly #running = new Set<string>()
   #schedules = new Map<string, Schedule>()
 
-  constructor(components: FollowKeeperComponents) {
+  constructor(components: FollowUpdaterComponents) {
     super('follows')
     this.#parts = components
   }
@@ -129,11 +129,11 @@ export class FollowKeeper extends LoopWorker {
     const next = this.#parts.follows.get(id)?.pending[0]
     if (next === undefined) return ''
     const waitedMs = clusterClock.now() - next.atMs
-    schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, PATIENCE_MS)
+    schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, OVERDUE_MS)
     const verdict = await this.#parts.copiesOf(next.cid, call, ownerIn(id))
     if (verdict.type === 'reached') await this.#parts.follows.promote(id, next.cid, call)
     if (verdict.type === 'failed') return `the successor is unavailable: ${verdict.reason}`
-    return verdict.type === 'waiting' && waitedMs > PATIENCE_MS
+    return verdict.type === 'waiting' && waitedMs > OVERDUE_MS
       ? `the successor ${next.cid} does not have its copies yet`
       : ''
   }

@@ -8,10 +8,10 @@ import { type CidString, cidFromBytes, type Pin, type PinPage, type PinSearch } 
 import { decodePin, nameOf } from './pin-codec.ts'
 
 /** One call searches at least so many pins, which takes a few milliseconds, and then until the time is over. The first results must be there within 50 ms. */
-const SEARCH_PINS = 8_192
-const SEARCH_MS = 40
+const SCAN_PINS = 8_192
+const SCAN_MS = 40
 /** One answer has pins of about this size, so that many searches at a time need little memory. A thousand ordinary pins have half of it. */
-export const SEARCH_RESULT_BYTES = 256 * 1024
+export const SCAN_RESULT_BYTES = 256 * 1024
 
 /** @returns whether a pin with this name and metadata is wanted. Upper and lower case of the name are the same */
 export function matcherOf({ name, prefix, metadata }: PinSearch): {
@@ -35,14 +35,14 @@ export function matcherOf({ name, prefix, metadata }: PinSearch): {
 }
 
 /** @param pages - the records after `query.after`, in the order of the keys, which are `/p/` and the CID in hex */
-export async function searchPins(
+export async function scanPins(
   pages: AsyncIterable<readonly [key: string, record: Uint8Array][]>,
   query: PinSearch
 ): Promise<PinPage> {
-  const endMs = performance.now() + SEARCH_MS
+  const endMs = performance.now() + SCAN_MS
   const matches = matcherOf(query)
   const pins: Pin[] = []
-  let searched = 0
+  let scanned = 0
   let bytes = 0
   for await (const page of pages) {
     for (const [key, record] of page) {
@@ -51,10 +51,10 @@ export async function searchPins(
       if (matches.metadata?.(pin.metadata) === false) continue
       pins.push(pin)
       bytes += record.length
-      if (pins.length === query.limit || bytes >= SEARCH_RESULT_BYTES) return { pins, next: cidOf(key) }
+      if (pins.length === query.limit || bytes >= SCAN_RESULT_BYTES) return { pins, next: cidOf(key) }
     }
-    searched += page.length
-    if (searched >= SEARCH_PINS && performance.now() > endMs) return { pins, next: cidOf(page.at(-1)![0]) }
+    scanned += page.length
+    if (scanned >= SCAN_PINS && performance.now() > endMs) return { pins, next: cidOf(page.at(-1)![0]) }
   }
   return { pins, next: undefined }
 }

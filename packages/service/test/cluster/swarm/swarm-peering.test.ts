@@ -10,7 +10,7 @@ import type { Members } from '@quorate/ports'
 import { temporaryFolder } from '../../../../ipfs/test/embedded/embedded-node.ts'
 import { noteMembers, noteMetric } from '../../../src/agent/shared/swarm-news.ts'
 import type { FollowedMember } from '../../../src/client-role/client-members.ts'
-import { SwarmKeeper } from '../../../src/cluster/swarm/swarm-keeper.ts'
+import { SwarmPeering } from '../../../src/cluster/swarm/swarm-peering.ts'
 import { silent, turn, until } from '../consensus/fakes.ts'
 
 function setUp(context: TestContext, id: () => Promise<IpfsId>) {
@@ -25,22 +25,22 @@ function setUp(context: TestContext, id: () => Promise<IpfsId>) {
       if (failing) throw new Error('not yet')
     }
   } as unknown as IpfsConnector
-  const keeper = new SwarmKeeper({ connector, logger: silent }, 0)
-  context.after(() => keeper.stop())
-  return { keeper, connected, roles: () => roles, fail: (how: boolean) => (failing = how) }
+  const peering = new SwarmPeering({ connector, logger: silent }, 0)
+  context.after(() => peering.stop())
+  return { peering, connected, roles: () => roles, fail: (how: boolean) => (failing = how) }
 }
 
 const idOf = (id: string | undefined, ...addresses: string[]): IpfsId => ({ id, addresses, error: '' })
 
 describe('the IPFS nodes of the members', () => {
   it('are connected together if several become known at the same time, and again only after a change', async (context) => {
-    const { keeper, connected } = setUp(context, async () => idOf('x'))
-    await keeper.start(() => undefined)
-    keeper.setPeer('b', ['/b'])
-    keeper.setPeer('c', ['/c1', '/c2'])
+    const { peering, connected } = setUp(context, async () => idOf('x'))
+    await peering.start(() => undefined)
+    peering.setPeer('b', ['/b'])
+    peering.setPeer('c', ['/c1', '/c2'])
     await until(() => connected.length > 0)
-    keeper.setPeer('b', ['/b'])
-    keeper.setPeer('c', ['/c3'])
+    peering.setPeer('b', ['/b'])
+    peering.setPeer('c', ['/c3'])
     await until(() => connected.length > 1)
     assert.deepEqual(connected, [
       ['/b', '/c1', '/c2'],
@@ -49,28 +49,28 @@ describe('the IPFS nodes of the members', () => {
   })
 
   it('are not trusted if they only store, and such a member cannot claim the node of another', async (context) => {
-    const { keeper, connected, roles } = setUp(context, async () => idOf('x'))
-    await keeper.start(() => undefined)
-    keeper.setPeer('liar', ['/false/p2p/B'], { isStoring: true })
-    keeper.setPeer('s', ['/p2p/S'], { isStoring: true })
-    keeper.setPeer('b', ['/p2p/B'])
+    const { peering, connected, roles } = setUp(context, async () => idOf('x'))
+    await peering.start(() => undefined)
+    peering.setPeer('liar', ['/false/p2p/B'], { isStoring: true })
+    peering.setPeer('s', ['/p2p/S'], { isStoring: true })
+    peering.setPeer('b', ['/p2p/B'])
     await until(() => connected.length > 0)
     assert.deepEqual(connected, [['/p2p/B', '/p2p/S']])
     assert.deepEqual([roles()?.remotes, roles()?.readers], [['S'], ['S']])
     // Other datacenters let these nodes read.
-    assert.deepEqual(keeper.memberNodes(), ['x', 'B'])
+    assert.deepEqual(peering.memberNodes(), ['x', 'B'])
   })
 
   it('are retried after a failure, but only once if an address changes in the meantime', async (context) => {
     context.mock.timers.enable({ apis: ['setTimeout'] })
-    const { keeper, connected, fail } = setUp(context, async () => idOf('x'))
+    const { peering, connected, fail } = setUp(context, async () => idOf('x'))
     const advance = async (durationMs: number): Promise<void> => {
       context.mock.timers.tick(durationMs)
       await turn()
     }
-    await keeper.start(() => undefined)
+    await peering.start(() => undefined)
     fail(true)
-    keeper.setPeer('b', ['/b'])
+    peering.setPeer('b', ['/b'])
     await advance(100)
     assert.equal(connected.length, 1)
     fail(false)
@@ -83,10 +83,10 @@ describe('the IPFS nodes of the members', () => {
   it('are connected as soon as the own node has started', async (context) => {
     context.mock.timers.enable({ apis: ['setTimeout'] })
     let id: string | undefined
-    const { keeper, connected, fail } = setUp(context, async () => idOf(id))
-    await keeper.start(() => undefined)
+    const { peering, connected, fail } = setUp(context, async () => idOf(id))
+    await peering.start(() => undefined)
     fail(true)
-    keeper.setPeer('b', ['/b'])
+    peering.setPeer('b', ['/b'])
     context.mock.timers.tick(100)
     await turn()
     fail(false)
@@ -100,11 +100,11 @@ describe('the IPFS nodes of the members', () => {
 
   it('are not connected any more after stop', async (context) => {
     context.mock.timers.enable({ apis: ['setTimeout'] })
-    const { keeper, connected } = setUp(context, async () => idOf('x'))
-    await keeper.start(() => undefined)
-    keeper.setPeer('b', ['/b'])
-    await keeper.stop()
-    keeper.setPeer('c', ['/c'])
+    const { peering, connected } = setUp(context, async () => idOf('x'))
+    await peering.start(() => undefined)
+    peering.setPeer('b', ['/b'])
+    await peering.stop()
+    peering.setPeer('c', ['/c'])
     context.mock.timers.tick(60_000)
     await turn()
     assert.deepEqual(connected, [])
@@ -117,7 +117,7 @@ describe('the IPFS nodes that may read', () => {
     const parts = setUp(context, async () => idOf('A'))
     const list = () => state.ids.map((id) => ({ id, role: id < 'c' ? 'server' : 'client' }))
     const members = { ids: () => state.ids, list } as unknown as Members
-    await parts.keeper.follow({ id: 'a', members, leader: () => state.leader, folder })
+    await parts.peering.follow({ id: 'a', members, leader: () => state.leader, folder })
     const untilConnected = (addresses: string) => until(() => parts.connected.at(-1)?.join(' ') === addresses)
     return { ...parts, untilConnected }
   }
@@ -126,13 +126,13 @@ describe('the IPFS nodes that may read', () => {
     const folder = await temporaryFolder()
     context.after(() => rm(folder, { recursive: true, force: true }))
     const first = await run(context, folder, { ids: ['a', 'b', 'c'], leader: 'a' })
-    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_id":"B","ipfs_addresses":["/b/p2p/B"]}' })
-    noteMetric(first.keeper, 'c', { name: 'ping', value: '{"ipfs_id":"C","ipfs_addresses":[]}' })
+    noteMetric(first.peering, 'b', { name: 'ping', value: '{"ipfs_id":"B","ipfs_addresses":["/b/p2p/B"]}' })
+    noteMetric(first.peering, 'c', { name: 'ping', value: '{"ipfs_id":"C","ipfs_addresses":[]}' })
     // The node of this member is starting.
-    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_addresses":[]}' })
-    noteMetric(first.keeper, 'b', { name: 'far_readers', value: '["R"]' })
+    noteMetric(first.peering, 'b', { name: 'ping', value: '{"ipfs_addresses":[]}' })
+    noteMetric(first.peering, 'b', { name: 'far_readers', value: '["R"]' })
     await first.untilConnected('/b/p2p/B /p2p/C')
-    await first.keeper.stop()
+    await first.peering.stop()
 
     // The client is not among the members, because the log is not applied yet.
     const state: { ids: string[]; leader?: string } = { ids: ['a', 'b'] }
@@ -142,23 +142,23 @@ describe('the IPFS nodes that may read', () => {
     state.leader = 'b'
     await second.untilConnected('/b/p2p/B')
     assert.equal(second.roles()?.isComplete, true)
-    await second.keeper.stop()
+    await second.peering.stop()
 
     await writeFile(join(folder, 'ipfs-nodes.json'), '{"members"')
     const third = await run(context, folder, state)
     await third.untilConnected('')
     assert.equal(third.roles()?.isComplete, false)
-    await third.keeper.stop()
+    await third.peering.stop()
   })
 
   it('include the nodes of other datacenters on a client, until a leader names the permitted ones', async (context) => {
-    const { keeper, roles } = setUp(context, async () => idOf('A'))
+    const { peering, roles } = setUp(context, async () => idOf('A'))
     const server = { id: 'b', ipfsAddresses: ['/p2p/B', '/p2p/F'], farAddresses: ['/p2p/F'] }
-    noteMembers(keeper, [server as unknown as FollowedMember])
-    await keeper.connectNow()
+    noteMembers(peering, [server as unknown as FollowedMember])
+    await peering.connectNow()
     assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], ['F']])
-    noteMembers(keeper, [{ ...server, farReaders: [] } as unknown as FollowedMember])
-    await keeper.connectNow()
+    noteMembers(peering, [{ ...server, farReaders: [] } as unknown as FollowedMember])
+    await peering.connectNow()
     assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], []])
   })
 })
@@ -174,19 +174,19 @@ describe('the own IPFS node', () => {
       idOf('x', '/2')
     ]
     let askedCount = 0
-    const { keeper } = setUp(context, async () => {
+    const { peering } = setUp(context, async () => {
       const answer = answers[askedCount++]
       if (answer instanceof Error || answer === undefined) throw answer ?? new Error('gone')
       return answer
     })
     let toldCount = 0
-    await keeper.start(() => toldCount++)
-    assert.deepEqual([keeper.id(), keeper.failure()], [undefined, 'starting'])
+    await peering.start(() => toldCount++)
+    assert.deepEqual([peering.id(), peering.failure()], [undefined, 'starting'])
     const seen: unknown[] = []
     for (const waitMs of [200, 200, 15_000, 15_000, 15_000]) {
       context.mock.timers.tick(waitMs)
       await turn()
-      seen.push([keeper.id()?.addresses.join(), toldCount, keeper.failure()])
+      seen.push([peering.id()?.addresses.join(), toldCount, peering.failure()])
     }
     assert.deepEqual(seen, [
       ['', 1, 'it is starting'],
