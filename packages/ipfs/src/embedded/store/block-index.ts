@@ -1,9 +1,11 @@
 /**
- * The LevelDB of the embedded node: the location of each block, how much of each pack these cover, and the pins. Written only by `block-store.ts`, and
- * checked by `store-check.ts`.
+ * The index of the embedded node. This LevelDB stores the location of each block, the pins, and how many bytes of each
+ * pack (a file with many blocks) are indexed. Only `block-store.ts` writes to the index, and `store-check.ts` checks
+ * it.
  *
- * LevelDB does not report all damage. It drops a damaged part of its log in silence, and does not verify its tables when it reads them. So each batch also
- * writes the sum of the checksums of all entries, and `scan` compares the entries with it.
+ * LevelDB does not report all damage: it silently drops a damaged part of its log, and it does not verify its tables
+ * when it reads them. To detect such damage, each batch also writes the sum of the checksums of all entries. `scan`
+ * recomputes the sum and compares it with the stored value.
  */
 
 import { crc32 } from 'node:zlib'
@@ -11,13 +13,13 @@ import { flushDriveCache, writeSafely } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { decodePlace, encodePlace, type Place } from './pack-format.ts'
 
-/** The key of a location is this letter and the multihash. All other keys begin with `/`. */
+/** The key of a block's location is this letter followed by the block's multihash. All other keys begin with `/`. */
 export const PLACE_PREFIX = 'b'
-/** Followed by the number of a pack. The value is the size up to which the index has the locations of its blocks. */
+/** Key prefix, followed by a pack number. The value is the offset in that pack up to which all blocks are indexed. */
 export const PACK_PREFIX = '/pack/'
-/** The sum of the checksums, and the highest number that a pack has had. */
+/** Key of the entry that stores the sum of all checksums and the highest pack number ever used. */
 const TOTALS_KEY = '/totals'
-/** More than a change takes in the log of LevelDB. */
+/** Upper estimate of the bytes that one change takes in the log of LevelDB. */
 const CHANGE_BYTES = 160
 const PAGE_ENTRIES = 512
 const BINARY = { keyEncoding: 'view' } as const
@@ -30,13 +32,19 @@ export type Change =
 export type IndexEntry = readonly [key: string, value: Uint8Array]
 
 export interface ScanResult {
-  /** False for a new index, and for one that only release 0.1.0 has written. */
+  /**
+   * Whether the index stores a sum of checksums. False for a new index, and for an index that only release 0.1.0 has
+   * written to.
+   */
   readonly hasSum: boolean
-  /** The sum of the entries minus the stored sum. 0 if the index is as it was written. */
+  /** The sum computed from the entries minus the stored sum. It is 0 if the index is undamaged. */
   readonly difference: number
 }
 
-/** An entry that cannot have been written like this. `isDamage` knows the name. */
+/**
+ * Thrown for an index entry that the store cannot have written, which means that the index is damaged. `isDamage`
+ * recognises this error by its name.
+ */
 export class MalformedIndexError extends Error {
   override readonly name = 'MalformedError'
 }
@@ -47,16 +55,24 @@ export const placeChange = (key: string, place: Place): Change => ({
   value: encodePlace(place)
 })
 
-/** @param bytes - undefined: the next start scans the whole pack for blocks, if it exists */
+/**
+ * Returns the change that records how much of a pack is indexed.
+ *
+ * @param bytes - the offset up to which the pack is indexed. Undefined deletes the entry, so that the next start scans
+ *   the whole pack for blocks, if the pack still exists.
+ */
 export function packChange(pack: number, bytes?: number): Change {
   const key = PACK_PREFIX + pack
   return bytes === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(String(bytes)) }
 }
 
 export class BlockIndex {
-  /** The highest number that a pack has had. A number is not used again, because locations in a lost pack would point into the new one. */
+  /**
+   * The highest pack number ever used. Numbers are never reused, because the locations of blocks in a lost pack would
+   * then point into the new pack.
+   */
   lastPack = 0
-  /** `lastPack` as it was on disk at the start. */
+  /** The value of `lastPack` that was read from disk when the index was opened. */
   lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
   #sum = 0
@@ -76,19 +92,28 @@ export class BlockIndex {
     return this.#database.getSync<Uint8Array, Uint8Array>(bytesOf(key), BINARY)
   }
 
-  /** @param key - the `blockKey` */
+  /**
+   * Returns the location of a block, or undefined if the block is not indexed.
+   *
+   * @param key - the `blockKey` of the block
+   */
   place(key: string): Place | undefined {
     const value = this.get(PLACE_PREFIX + key)
     return value === undefined ? undefined : decodePlace(value)
   }
 
-  /** The size up to which the index has the locations of the blocks of a pack. */
+  /**
+   * Returns the offset in a pack up to which all blocks are indexed. Undefined if the index has no entry for the pack.
+   */
   coveredBytes(pack: number): number | undefined {
     const value = this.get(PACK_PREFIX + pack)
     return value === undefined ? undefined : Number(Buffer.from(value))
   }
 
-  /** Writes durably, out of the reserve if the disk is full. Only one call at a time. */
+  /**
+   * Writes the changes durably in one batch. If the disk is full, the write uses the reserved disk space. Calls must
+   * not overlap.
+   */
   async write(changes: readonly Change[]): Promise<void> {
     const database = this.#database
     const latest = new Map(changes.map((change) => [change.key, change.type === 'put' ? change.value : undefined]))
@@ -109,15 +134,16 @@ export class BlockIndex {
     await flushDriveCache(database.location)
   }
 
-  /** Makes the next write store a sum that agrees with the entries. */
+  /** Corrects the sum of checksums by the difference that a scan found. The next write stores the corrected sum. */
   correctSum({ difference }: ScanResult): void {
     this.#sum = (this.#sum + difference) >>> 0
   }
 
   /**
-   * Calls `visit` with all entries, a page at a time, as of the moment of the call.
+   * Reads all entries from a snapshot of the index, passes them to `visit` page by page, and recomputes the sum of
+   * their checksums.
    *
-   * @throws {MalformedIndexError} if a listed entry cannot be looked up
+   * @throws {MalformedIndexError} if the iterator returns an entry that cannot be read by its key
    */
   async scan(visit: (page: readonly IndexEntry[]) => Promise<void>, signal: AbortSignal): Promise<ScanResult> {
     await using snapshot = this.#database.snapshot()
@@ -144,7 +170,11 @@ export class BlockIndex {
     }
   }
 
-  /** Lists the locations in pages, as of the moment of the call. @param after - a `blockKey` */
+  /**
+   * Lists the locations of the blocks page by page, from a snapshot of the index.
+   *
+   * @param after - the list starts after this `blockKey`
+   */
   async *places(signal: AbortSignal, after = ''): AsyncGenerator<[key: string, Place][]> {
     const range = { gt: bytesOf(PLACE_PREFIX + after), lt: Uint8Array.of(PLACE_PREFIX.charCodeAt(0) + 1) }
     await using iterator = this.#database.iterator<Uint8Array, Uint8Array>({ ...BINARY, ...range })
@@ -181,7 +211,7 @@ function encodeTotals(sum: number, lastPack: number): Uint8Array {
   return value
 }
 
-/** Undefined if they are missing or damaged. */
+/** Decodes the entry at `TOTALS_KEY`. Returns undefined if the entry is missing or damaged. */
 function decodeTotals(bytes: Uint8Array | undefined): { readonly sum: number; readonly lastPack: number } | undefined {
   if (bytes?.length !== 12) return undefined
   const value = Buffer.from(bytes)

@@ -1,21 +1,24 @@
 /**
- * Stores the blocks of the embedded node. Many blocks share a file, called a pack (`pack-format.ts`), and LevelDB stores the location of each block. Called by
- * `node.ts` and `garbage.ts`.
+ * Stores the blocks of the embedded node. Many blocks share one file, called a pack (`pack-format.ts`), because with
+ * one file per block every block would need its own fsync (`docs/design/ipfs-node.md`). A LevelDB, called the index,
+ * stores the location of each block. Used by `node.ts` and `garbage.ts`.
  *
- * A block counts as stored only while its pack is long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
+ * A block is treated as stored only if its pack exists and is long enough to contain it. The store reports every lost
+ * block, and `upkeep.ts` then marks the pins that needed the block as incomplete.
  *
- * Why packs: with one file for each block, each block needs its own fsync
- * (`docs/design/ipfs-node.md`).
+ * **Writing.** New blocks are buffered in memory and written in batches, called groups. The store appends a group to
+ * the newest pack and syncs the pack. Then one synced LevelDB batch adds the locations and any other changes passed to
+ * `commit`, such as pins. A pin is therefore never on disk without its blocks, and concurrent writes share the two
+ * syncs. After a crash, the end of a pack may contain blocks that are not indexed. The next start adds them to the
+ * index as garbage, and begins a new pack.
  *
- * **Writing.** New blocks wait in memory while the previous group is written. The store appends a group to the newest pack and syncs the
- * pack. Then one synced LevelDB batch adds the locations and the other changes given to `commit`, such as pins. A pin is therefore never on
- * disk without its blocks, and concurrent writes share two syncs. After a crash, the end of a pack may contain bytes without a location.
- * The next start adds them to the index as garbage, and begins a new pack.
+ * **Deleting** a block requires a permit from `deletion-gate.ts`, and only removes the block's location from the index.
+ * `sweep.ts` then frees the space: it copies the remaining blocks of a pack into the newest pack and deletes the old
+ * one.
  *
- * **Deleting** needs a permit of `deletion-gate.ts`, and removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
- *
- * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
- * must check and delete a block in one step. Downloads and the block server only `locate` blocks here (`pack-reader.ts`).
+ * **Reading** is synchronous for two reasons. First, reading a block takes less time than a round trip to the thread
+ * pool. Second, garbage collection must check and delete a block in one step. Downloads and the block server only call
+ * `locate`, and read the packs themselves (`pack-reader.ts`).
  */
 
 import { dirname, join } from 'node:path'
@@ -41,34 +44,46 @@ import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 import { type SweptBlocks, sweep } from './sweep.ts'
 
-/** A pack of this size gets no more blocks. */
+/** When a pack reaches this size, further blocks are written to a new pack. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
-/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. */
+/**
+ * Buffered blocks are written when they reach `GATHER_BYTES` in total or have waited for `GATHER_MS`. A call of
+ * `commit` writes them at once.
+ */
 const GATHER_BYTES = 4 * 1024 * 1024
 const GATHER_MS = 100
-/** `put` waits while more bytes than this are not on disk. */
+/** `put` waits while more than this many bytes are buffered and not yet on disk. */
 const UNWRITTEN_BYTES = 16 * 1024 * 1024
-/** This key is in the index from the loss of a block until the pins that needed it are marked as incomplete. */
+/**
+ * Index key that records an unhandled loss. It is set when a block is lost, and deleted when the pins that needed the
+ * block have been marked as incomplete.
+ */
 const LOSS_KEY = '/loss'
 
 interface Commit {
   readonly changes: readonly Change[]
-  /** The `mark` of the caller: the number of failed writes when it began to rely on blocks. */
+  /** The value of `mark` (the number of failed writes) when the caller began to rely on buffered blocks. */
   readonly since: number
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
 
-/** Blocks and changes that are written together. The keys of blocks are multihashes as latin1 strings. */
+/** Blocks and index changes that are written to disk together. A block's key is its multihash as a latin1 string. */
 class Group {
   readonly blocks: PackBuffer
   readonly deleted = new Set<string>()
-  /** Changes that the store itself makes. Like `deleted`, they go to the next group if this one fails. */
+  /**
+   * Index changes that the store itself makes. If this group fails, they are retried with the next group, as are the
+   * deletions in `deleted`.
+   */
   notes: Change[] = []
   commits: Commit[] = []
   /** True once the oldest block has waited for `GATHER_MS`. */
   isOld = false
-  /** True once the size of a pack includes the blocks. Their locations are written after that. */
+  /**
+   * True once the blocks have been appended and the recorded size of the pack includes them. Their locations are
+   * written to the index afterwards.
+   */
   isInPack = false
 
   constructor(pool: SegmentPool, offset?: number) {
@@ -79,7 +94,10 @@ class Group {
     return this.blocks.bytes
   }
 
-  /** The bytes that count against the limits. Cold ones count half, because no cache absorbs their writes. */
+  /**
+   * The size of the group that is compared with the buffer limits. Cold bytes (not expected to be read soon) are
+   * weighted by half, which allows larger groups, because no page cache buffers their writes.
+   */
   get weight(): number {
     return this.bytes - this.blocks.coldBytes / 2
   }
@@ -91,20 +109,28 @@ class Group {
 
 export interface BlockStoreInit {
   readonly folder: string
-  /** The caller opens and closes it. It must stay open while the store is open. */
+  /** The database of the index. The caller opens and closes it, and must keep it open while the store is open. */
   readonly database: LevelDatastore
-  /** The largest size that the repository may have. @default no limit */
+  /**
+   * Maximum size of the repository in bytes.
+   *
+   * @default no limit
+   */
   readonly maxBytes?: number
   /** Called when the database was closed after a failed write, and could not be opened again. */
   readonly onStuck?: (error: unknown) => void
   /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
   readonly onLoss?: () => void
-  /** Called when a pack has grown by content that the index may not know. */
+  /**
+   * Called when a pack has grown unexpectedly, for example after a restore from a backup. It may then contain blocks
+   * that are not indexed.
+   */
   readonly onPackBack?: () => void
-  /** Called when a result of `locate` may have become wrong. */
+  /** Called when a location that `locate` returned earlier may no longer be valid. */
   readonly onRemoval?: () => void
 }
 
+/** Stores blocks in pack files, and their locations in the index. See the header of this file for the design. */
 export class BlockStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
@@ -118,14 +144,21 @@ export class BlockStore {
   readonly #onPackBack: BlockStoreInit['onPackBack']
   readonly #onRemoval: BlockStoreInit['onRemoval']
   readonly #fullPackBytes: number
-  /** Packs that may have blocks without a location. They are not compacted. */
+  /**
+   * Packs that may contain blocks that are not indexed. Compaction skips these packs, because it would destroy such
+   * blocks.
+   */
   readonly #kept = new Set<number>()
-  /** The number of losses since the start, and how many of them are explained. A loss from before the start counts as one. */
+  /**
+   * `#losses` counts the losses of blocks since the start. An unhandled loss from an earlier run adds 1.
+   * `#explainedLosses` counts the losses whose affected pins have been marked as incomplete.
+   */
   #losses = 0
   #explainedLosses = 0
   /**
-   * Blocks that the disk failed to read. They count as missing, so that a copy from another node is stored. Until then they keep their locations,
-   * because the disk may be able to read them later.
+   * Keys of the blocks that the disk failed to read. These blocks are treated as missing, so that the store accepts a
+   * copy from another node. Until a copy arrives, their locations stay in the index, because the disk may be able to
+   * read them later.
    */
   readonly #unreadable = new Set<string>()
   /** The pack that new blocks are appended to. */
@@ -162,7 +195,7 @@ export class BlockStore {
     if (this.index.get(LOSS_KEY) !== undefined) this.#losses++
   }
 
-  /** Writes all waiting blocks and closes all files. */
+  /** Writes all buffered blocks and closes all files. */
   async close(): Promise<void> {
     await this.commit().catch(() => undefined)
     clearTimeout(this.#timer)
@@ -173,12 +206,12 @@ export class BlockStore {
     this.packs.close()
   }
 
-  /** Bytes on disk, including garbage, and bytes that are not written yet. */
+  /** Size of the store in bytes: all packs including their garbage, plus the buffered blocks. */
   get bytes(): number {
     return this.packs.bytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
   }
 
-  /** The pack that new blocks are appended to. */
+  /** The number of the pack that new blocks are appended to. */
   get newestPack(): number | undefined {
     return this.#newest?.number
   }
@@ -191,12 +224,17 @@ export class BlockStore {
     return this.sizeOf(cid) !== undefined
   }
 
-  /** The length of a block, without reading it. Undefined if it is missing. */
+  /** Returns the length of a block without reading it, or undefined if the block is missing. */
   sizeOf(cid: CID, key = blockKey(cid)): number | undefined {
     return (this.#unwritten(key)?.places.get(key) ?? (this.#unreadable.has(key) ? undefined : this.#find(key)))?.bytes
   }
 
-  /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. @throws {DiskBusyError} */
+  /**
+   * Reads a block. Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed from
+   * the index.
+   *
+   * @throws {DiskBusyError} if the block's disk does not respond
+   */
   get(cid: CID): Uint8Array | undefined {
     const key = blockKey(cid)
     const unwritten = this.#unwritten(key)
@@ -216,12 +254,15 @@ export class BlockStore {
     }
   }
 
-  /** Like `get`, but waits for a busy disk. */
+  /** Like `get`, but waits and retries instead of throwing when the disk is busy. */
   read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     return despiteBusyDisks(() => this.get(cid), signal)
   }
 
-  /** Where another thread can read a block. Undefined if the block is missing, unreadable or not written yet. */
+  /**
+   * Returns the location of a block, so that another thread can read it. Undefined if the block is missing, unreadable
+   * or not written yet.
+   */
   locate(cid: CID): PlaceOnDisk | undefined {
     const key = blockKey(cid)
     return this.#unwritten(key) !== undefined || this.#unreadable.has(key)
@@ -229,7 +270,10 @@ export class BlockStore {
       : this.packs.withFolder(this.#find(key))
   }
 
-  /** Reads a block from the file that is on disk now. If it is damaged, the store accepts it again. */
+  /**
+   * Checks a block against its checksum, after reopening its pack in case the file was replaced. A damaged block is
+   * treated as missing afterwards, so `put` can store it again.
+   */
   verify(cid: CID): 'intact' | 'damaged' | 'absent' {
     const key = blockKey(cid)
     if (this.#unwritten(key) !== undefined) return 'intact'
@@ -237,7 +281,7 @@ export class BlockStore {
     return this.#readAgain(cid) === undefined ? 'damaged' : 'intact'
   }
 
-  /** Like `get`, but reads the file that is on disk now, and also compares the block with its hash. */
+  /** Like `get`, but reopens the pack in case the file was replaced, and also verifies the block against its hash. */
   readIntact(cid: CID): Uint8Array | undefined {
     const bytes = this.#readAgain(cid)
     if (bytes === undefined || matchesCid(cid, bytes)) return bytes
@@ -250,17 +294,18 @@ export class BlockStore {
     const place = this.#find(blockKey(cid))
     if (place !== undefined) {
       this.lookAt(place.pack)
-      // The descriptor may belong to a file that was replaced.
+      // The open file descriptor may refer to a file that has since been replaced.
       this.packs.closePack(place.pack)
     }
     return this.get(cid)
   }
 
   /**
-   * Stores a copy of a block, whose bytes the caller has verified. The block can be read at once, and is durable
-   * after the next `commit`. Waits while too many bytes are not on disk. Resolves to false if the block already existed.
+   * Stores a copy of a block. The caller must have verified the bytes. The block can be read at once, and is durable
+   * after the next `commit`. The call waits while the write buffer is full.
    *
-   * @param isCold - nobody is expected to read the block soon
+   * @param isCold - true if the block is not expected to be read soon
+   * @returns false if the store already had the block
    */
   async put(cid: CID, bytes: Uint8Array, isCold = false): Promise<boolean> {
     const key = blockKey(cid)
@@ -272,23 +317,27 @@ export class BlockStore {
     return true
   }
 
-  /** Resolves when the store can accept more blocks without using much memory. */
+  /** Resolves when the write buffer has room for more blocks. */
   async room(): Promise<void> {
     while (this.#next.weight + (this.#writing?.weight ?? 0) > UNWRITTEN_BYTES) {
       await new Promise<void>((resolve) => this.#room.push(resolve))
     }
   }
 
-  /** Get this value before the first `put` or `has` whose result a later `commit` relies on. */
+  /**
+   * The number of failed writes so far. Read it before the first `put` or `has` that a later `commit` relies on, and
+   * pass it to that `commit`. The commit then fails if a write has failed in between.
+   */
   get mark(): number {
     return this.#failures
   }
 
   /**
-   * Resolves when these changes and all blocks stored before them are durable.
+   * Writes changes to the index. Resolves when the changes, and all blocks stored before the call, are durable.
    *
-   * @param since - the `mark` from when the caller began to rely on blocks that may not have been on disk
-   * @throws {IpfsRequestError} if a write has failed since then, `no-space` if the disk is full. None of the changes is made.
+   * @param since - the value of `mark` when the caller began to rely on blocks that may not have been on disk yet
+   * @throws {IpfsRequestError} if a write has failed since that mark. The code is `no-space` if the disk is full. None
+   *   of the changes is applied.
    */
   commit(changes: readonly Change[] = [], since = this.#failures): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -298,10 +347,12 @@ export class BlockStore {
   }
 
   /**
-   * Deletes all blocks that the permit allows, yields their multihashes, then frees their space. Asks the permit and deletes
-   * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
+   * Deletes all blocks that the permit allows, yields their multihashes, and then frees their space. Each block is
+   * checked against the permit and deleted in one synchronous step. Blocks that are stored during the sweep are kept.
+   * Only one sweep may run at a time.
    *
-   * @param list - delete only these blocks. A `WipeList` also leaves no remains of them
+   * @param list - limits the deletion to these blocks. If it is a `WipeList`, every pack that still contains their
+   *   bytes is also rewritten.
    */
   sweep(permit: DeletionPermit, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
     const store: SweptStore = {
@@ -325,32 +376,42 @@ export class BlockStore {
     return sweep(store, signal, list)
   }
 
-  /** Deletes one block if the permit allows it. That is durable after the next `commit`, and the next sweep frees the space. */
+  /**
+   * Deletes one block if the permit allows it, and returns whether it did. The deletion is durable after the next
+   * `commit`. The next sweep frees the space.
+   */
   delete(cid: CID, permit: DeletionPermit): boolean {
     return permit.allows(cid.multihash.bytes) && this.#delete(blockKey(cid), permit)
   }
 
-  /** The multihashes of all blocks on disk. */
+  /** Yields the multihashes of all blocks in the index. */
   async *multihashes(): AsyncGenerator<Uint8Array> {
     for await (const page of this.index.places(new AbortController().signal))
       for (const [key] of page) yield Buffer.from(key, 'latin1')
   }
 
-  // --- losses ---------------------------------------------------------------------------------------------------------------
+  // ---
+  // losses ---------------------------------------------------------------------------------------------------------------
 
-  /** Removes the location of a block whose bytes are not there, and reports the loss. Returns false if the block has another location by now. */
+  /**
+   * Removes the location of a block whose bytes are missing or damaged, and reports the loss. Returns false and does
+   * nothing if the block has meanwhile been moved, deleted or stored again.
+   */
   forget(key: string, place: Place): boolean {
     if (this.#unwritten(key) !== undefined || this.#isDeleted(key) || !isSamePlace(this.index.place(key), place))
       return false
     this.#next.deleted.add(key)
-    // The pack may be put back from a backup.
+    // Make the next start scan the whole pack, because the operator may restore the pack from a backup.
     this.#next.notes.push(packChange(place.pack))
     this.tables.revoke(place.pack)
     this.#lose()
     return true
   }
 
-  /** Reports a loss if the pack is gone or has become shorter. */
+  /**
+   * Compares the size of a pack's file with its recorded size. Reports a loss if the file is missing or has become
+   * shorter.
+   */
   lookAt(pack: number): void {
     const known = this.packs.sizes.get(pack)
     const bytes = this.packs.sizeOnDisk(pack)
@@ -374,23 +435,28 @@ export class BlockStore {
     this.#kept.add(pack)
   }
 
-  /** Reports that unknown blocks may be lost. Resolves when the next start would know it too. */
+  /** Reports that blocks may have been lost, without knowing which. Resolves when the loss is recorded on disk. */
   noteLoss(): Promise<void> {
     this.#lose()
     return this.commit()
   }
 
-  /** Grows with each loss. */
+  /** Number of losses since the start. Callers compare two readings to detect a loss in between. */
   get losses(): number {
     return this.#losses
   }
 
-  /** Whether blocks were lost, and the pins that needed them are not known yet. */
+  /** Whether blocks were lost and the pins that needed them have not been identified yet. */
   get hasLoss(): boolean {
     return this.#losses > this.#explainedLosses
   }
 
-  /** @returns a function to call when the pins are marked that needed the blocks which were lost until now */
+  /**
+   * Call this before identifying the pins that needed the lost blocks.
+   *
+   * @returns a function to call once those pins are marked as incomplete. It records that all losses up to this call
+   *   are handled.
+   */
   beginExplainingLoss(): () => Promise<void> {
     const losses = this.#losses
     return async () => {
@@ -408,9 +474,10 @@ export class BlockStore {
     this.#onLoss?.()
   }
 
-  // --- locations ---------------------------------------------------------------------------------------------------------------
+  // ---
+  // locations ---------------------------------------------------------------------------------------------------------------
 
-  /** Returns the buffer that contains a block, if the block is not on disk yet. */
+  /** Returns the write buffer that contains a block, or undefined if the block is not waiting to be written. */
   #unwritten(key: string): PackBuffer | undefined {
     if (this.#next.blocks.places.has(key)) return this.#next.blocks
     return !this.#next.deleted.has(key) && this.#writing?.blocks.places.has(key) ? this.#writing.blocks : undefined
@@ -427,7 +494,10 @@ export class BlockStore {
     return this.#next.deleted.has(key) || this.#writing?.deleted.has(key) === true
   }
 
-  /** Returns false if the block is not on disk, or if it is being written again, because then a caller wants it. */
+  /**
+   * Deletes a block. Returns false if the block is not on disk. Also returns false if the block is being written again,
+   * because that means it is still needed.
+   */
   #delete(key: string, permit: DeletionPermit): boolean {
     permit.assertValid()
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
@@ -437,7 +507,8 @@ export class BlockStore {
     return true
   }
 
-  // --- packs ----------------------------------------------------------------------------------------------------------------
+  // ---
+  // packs ----------------------------------------------------------------------------------------------------------------
 
   #remove(pack: number, permit: DeletionPermit): void {
     this.packs.remove(pack, permit)
@@ -446,18 +517,18 @@ export class BlockStore {
     this.#gather()
   }
 
-  /** Resolves when no existing pack gets more blocks. */
+  /** Ends the newest pack. After this resolves, new blocks are only written to new packs. */
   async endPack(): Promise<void> {
     await this.commit()
     this.#beginPack()
     await this.commit()
   }
 
-  /** Makes the next group go to a new pack. */
+  /** Makes the store write the next group to a new pack. */
   #beginPack(): void {
     const newest = this.#newest
     this.#newest = undefined
-    // A group that is being written uses the file until its sync ends.
+    // Close the file only after the running write, which uses it until its sync completes.
     if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
   }
 
@@ -467,7 +538,7 @@ export class BlockStore {
     if (this.#newest?.isUnlinked === true) this.#beginPack()
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
-    // Not between the next two steps, because a sweep relies on `lastPack` and `#newest` changing together.
+    // This `await` must come first. A sweep relies on `lastPack` and `#newest` changing in one synchronous step.
     await this.origin.claimUpTo(this.index.lastPack + 1)
     const number = ++this.index.lastPack
     const pack = this.packs.create(number, (path, io) => new PackWriter(number, path, io))
@@ -477,14 +548,15 @@ export class BlockStore {
       .ioOf(number)
       .run(() => syncFolder(folder), this.packs.hasReadyDisk)
       .catch((error: unknown) => {
-        // The name of this pack may not survive a loss of power.
+        // The folder could not be synced, so this pack could disappear in a power failure. Do not write blocks to it.
         this.#beginPack()
         throw error
       })
     return pack
   }
 
-  // --- writing --------------------------------------------------------------------------------------------------------------
+  // ---
+  // writing --------------------------------------------------------------------------------------------------------------
 
   #add(key: string, bytes: Uint8Array, cid?: CID): void {
     this.leaves.noteNew(key, bytes, cid)
@@ -493,7 +565,10 @@ export class BlockStore {
     this.#gather()
   }
 
-  /** Starts the timer for the next group. Waiting briefly lets more blocks share the sync. */
+  /**
+   * Schedules the write of the next group: at once if the group is due, otherwise after `GATHER_MS`. The short wait
+   * lets more blocks share one sync.
+   */
   #gather(): void {
     if (this.#next.isDue) this.#schedule()
     this.#timer ??= setTimeout(() => {
@@ -512,7 +587,9 @@ export class BlockStore {
       })
   }
 
-  /** Never rejects. Errors go to the waiting commits. */
+  /**
+   * Writes groups until none is due. Never rejects: a write error rejects the commits that wait for the group instead.
+   */
   async #writeAll(): Promise<void> {
     while (this.#next.isDue) {
       clearTimeout(this.#timer)
@@ -520,7 +597,7 @@ export class BlockStore {
       const group = this.#next
       this.#next = new Group(this.#pool, (this.#newest?.bytes ?? 0) + group.bytes)
       this.#writing = group
-      // These commits relied on blocks that could not be written.
+      // Reject the commits that may rely on blocks of an earlier group that failed.
       for (const { since, reject } of group.commits) {
         if (since !== this.#failures) reject(writeError(this.#lastFailure))
       }
@@ -531,7 +608,7 @@ export class BlockStore {
         for (const { resolve } of group.commits) resolve()
       } catch (error) {
         this.#writing = undefined
-        // The next group makes these deletions. `sweep` removes packs and relies on them.
+        // Retry the deletions with the next group, because `sweep` relies on them when it removes packs.
         for (const key of group.deleted) this.#next.deleted.add(key)
         this.#next.notes = [...group.notes, ...this.#next.notes]
         this.#failures++
@@ -547,7 +624,7 @@ export class BlockStore {
 
   async #write(group: Group): Promise<void> {
     const leaves = this.leaves.take(group.deleted, group.blocks.places)
-    // Before blocks are appended whose locations could not be written.
+    // Repair the log of LevelDB first. Otherwise blocks would be appended whose locations cannot be written.
     await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
     const batch: Change[] = []
     // Deletions come first, because a block may have been stored again after its deletion.
@@ -567,7 +644,7 @@ export class BlockStore {
     throw error
   }
 
-  /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
+  /** Appends the blocks to the newest pack and syncs it. Resolves to the index changes that record their locations. */
   async #append(group: Group): Promise<Change[]> {
     const pack = await this.#packToWrite(group.bytes)
     const start = await pack.append(group.blocks, this.packs.hasReadyDisk).catch((error: unknown) => {
@@ -584,7 +661,10 @@ export class BlockStore {
   }
 }
 
-/** Earlier versions wrote some blocks without their bytes, with a valid checksum. Such a block is missing: another node must send it again. */
+/**
+ * Whether the key is the hash of zero bytes. Earlier releases wrote some blocks without their bytes but with a valid
+ * checksum. A stored block of length 0 with any other hash is therefore treated as missing, and must be fetched again.
+ */
 function isEmptyBlock(key: string): boolean {
   const multihash = Digest.decode(Buffer.from(key, 'latin1'))
   return matchesCid(CID.createV1(RAW, multihash), new Uint8Array())

@@ -1,6 +1,7 @@
 /**
- * Computes the CRC-32 of a block, for the packs. `@node-rs/crc32` is three times as fast as Node, but takes 6 MB, so the first large block loads it. The
- * package is optional, because it has native code only for common systems.
+ * Computes the CRC-32 checksums of the blocks in packs. `@node-rs/crc32` is three times as fast as Node's
+ * implementation, but takes 6 MB of memory, so it is only loaded when the first large block arrives. The package is an
+ * optional dependency, because it has native code only for common systems.
  */
 
 import { createRequire } from 'node:module'

@@ -1,19 +1,28 @@
-/** Decides when garbage is collected: on request, and when the repository is nearly full. `deletion-gate.ts` decides what is deleted. */
+/**
+ * Decides when garbage collection runs: on request, and when the repository is nearly full. `deletion-gate.ts` decides
+ * which blocks are deleted.
+ */
 
 import { type BackgroundWorker, errorMessage, type Logger, pause, type WorkerStatus } from '@quorate/base'
 import type { RepoStat } from '../../connector.ts'
 import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
 
-/** Garbage is collected when this part of the possible size of the repository is in use, as Kubo does by default. */
+/** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
 const COLLECT_AT = 0.9
-/** If the repository stays that full, it must grow by this part before the next collection, because each one walks all pins. */
+/**
+ * If the repository is still nearly full after a collection, it must grow by this fraction of its limit before the next
+ * one starts. This avoids frequent collections, each of which walks all pins.
+ */
 const COLLECT_AGAIN_AFTER = 0.01
-/** The pause after an automatic collection has failed. */
+/** Minimum delay before a failed automatic collection is retried. */
 const COLLECT_RETRY_MS = 2000
-/** While a collection runs, new blocks leave this much of the repository to compaction, or `COPY_SHARE` of a small one. It is four packs. */
+/**
+ * While a collection runs, new blocks must leave this much room in the repository (four packs), because compaction
+ * needs it to copy blocks. In a small repository, they leave the fraction `COPY_SHARE` instead.
+ */
 const COPY_BYTES = 256 * 1024 * 1024
-/** Blocks that wait for room look for it this often. */
+/** How often a block that is waiting for free space checks again. */
 const LOOK_INTERVAL_MS = 20
 
 export interface CollectorComponents {
@@ -28,13 +37,15 @@ export class Collector implements BackgroundWorker {
   #isStarted = false
   /** The garbage collection that runs because the repository is nearly full. */
   #collecting: Promise<void> | undefined
-  /** Why the last of these collections has failed. Undefined after a collection has succeeded. */
+  /** Why and when the last automatic collection failed. Undefined after any collection has succeeded. */
   #collectFailure: { readonly reason: string; readonly atMs: number } | undefined
-  /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
+  /**
+   * True if pins or uploads were removed since the last collection began, so that another collection may free space.
+   */
   #mayHaveGarbage = true
   /** The size of the repository at the end of the last collection. */
   #bytesAfterCollection = 0
-  /** Shared by all blocks that wait for room. */
+  /** Resolves when it is time to check for free space again. All waiting blocks share this one timer. */
   #nextLook: Promise<void> | undefined
 
   constructor(components: CollectorComponents) {
@@ -55,24 +66,27 @@ export class Collector implements BackgroundWorker {
     return this.#parts.garbage.status()
   }
 
-  /** Why the last automatic collection has failed, unless one has succeeded since. */
+  /** Why the last automatic collection failed. Undefined if none has failed, or if a collection has succeeded since. */
   get failure(): string | undefined {
     return this.#collectFailure?.reason
   }
 
-  /** A pin or an upload was removed. */
+  /** Records that a pin or an upload was removed, so that the next collection may find garbage. */
   noteGarbage(): void {
     this.#mayHaveGarbage = true
   }
 
   /**
-   * Begins a collection if the repository is nearly full, and yields what a new block must wait for: nothing while it fits, and otherwise until the
-   * collection has made room or has ended. The generator is synchronous, so that the caller can store the block before another one takes the room.
+   * Starts a collection if the repository is nearly full, and yields the promises that the caller must await before it
+   * stores a new block. If the block fits, nothing is yielded. Otherwise the wait lasts until the collection has freed
+   * enough space or has ended. The generator is synchronous, so that the caller can store its block before another
+   * block takes the space.
    *
-   * @param exceeds - whether the repository with the block would be larger than this part of its limit
+   * @param exceeds - returns whether the repository, including the new block, would exceed the given fraction of its
+   *   limit
    */
   *waitsForRoom(exceeds: (part: number) => boolean): Generator<Promise<void>> {
-    // The first collection may have begun before the garbage was there.
+    // Allow two collections, because the first may have begun before the latest blocks became garbage.
     for (let round = 0; round < 2 && exceeds(COLLECT_AT); round++) {
       this.#collectIfUseful(exceeds(1))
       const collecting = this.#collecting
@@ -88,7 +102,11 @@ export class Collector implements BackgroundWorker {
     }
   }
 
-  /** @param isFull - a block does not fit */
+  /**
+   * Starts an automatic collection if one is likely to free space.
+   *
+   * @param isFull - true if a new block does not fit into the repository
+   */
   #collectIfUseful(isFull: boolean): void {
     const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
     const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
@@ -100,7 +118,7 @@ export class Collector implements BackgroundWorker {
     }
   }
 
-  /** Yields each deleted block. */
+  /** Runs a garbage collection, and yields the CID of each deleted block. */
   async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<{ cid: string }> {
     this.#mayHaveGarbage = false
     try {

@@ -1,9 +1,11 @@
 /**
- * Frees the space of deleted blocks. A pack with much garbage is compacted: its other blocks are copied into the newest pack, and the pack is deleted
- * when their new locations are durable. Called by `sweep.ts` and `wipe-packs.ts`.
+ * Frees the space of deleted blocks by compacting packs (the files that contain blocks). The live blocks of a pack with
+ * much garbage are copied into the newest pack. The old pack is deleted once the new locations are durable. Called by
+ * `sweep.ts` and `wipe-packs.ts`.
  *
- * The pack itself says which blocks it has (`pack-listing.ts`). That list is not trusted: the blocks in it that the index locates there must add up to
- * the bytes that the sweep has counted in the index. Only if they do not, because the pack is damaged, is the whole index read.
+ * The blocks to copy are listed from the pack itself (`pack-listing.ts`), which avoids reading the whole index. That
+ * list is verified: the sizes of its live blocks must add up to the total that the sweep computed from the index. If
+ * they do not, the pack is damaged, and its blocks are listed from the whole index instead.
  */
 
 import { dirname } from 'node:path'
@@ -20,7 +22,10 @@ import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
 import { type PackEntry, PackList, type PackTables } from './pack-tables.ts'
 
-/** What a sweep, a compaction and a wipe need from the block store. Keys are those of `blockKey`. */
+/**
+ * The operations of the block store that a sweep, a compaction and a wipe need. Each `key` is the `blockKey` of a
+ * block.
+ */
 export interface SweptStore {
   readonly permit: DeletionPermit
   readonly index: BlockIndex
@@ -28,42 +33,62 @@ export interface SweptStore {
   readonly tables: PackTables
   readonly pace: Pace
   mark(): number
-  /** Resolves when all changes so far are durable. @throws if a write has failed since this `mark` */
+  /**
+   * Resolves when all changes so far are durable.
+   *
+   * @throws if a write has failed since `mark` returned the value `since`
+   */
   commit(since?: number): Promise<void>
   room(): Promise<void>
-  /** Undefined if the block is missing, or if it is being written again. */
+  /**
+   * Returns the location of a block. Undefined if the block is missing, or if a new copy of it is waiting to be
+   * written.
+   */
   placeOnDisk(key: string): Place | undefined
-  /** Writes another copy of a block to the newest pack. It does not keep `bytes`. */
+  /** Writes a new copy of a block to the newest pack. `bytes` is copied, so the caller may free it afterwards. */
   rewrite(key: string, bytes: Uint8Array): void
-  /** Reports that the bytes of a block are not at its location. */
+  /** Reports that the bytes at a block's location are missing or damaged. */
   forget(key: string, place: Place): void
-  /** Returns false if the block has no `placeOnDisk`. */
+  /** Deletes a block. Returns false and deletes nothing if `placeOnDisk` returns undefined for the block. */
   delete(key: string): boolean
-  /** Makes the next write go to a new pack. */
+  /** Makes the store write further blocks to a new pack. */
   beginPack(): void
   /** True for a pack that must not be compacted. */
   isKept(pack: number): boolean
   removePack(pack: number): void
-  /** Returns true if a pack that gets no more blocks is longer than is known. The store is checked again then. */
+  /**
+   * Checks whether a finished pack is longer on disk than its recorded size. If so, returns true and starts a new
+   * comparison of the index with the packs.
+   */
   adoptGrowth(pack: number): boolean
 }
 
-/** A pack is compacted when at least this share of it is garbage. */
+/** A pack is compacted when at least this fraction of it is garbage. */
 const GARBAGE_SHARE = 0.2
-/** A pack is at most this share of the repository, because compaction needs free space for one. */
+/**
+ * Maximum size of a pack as a fraction of the repository's limit. Compaction needs enough free space to copy one pack.
+ */
 export const COPY_SHARE = 0.05
-/** Compaction copies about this much at a time on a full disk, and while uploads may have to wait for the same write. */
+/**
+ * Compaction copies about this many bytes per write when the disk is full, and when uploads may be waiting for the same
+ * write.
+ */
 const STEP_BYTES = 256 * 1024
-/** Changing the index for a block takes about as long as writing this much. */
+/**
+ * The cost of updating one block's index entry, expressed as the number of bytes that can be written in the same time.
+ */
 const ENTRY_COST_BYTES = 16 * 1024
-/** While the store has users, the space of a pack is freed in parts of this size. */
+/** While uploads or reads are running, a deleted pack is truncated in steps of this size. */
 const FREED_BYTES = 2 * 1024 * 1024
 
 const recordBytes = ({ key, place }: PackEntry): number => HEADER_BYTES + key.length + place.bytes
 
 /**
- * @param sizeOf - for a pack, the size of all records that a location points to
- * @param firstNew - packs from this number on may have locations that were not counted, and are left alone
+ * Compacts every pack of which at least `GARBAGE_SHARE` is garbage.
+ *
+ * @param sizeOf - returns the total size of a pack's live records, which are the records that the index points to
+ * @param firstNew - packs with this or a higher number are skipped, because `sizeOf` may not include all their live
+ *   records
  */
 export async function compactPacks(
   store: SweptStore,
@@ -75,14 +100,14 @@ export async function compactPacks(
   const isSparse = (pack: number, bytes: number): boolean => sizeOf(pack) <= bytes * (1 - GARBAGE_SHARE)
   const sparse: number[] = []
   for (const [pack, bytes] of store.packs.sizes) {
-    // A table is no garbage.
+    // Check again without the table at the end of the pack, because the table is not garbage.
     if (pack < firstNew && isSparse(pack, bytes) && isSparse(pack, store.tables.rangeOf(pack)?.start ?? bytes))
       sparse.push(pack)
     if (turn.isOver) await turn.pause()
   }
   await store.commit()
   const readOnly = new Set<Disk>()
-  // The emptiest packs come first, because this frees space for copying the others.
+  // Compact the emptiest packs first, because that frees space for copying the others.
   for (const pack of sparse.sort((a, b) => sizeOf(a) - sizeOf(b))) {
     if (turn.isOver) await turn.pause()
     const disk = store.packs.catalog.disk(pack)
@@ -90,7 +115,8 @@ export async function compactPacks(
     try {
       await despiteBusyDisks(() => compactPack(store, pack, sizeOf(pack), turn, signal), signal)
     } catch (error) {
-      // The disk may recover, and the others still need their space.
+      // Skip a read-only disk or an unreadable pack instead of failing. The disk may recover, and the other disks still
+      // need their space freed.
       if (isReadOnly(error) && store.packs.listed.length > 0) readOnly.add(disk)
       else if (!isReadFailure(error)) throw error
       disk.noteFault(error)
@@ -98,7 +124,12 @@ export async function compactPacks(
   }
 }
 
-/** Leaves a pack that may have blocks without a location. @param bytes - the size of the records that a location points to */
+/**
+ * Copies the live blocks of one pack into the newest pack, and deletes the old pack. Does nothing if the pack may
+ * contain blocks that are not indexed.
+ *
+ * @param bytes - the total size of the pack's live records
+ */
 export async function compactPack(
   store: SweptStore,
   pack: number,
@@ -106,19 +137,23 @@ export async function compactPack(
   turn: Turn,
   signal: AbortSignal
 ): Promise<void> {
-  // A disk that was given up and has come back may have other locations than were counted.
+  // The permit is invalid if a disk has disappeared or returned, because `bytes` may then be out of date.
   store.permit.assertValid()
   if (!isRemovable(store, pack)) return
   if (bytes > 0) await moveBlocks(store, pack, bytes, turn, signal)
   await removePack(store, pack, turn)
 }
 
-/** The system frees a file when its last descriptor is closed, and delays other syncs meanwhile. So this frees it in the thread pool, and in parts. */
+/**
+ * Deletes a pack. The operating system frees a file's space when its last descriptor is closed, and delays other syncs
+ * while it does so. This function therefore keeps the file open, and frees the space in the thread pool and in small
+ * steps.
+ */
 async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<void> {
   await using file = await store.packs.openFile(pack, 'r+').catch(() => undefined)
   if (!isRemovable(store, pack)) return
   store.removePack(pack)
-  // A file with another name, such as a hard link in a backup, stays whole.
+  // Do not truncate a file that still has another name, such as a hard link in a backup.
   const { size = 0, nlink } = (await file?.use((handle) => handle.stat())) ?? {}
   for (let left = size - FREED_BYTES; nlink === 0 && left > 0 && turn.isBusy; left -= FREED_BYTES) {
     await file?.use((handle) => handle.truncate(left))
@@ -126,11 +161,17 @@ async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<
   }
 }
 
-/** A pack that has grown was put back from a backup. The next start finds its blocks. */
+/**
+ * Whether a pack may be deleted. A protected pack may not, nor may a pack that is larger than recorded: it was restored
+ * from a backup, and the next start indexes its blocks.
+ */
 const isRemovable = (store: SweptStore, pack: number): boolean =>
   !store.isKept(pack) && (store.packs.sizeOnDisk(pack) ?? 0) <= (store.packs.sizes.get(pack) ?? -1)
 
-/** Resolves when it is durable that no location points into the pack. */
+/**
+ * Copies the live blocks of a pack into the newest pack. Resolves when their new locations are durable, so that nothing
+ * in the index points into the old pack.
+ */
 async function moveBlocks(
   store: SweptStore,
   pack: number,
@@ -157,7 +198,11 @@ async function moveBlocks(
   await store.commit(mark)
 }
 
-/** Lists all blocks whose locations point into the pack. @param bytes - the size of their records */
+/**
+ * Lists the live blocks of a pack, which are the blocks whose index entries point into it.
+ *
+ * @param bytes - the expected total size of their records
+ */
 async function neededBlocks(
   store: SweptStore,
   pack: number,
@@ -197,8 +242,9 @@ function move(store: SweptStore, { key, place }: PackEntry): void {
 }
 
 /**
- * For a full disk. Each step copies the last blocks with space from the reserve and cuts them off, which gives that space back. A crash loses nothing,
- * because the pack is cut only when the new locations are durable.
+ * Moves the live blocks of a pack when the disk is too full for a whole copy. Each step copies the last blocks of the
+ * pack, using the reserved disk space, and then truncates the pack, which gives that space back. A crash loses nothing,
+ * because the pack is only truncated after the new locations are durable.
  */
 async function moveInSteps(store: SweptStore, needed: PackList, folder: string, turn: Turn): Promise<void> {
   const { pack } = needed
@@ -217,7 +263,7 @@ async function moveInSteps(store: SweptStore, needed: PackList, folder: string, 
       const mark = store.mark()
       for (const entry of step) move(store, entry)
       await store.commit(mark)
-      // A pack that has lost its end must not grow.
+      // If the pack is already shorter than `end`, truncating it would extend it.
       if (isRemovable(store, pack) && end < (store.packs.sizes.get(pack) ?? 0))
         store.packs.truncate(pack, end, store.permit)
     }

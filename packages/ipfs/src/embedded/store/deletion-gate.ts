@@ -1,28 +1,38 @@
 /**
- * States all conditions under which the embedded node deletes blocks, and gives out the `DeletionPermit` without which the store removes no location, and
- * shortens or deletes no pack. Each pass of a collection asks for one (`garbage.ts`), whether an operator or a full repository has started it.
- * Doubt keeps the data: a condition that cannot be checked is not met. See `docs/decisions/0061-one-gate-for-deleting.md`.
+ * Defines all conditions under which the embedded node deletes blocks, and issues the `DeletionPermit`. Without a
+ * permit, the store does not remove a block from the index, and does not truncate or delete a pack. Every pass of a
+ * garbage collection requests a permit (`garbage.ts`), whether an operator or a full repository started it. When in
+ * doubt, the data is kept: a condition that cannot be checked is treated as not met. See
+ * `docs/decisions/0061-one-gate-for-deleting.md`.
  *
- * A permit is given if:
+ * The *embedder* is the program that embeds the node. A *wanted* pin is a pin that the embedder expects this node to
+ * store.
+ *
+ * A permit is issued if all of these conditions are met:
  *
  * 1. **The index agrees with the packs** (`store-check.ts`).
- * 2. **The origin of all packs is known** (`pack-origin.ts`), or the operator has accepted it. After a loss of its pins, the node must also have served
- *    only one cluster, because a pinset says nothing about the blocks of another.
- * 3. **The embedder has named every pin that it wants and the node lacks** (`Embedder`). Quorate's `wanted-pins.ts` does so only with a pinset that a leader
- *    has confirmed, and no import pending. It includes kept removed pins, and copies that their new holders have not confirmed.
- * 4. **No disk is missing, or the node has all its pins, and none lacks a block.** A block on that disk may link to blocks on the others.
- * 5. **Every block with links was read, of each pin that was or may have been complete here.** Otherwise the blocks below it are not known. After a loss
- *    of its pins, this applies to all wanted pins. Any other pin is followed as far as its blocks are here, and not to an erased block. A missing
- *    erased block is not fetched, and ends its branch.
+ * 2. **The origin of all packs is known** (`pack-origin.ts`), or the operator has accepted the unknown packs. A node
+ *    that has lost its list of pins must also have served only one cluster, because one cluster's pinset says nothing
+ *    about another cluster's blocks.
+ * 3. **The embedder has listed every wanted pin that the node lacks** (`Embedder`). Quorate's `wanted-pins.ts` only
+ *    answers if a leader has confirmed its pinset and no import is pending. Its list includes removed pins that are
+ *    still retained, and copies that their new holders have not confirmed yet.
+ * 4. **Either no disk is missing, or the node has all its pins and all of them are complete.** A block on a missing
+ *    disk may link to blocks on the other disks.
+ * 5. **Every block with links has been read, for each pin that was or may have been complete on this node.** The
+ *    children of an unread block are unknown. If the node has lost its list of pins, this rule applies to all wanted
+ *    pins. Any other pin is only walked as far as its blocks are stored, and the walk stops before an erased block. A
+ *    missing erased block is never fetched, so the walk of that branch ends there.
  *
- * It allows the deletion of a block if:
+ * The permit allows a block to be deleted if all of these conditions are met:
  *
- * 6. **No pin reaches the block**: no pin of the node, no wanted one, and no running one.
- * 7. **No upload holds it, and it was not requested or stored** since the pass began.
- * 8. **No disk has gone or come back** since the pass began.
+ * 6. **No pin reaches the block.** This covers the node's own pins, the wanted pins, and the pins that are being
+ *    fetched.
+ * 7. **No upload protects the block, and it has not been requested or stored** since the pass began.
+ * 8. **No disk has disappeared or returned** since the pass began.
  *
- * Two things need no permit, because they destroy no content. The store forgets a block whose bytes are wrong, and `pack-moves.ts` deletes a pack after it
- * has compared a durable copy with it.
+ * Two operations need no permit, because they destroy no content. The store removes a damaged block from the index, and
+ * `pack-moves.ts` deletes a pack after verifying that a durable copy is identical.
  */
 
 import { existsSync } from 'node:fs'
@@ -38,16 +48,26 @@ import type { PinStage } from './marker.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
 import type { Upkeep } from './upkeep.ts'
 
-/** How long a collection waits for the check of the store, before it says why it cannot run. */
+/**
+ * How long a collection waits for the comparison of the index with the packs. After that, the collection fails and
+ * reports the reason.
+ */
 const CHECK_MS = 60_000
 
-/** What a pass of `garbage.ts` knows about the blocks. */
+/**
+ * The view that one pass of a garbage collection (`garbage.ts`) has of the blocks: which are marked and which are in
+ * use.
+ */
 export interface Survey {
-  /** Marks the blocks of a pin. @throws if the pin is `finished`, and a block with links can be neither read nor fetched */
+  /**
+   * Marks the blocks of a pin as needed.
+   *
+   * @throws if the stage is `finished` and a block with links can be neither read nor fetched
+   */
   mark(pin: StoredPin, stage: PinStage): Promise<void>
   /** The pins that are being fetched. */
   running(): readonly StoredPin[]
-  /** Whether a block was neither marked, nor requested or stored since the pass began. */
+  /** Whether a block has not been marked, requested or stored since the pass began. */
   isUnmarked(multihash: Uint8Array): boolean
   isHeld(multihash: Uint8Array): boolean
 }
@@ -56,7 +76,11 @@ export interface DeletionGateComponents {
   readonly blocks: BlockStore
   readonly pins: PinStore
   readonly upkeep: Pick<Upkeep, 'settledWithin' | 'doubt'>
-  /** The wanted pins for which `lacks` is true. They may be millions. @throws if they are not known, also in the middle of the list */
+  /**
+   * Lists the wanted pins for which `DeletionGate.lacks` returns true. There may be millions.
+   *
+   * @throws if the wanted pins are not known. This can also happen in the middle of the list.
+   */
   readonly missingPins: (signal: AbortSignal) => AsyncIterable<PinRoot>
 }
 
@@ -71,23 +95,27 @@ export class DeletionGate {
   readonly #parts: DeletionGateComponents
   readonly #folder: string
 
-  /** @param folder - of the node */
+  /** @param folder - the folder of the embedded node */
   constructor(components: DeletionGateComponents, folder: string) {
     this.#parts = components
     this.#folder = folder
   }
 
-  /** Why the gate stays closed until an operator acts, as far as that is known without a collection. */
+  /**
+   * The reason why no permit can be issued until an operator acts. Undefined if no such reason is known without running
+   * a collection.
+   */
   get blocker(): string | undefined {
     const { unknown } = this.#parts.blocks.origin
     return unknown && unknownOrigin(unknown)
   }
 
-  /** For each pin, whether blocks of it may be here although the node does not have it as a complete pin. */
+  /** Returns, for each pin, whether the node may store some of its blocks without having it as a complete pin. */
   async lacks(roots: readonly PinRoot[]): Promise<readonly boolean[]> {
     const { blocks, pins } = this.#parts
     const modes = await pins.getMany(roots.map(({ cid }) => cid))
-    // Otherwise a pin whose root is not here has never had any other block here.
+    // Unless the list of pins is lost or a disk is missing, a pin whose root block is absent has never had any other
+    // block here.
     const mayHaveLostRoots = this.#hasLostPins || this.#missingDisk !== undefined
     return roots.map(({ cid: text, mode }, at) => {
       if (modes[at] === 'recursive' || modes[at] === mode) return false
@@ -97,8 +125,11 @@ export class DeletionGate {
   }
 
   /**
-   * @param collectsUnknown - the operator accepts the packs of unknown origin that were found so far. It is recorded if a permit is given
-   * @throws {IpfsRequestError} with the condition that is not met, and the remedy
+   * Checks the conditions in the header of this file, marks the blocks of all pins, and issues a permit.
+   *
+   * @param collectsUnknown - true if the operator accepts that blocks in the packs of unknown origin found so far may
+   *   be deleted. The acceptance is recorded only if a permit is issued.
+   * @throws {IpfsRequestError} if a condition is not met. The message names the condition and the remedy.
    */
   async permit(survey: Survey, collectsUnknown: boolean, signal: AbortSignal): Promise<DeletionPermit> {
     const { blocks, pins, upkeep } = this.#parts
@@ -121,19 +152,21 @@ export class DeletionGate {
       this.#assertNoDiskMissing()
       await survey.mark(pin, hasLostPins || pins.isIncomplete(pin.cid) ? 'finished' : 'unfinished')
     }
-    // After the embedder's answer, because the embedder adds its cluster to the file before it answers.
+    // Read the file only after the embedder has answered, because the embedder first adds its cluster to the file.
     const clusters = hasLostPins ? await readClusters(this.#folder) : []
     if (clusters.length > 1 && !collectsUnknown)
       throw refusal(
         unknownOrigin(`it has lost its list of pins, and has blocks of another cluster (${clusters.join(', ')})`)
       )
 
-    // Before the list, because a pin that ends meanwhile may be in neither.
+    // Get the running pins before listing the stored pins. In the other order, a pin that finishes in between would be
+    // in neither list.
     const running = survey.running()
     for await (const pin of pins.list()) {
       const isIncomplete = incomplete.has(pin.cid)
       if (isIncomplete) this.#assertNoDiskMissing()
-      // An incomplete pin that the embedder wants was marked above. Another is never repaired, and must not prevent every collection.
+      // An incomplete pin that the embedder wants was already marked above. Any other incomplete pin will never be
+      // repaired, so its missing blocks must not make every collection fail.
       await survey.mark(pin, isIncomplete ? 'unfinished' : 'finished')
     }
     for (const pin of running) await survey.mark(pin, 'running')

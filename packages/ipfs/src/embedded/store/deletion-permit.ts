@@ -1,14 +1,22 @@
 /**
- * The permit that the store demands before it deletes anything. `deletion-gate.ts` states the conditions for it.
+ * The permit that the block store requires before it deletes anything. `deletion-gate.ts` defines the conditions under
+ * which a permit is issued.
  */
 
 declare const isFromGate: unique symbol
 
-/** Only `deletion-gate.ts` may create a permit. It is valid for one pass of a garbage collection. */
+/** Permission to delete blocks during one pass of a garbage collection. Only `deletion-gate.ts` may create a permit. */
 export interface DeletionPermit {
   readonly [isFromGate]: true
-  /** The caller must delete the block in the same synchronous step. */
+  /**
+   * Whether this block may be deleted. The caller must delete it in the same synchronous step, with no `await` in
+   * between.
+   */
   allows(multihash: Uint8Array): boolean
-  /** Call it in the same synchronous step as each deletion. @throws {IpfsRequestError} if the permit has ended */
+  /**
+   * Checks that the permit is still valid. Call it in the same synchronous step as each deletion.
+   *
+   * @throws {IpfsRequestError} if a disk has disappeared or returned, which invalidates the permit
+   */
   assertValid(): void
 }

@@ -1,9 +1,14 @@
 /**
- * Makes the file calls for one disk, so that a disk that hangs holds up only the work that needs it (`docs/decisions/0058-several-disks.md`).
+ * Makes the file system calls for one disk, so that a hanging disk only blocks the work that needs this disk
+ * (`docs/decisions/0058-several-disks.md`).
  *
- * A synchronous call runs in `file-thread.ts`. If it takes too long, it throws `DiskBusyError`, and so do all others until it has ended. That is no loss:
- * the disk may be starting its motor. An asynchronous call takes one of a few places in the thread pool. If a call of either kind does not end, the disk
- * is given up, and gets no call until all have ended. A call that has thrown may still take effect.
+ * A synchronous call runs in a helper thread (`file-thread.ts`). If it takes too long, it throws `DiskBusyError`, and
+ * so does every further synchronous call until the slow one completes. This is not treated as data loss, because the
+ * disk may just be spinning up. An asynchronous call runs in the thread pool, where each disk may use only a few
+ * threads.
+ *
+ * If a call of either kind hangs for `hangTicks`, the disk is *given up*: it receives no new calls until all pending
+ * calls have completed. A call that has thrown may still take effect later.
  */
 
 import fs from 'node:fs'
@@ -14,20 +19,29 @@ import { type DiskSpace, spaceOf, thisSystem } from '@quorate/base/disk'
 import { IpfsUnavailableError } from '../../errors.ts'
 import { FileThread } from './file-thread.ts'
 
-/** Calls are timed in ticks, so that the time in which the process was suspended does not count. */
+/**
+ * Timeouts for disk calls. They are measured in timer ticks, so that time during which the process was suspended is not
+ * included.
+ */
 export const diskTiming = {
-  /** The longest wait of the node's thread. */
+  /** Length of one tick. This is also the longest time for which a synchronous call blocks the node's thread. */
   tickMs: 1000,
-  /** Then the disk is reported, and a write goes to another one. */
+  /** When a call has taken this many ticks, the disk is reported as slow, and a waiting write moves to another disk. */
   slowTicks: 5,
-  /** Then the disk is given up. A sleeping one needs about ten seconds. */
+  /**
+   * When a call has taken this many ticks, the disk is given up. A sleeping disk needs about ten seconds to spin up.
+   */
   hangTicks: 30
 }
-/** The pool is shared with the other disks, the index and the log of consensus. */
+/**
+ * Maximum number of concurrent thread pool calls for one disk. The pool is shared with the other disks, the index and
+ * the consensus log.
+ */
 const POOL_CALLS = 2
 
 type SyncName = Extract<keyof typeof fs, `${string}Sync`>
 
+/** Thrown when a disk does not respond in time. The operation can be retried after `ended` resolves. */
 export class DiskBusyError extends IpfsUnavailableError {
   /** Resolves when the disk answers again, or is given up. */
   readonly ended: Promise<void>
@@ -38,7 +52,10 @@ export class DiskBusyError extends IpfsUnavailableError {
   }
 }
 
-/** Repeats `work` after each wait for a busy disk. If the disk was given up meanwhile, `work` finds its packs missing. */
+/**
+ * Runs `work`. Whenever it throws `DiskBusyError`, waits for the disk and retries. If the disk was given up during the
+ * wait, the retry sees its packs as missing.
+ */
 export async function despiteBusyDisks<T>(work: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
     try {
@@ -58,27 +75,33 @@ export interface DiskFile extends AsyncDisposable {
 
 interface Call {
   ticks: number
-  /** Its caller does not wait any more. */
+  /** True if the caller has stopped waiting for this call. */
   isLeft: boolean
   readonly leave: () => void
 }
 
-/** All disks share it until a call hangs in it. */
+/** The helper thread for synchronous calls. All disks share it, and it is replaced when a call hangs in it. */
 let thread: FileThread | undefined
 
 export class DiskIo {
-  /** Called before the waiting calls throw. */
+  /** Called when the disk is given up, before the pending calls throw. */
   onHang: (() => void) | undefined
   readonly #folder: string | undefined
   readonly #calls = new Set<Call>()
   readonly #places = new Semaphore(POOL_CALLS)
-  /** Files to close when the disk answers. A call that was left may still use them. */
+  /**
+   * Functions that close files once the disk responds again. Until then, an abandoned call may still be using these
+   * files.
+   */
   #unclosed: (() => void)[] = []
   #isStuck = false
   #isGivenUp = false
   #change = Promise.withResolvers<void>()
 
-  /** @param folder - undefined: the calls are made directly, as for the disk of the index, without which the node cannot work anyway */
+  /**
+   * @param folder - the folder of the disk. If it is undefined, calls are made directly and without a timeout. That is
+   *   used for the disk with the index, because the node cannot work without that disk anyway.
+   */
   constructor(folder?: string) {
     this.#folder = folder
   }
@@ -87,22 +110,30 @@ export class DiskIo {
     return this.#folder !== undefined
   }
 
-  /** Whether work that has a choice should avoid the disk. */
+  /** Whether a call is slow or was abandoned. Work that can choose a disk should then use another one. */
   get isBusy(): boolean {
     return this.#calls.size > 0 && [...this.#calls].some(({ isLeft, ticks }) => isLeft || ticks >= diskTiming.slowTicks)
   }
 
-  /** Whether a call takes so long that the operator should know. */
+  /** Whether a call is taking so long that the disk should be reported to the operator. */
   get isSilent(): boolean {
     return this.#isGivenUp || [...this.#calls].some(({ ticks }) => ticks >= diskTiming.slowTicks)
   }
 
-  /** Calls a function of `node:fs`. The result may lack its methods. @throws {DiskBusyError} or the error of the system */
+  /**
+   * Calls a synchronous function of `node:fs`. The result may be a copy from another thread, which has no methods.
+   *
+   * @throws {DiskBusyError} if the disk does not respond. Errors of the file system are passed on.
+   */
   call<T = void>(name: SyncName, ...args: unknown[]): T {
     return (this.isGuarded ? this.#callInThread(name, args) : Reflect.apply(fs[name], fs, args)) as T
   }
 
-  /** Returns fewer bytes at the end of the file. @throws as `call` */
+  /**
+   * Reads from an open file. Returns fewer bytes than requested at the end of the file.
+   *
+   * @throws the same errors as `call`
+   */
   read(file: number, bytes: number, offset: number): Buffer {
     if (this.isGuarded) {
       const data = this.#callInThread('read', [file, bytes, offset]) as Uint8Array
@@ -117,27 +148,36 @@ export class DiskIo {
     return data
   }
 
-  /** @throws as `call` */
+  /**
+   * Returns the free and total space of the folder's file system, or undefined if they are unknown.
+   *
+   * @throws the same errors as `call`
+   */
   space(folder: string): DiskSpace | undefined {
     return spaceOf(folder, { ...thisSystem, statfs: (path) => this.call<fs.StatsFs>('statfsSync', path) })
   }
 
-  /** Never throws, because all data that counts was synced before. */
+  /**
+   * Closes a file, or postpones that if the disk is busy. Errors are ignored, because all important data was synced
+   * earlier.
+   */
   close(file: number): void {
     if (this.isBusy) this.#unclosed.push(() => this.close(file))
     else {
       try {
         this.call('closeSync', file)
       } catch {
-        // The descriptor is free also after an error.
+        // The descriptor is released even if closing it reports an error.
       }
     }
   }
 
   /**
-   * @param work - makes one call in the thread pool at a time
-   * @param mayLeave - asked while the work is slow. True ends the wait for it
-   * @throws {DiskBusyError} if the wait was ended, or the disk is given up
+   * Runs asynchronous file operations on this disk, and stops waiting for them if the disk hangs.
+   *
+   * @param work - must make only one thread pool call at a time
+   * @param mayLeave - called on each tick once the work is slow. If it returns true, `run` stops waiting for the work.
+   * @throws {DiskBusyError} if the wait was abandoned, or if the disk is given up
    */
   run<T>(work: () => Promise<T>, mayLeave?: () => boolean): Promise<T> {
     if (!this.isGuarded) return work()
@@ -157,7 +197,11 @@ export class DiskIo {
     })
   }
 
-  /** @throws as `run` */
+  /**
+   * Opens a file on this disk.
+   *
+   * @throws the same errors as `run`
+   */
   async open(path: string, flags: string): Promise<DiskFile> {
     let opening: Promise<FileHandle> | undefined
     const close = (): Promise<void> =>
@@ -176,7 +220,7 @@ export class DiskIo {
     }
   }
 
-  /** Ends all waits for the disk, if there are any. */
+  /** Gives the disk up, so that every pending call throws `DiskBusyError`. Does nothing if no call is pending. */
   giveUp(): void {
     if (this.#calls.size === 0) return
     this.#isGivenUp = true
@@ -202,7 +246,11 @@ export class DiskIo {
     throw this.#busy()
   }
 
-  /** @returns a function to call when the call has ended */
+  /**
+   * Counts the ticks of a pending call, and applies the timeouts to it.
+   *
+   * @returns a function that must be called when the call has completed
+   */
   #watch(call: Call, mayLeave?: () => boolean): () => void {
     this.#calls.add(call)
     const timer = setInterval(() => {
@@ -230,4 +278,5 @@ function leave(call: Call): void {
   call.leave()
 }
 
+/** Makes calls directly, without a helper thread or a timeout. Used for the disk that has the index. */
 export const directIo = new DiskIo()

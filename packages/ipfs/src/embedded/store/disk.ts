@@ -1,6 +1,9 @@
 /**
- * A folder with packs. Except for the folder `packs` of the node itself, it is used only while it has a marker: a file with the ID of the node's
- * store and an ID of its own. The node never creates that file. It only fills an empty one, so it cannot mistake an empty mount point for a new disk.
+ * Represents one disk, which is a folder that contains packs.
+ *
+ * A disk is only used while it has a marker file, which contains the ID of the node's store and the ID of the disk. The
+ * node never creates this file: it only fills in an empty one that the operator has created. This way, the node cannot
+ * mistake an empty mount point for a new disk. The node's built-in folder `packs` needs no marker.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -13,25 +16,30 @@ import { spareBytes } from './repo-limit.ts'
 
 export const MARKER = 'quorate-disk'
 export const SILENT = 'it does not answer'
-/** After an error, other disks are preferred for this time. */
+/** After a disk reports an error, other disks are preferred for this long. */
 const FAULT_MS = 60_000
 
 export class Disk {
   readonly folder: string
-  /** True for the folder `packs` of the node, which needs no marker. */
+  /** True for the node's own folder `packs`, which needs no marker file. */
   readonly isBuiltIn: boolean
   readonly io: DiskIo
-  /** `write`: it gets new packs. `drain`: its packs move to other disks. `read`: neither. */
+  /**
+   * A `write` disk receives new packs. The packs of a `drain` disk are moved to other disks. A `read` disk keeps its
+   * packs but receives no new ones.
+   */
   role: 'write' | 'drain' | 'read' = 'write'
   capacityBytes = Number.POSITIVE_INFINITY
-  /** Why the disk is not in use. Undefined while it is. */
+  /** Why the disk is not in use. Undefined while the disk is in use. */
   absence: string | undefined
-  /** The text of the marker, and the device and inode of the folder, from when the disk was taken into use. */
+  /**
+   * The text of the marker file and the device and inode of the folder, recorded when the node began to use the disk.
+   */
   identity = { marker: '', device: 0n, inode: 0n }
-  /** The number of its packs, and the sum of their known sizes. `pack-catalog.ts` keeps them. */
+  /** The number of packs on this disk, and the sum of their known sizes. `pack-catalog.ts` keeps both up to date. */
   packs = 0
   bytes = 0
-  /** What `bytes` would be if the file system were filled as far as it may be. */
+  /** The value that `bytes` would reach if the node used all the free space that it may use on this file system. */
   #fullBytes = Number.POSITIVE_INFINITY
   #fault: { readonly text: string; readonly atMs: number } | undefined
 
@@ -46,17 +54,17 @@ export class Disk {
     return this.role === 'write' && this.absence === undefined
   }
 
-  /** The most that `bytes` should become. */
+  /** The limit for `bytes`: the configured capacity, or less if the file system has less space. */
   get limitBytes(): number {
     return Math.min(this.capacityBytes, this.#fullBytes)
   }
 
-  /** Negative if the disk has too much. */
+  /** Bytes that can still be stored on this disk. Negative if the disk is over its limit. */
   get roomBytes(): number {
     return this.limitBytes - this.bytes
   }
 
-  /** A recent error of a read or a write, or a call that does not end. */
+  /** Describes a recent read or write error, or a hanging call. Undefined if the disk is healthy. */
   get fault(): string | undefined {
     if (this.io.isSilent) return SILENT
     return this.#fault !== undefined && performance.now() - this.#fault.atMs < FAULT_MS ? this.#fault.text : undefined
@@ -67,12 +75,21 @@ export class Disk {
     this.#fault = { text: errorMessage(error), atMs: performance.now() }
   }
 
-  /** @param sharers - the number of writable disks on this file system, which share its free space */
+  /**
+   * Updates the limit of the disk from the free space of its file system.
+   *
+   * @param sharers - the number of writable disks on this file system, which share its free space equally
+   */
   readSpace(sharers: number): void {
     this.#fullBytes = this.bytes + Math.floor(spareBytes(this.io.space(this.folder)) / Math.max(1, sharers))
   }
 
-  /** Returns why the folder is not the disk that was taken into use, or undefined if it is. @throws {DiskBusyError} */
+  /**
+   * Checks that the folder still has the same marker file. Returns undefined if it does, and otherwise the reason why
+   * the disk is considered missing.
+   *
+   * @throws {DiskBusyError} if the disk does not respond
+   */
   whyGone(): string | undefined {
     if (this.isBuiltIn) return undefined
     try {
@@ -86,9 +103,9 @@ export class Disk {
   }
 
   /**
-   * Resolves to the text of the marker. Undefined if it is empty.
+   * Reads the marker file. Resolves to its text, or to undefined if the file is empty.
    *
-   * @throws {Error} that says why the folder must not be used
+   * @throws {Error} if the folder must not be used. The message gives the reason.
    */
   async readMarker(storeId: string): Promise<string | undefined> {
     const path = join(this.folder, MARKER)
@@ -103,7 +120,7 @@ export class Disk {
     return undefined
   }
 
-  /** Resolves to the text of the marker. */
+  /** Writes the store's ID and a new disk ID to the marker file. Resolves to the text that was written. */
   async fillMarker(storeId: string): Promise<string> {
     const marker = `${storeId} ${randomUUID()}\n`
     await this.io.run(() => replaceFile(join(this.folder, MARKER), marker, { mode: 0o600 }))

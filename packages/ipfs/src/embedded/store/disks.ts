@@ -1,6 +1,7 @@
 /**
- * The disks of the configuration: takes each into use when it has its marker (`disk.ts`), notices when one is gone or back, and drains those that
- * should be emptied. Started by `node.ts`. See `docs/decisions/0058-several-disks.md`.
+ * Manages the configured disks. It starts using a disk once the disk has its marker file (`disk.ts`), and detects when
+ * a disk disappears or returns. It also drains disks on request, by moving their packs to other disks. Started by
+ * `node.ts`. See `docs/decisions/0058-several-disks.md`.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -19,14 +20,20 @@ import { readNote } from './folder-notes.ts'
 import { packNumber, UNFINISHED_COPY } from './pack-files.ts'
 import { movePack, settleDuplicate } from './pack-moves.ts'
 
-/** `pack-catalog.ts` has one byte for the disk of a pack. */
+/** The number of disks is limited because `pack-catalog.ts` stores the disk of each pack in one byte. */
 const MAX_DISKS = 200
 const WATCH_INTERVAL_MS = 2000
-/** How long a start or a change of the list waits for disks of which none answers. */
+/**
+ * When the node starts or the list of disks changes, it waits for the disks. It stops waiting if no disk has made
+ * progress for this long.
+ */
 const FIRST_ANSWER_MS = 15_000
 const NAMES_AT_A_TIME = 1024
 const DRAIN_AGAIN_MS = 60_000
-/** More packs than a missing disk can have. */
+/**
+ * How many pack numbers are skipped to avoid reusing the numbers on a missing disk. This is more packs than a disk can
+ * have.
+ */
 const NUMBER_GAP = 1_000_000
 
 export interface DisksComponents {
@@ -34,7 +41,7 @@ export interface DisksComponents {
   readonly logger: Logger
   /** Whether the index agrees with the packs. */
   readonly isChecked: () => boolean
-  /** A disk with packs was taken into use after the start. */
+  /** Called when the node begins to use a disk that already has packs, except during the start. */
   readonly onPacksFound: () => void
 }
 
@@ -43,48 +50,65 @@ export class Disks {
   readonly #idFile: string
   readonly #signal: AbortSignal
   #storeId: Promise<string> | undefined
-  /** At most one for each disk. */
+  /** The running check of each disk. A disk has at most one check at a time. */
   readonly #looks = new Map<Disk, Promise<void>>()
-  /** Packs whose number another disk has too, or has had. */
+  /**
+   * Packs whose number is also used on another disk, or was used there earlier. `settleDuplicates` resolves these
+   * conflicts.
+   */
   readonly #duplicates: { readonly pack: number; readonly disk: Disk }[] = []
   /** Why a disk could not be drained, and when. */
   readonly #drainFailures = new WeakMap<Disk, { readonly text: string; readonly atMs: number }>()
   readonly #logged = new WeakMap<Disk, string | undefined>()
-  /** The number of names that were read from the disks. */
+  /** The number of file names read from the disks so far. It shows whether the disks are making progress. */
   #namesRead = 0
   #timer: NodeJS.Timeout | undefined
   #draining: Promise<void> | undefined
-  /** The original of its last pack is deleted after the pack has moved. */
+  /**
+   * The disk that is being drained. It is not reported as drained while this is set, because the original of its last
+   * pack may not be deleted yet.
+   */
   #drainingDisk: Disk | undefined
 
-  /** @param folder - of the node. @param signal - ends all work */
+  /**
+   * @param folder - the folder of the embedded node
+   * @param signal - stops all background work
+   */
   constructor(components: DisksComponents, folder: string, signal: AbortSignal) {
     this.#parts = components
     this.#idFile = join(folder, 'store.id')
     this.#signal = signal
   }
 
-  /** Call it after the store is opened, and before it is checked. */
+  /**
+   * Starts using and watching the disks. Call it after the store is opened, and before the index is compared with the
+   * packs.
+   */
   async start(list: readonly DiskInit[]): Promise<void> {
     const { index, packs, origin } = this.#parts.blocks
     await origin.open(index.lastPackAtStart)
     await origin.examine(packs.folder, packs.catalog.last)
     await this.set(list)
-    // An index that is new or old does not know which numbers the packs on a missing disk have.
+    // A new or outdated index does not know the pack numbers on a missing disk. Skip ahead so that they are not reused.
     if (packs.missingDisk !== undefined && index.get(packChange(packs.catalog.last).key) === undefined)
       index.lastPack = Math.max(index.lastPack, packs.catalog.last + NUMBER_GAP)
     await origin.claimUpTo(index.lastPack)
     this.#timer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS).unref()
   }
 
-  /** Resolves after the signal has aborted. */
+  /** Stops watching the disks, and waits for a running drain to stop. Call it after the signal has aborted. */
   async ended(): Promise<void> {
     clearInterval(this.#timer)
     for (const { io } of this.#parts.blocks.packs.listed) if (io.isBusy) io.giveUp()
     await this.#draining
   }
 
-  /** @throws {IpfsRequestError} `bad-request` if the list lacks a disk that has packs. Nothing is changed then */
+  /**
+   * Replaces the list of disks.
+   *
+   * @throws {IpfsRequestError} `bad-request` if the new list omits a disk that still has packs. Nothing is changed in
+   *   that case.
+   */
   async set(list: readonly DiskInit[]): Promise<void> {
     const { packs } = this.#parts.blocks
     const wanted = new Map(list.map((init) => [resolve(init.folder), init]))
@@ -111,12 +135,16 @@ export class Disks {
     const done = new AbortController()
     const limit = this.#untilStalled(AbortSignal.any([this.#signal, done.signal]))
     await Promise.race([Promise.all(packs.listed.map((disk) => this.#look(disk))), limit]).finally(() => done.abort())
-    // After the wait, because a drain that began during it may not have had the new disks.
+    // Clear the failures only now, because a drain that began during the wait may have failed for lack of the new
+    // disks.
     for (const disk of packs.listed) this.#drainFailures.delete(disk)
     this.#drainSoon()
   }
 
-  /** A slow disk with many packs must not count as missing, because its content would be fetched again. */
+  /**
+   * Resolves when no file name has been read from any disk for `FIRST_ANSWER_MS`. A fixed timeout would treat a slow
+   * disk with many packs as missing, and its content would be fetched again.
+   */
   async #untilStalled(signal: AbortSignal): Promise<void> {
     for (let before = -1; before !== this.#namesRead; ) {
       before = this.#namesRead
@@ -124,7 +152,10 @@ export class Disks {
     }
   }
 
-  /** The number of bytes that the repository may have. Undefined without a list. */
+  /**
+   * The size limit of the repository: its current size plus the room on the writable disks. Undefined if no disks are
+   * configured.
+   */
   get limitBytes(): number | undefined {
     const { listed, bytes } = this.#parts.blocks.packs
     if (listed.length === 0) return undefined
@@ -149,7 +180,10 @@ export class Disks {
     })
   }
 
-  /** Settles the numbers that two disks have. Resolves to true if packs have new numbers, which the index does not know. */
+  /**
+   * Resolves the conflicts in which two disks have a pack with the same number. Resolves to true if packs were
+   * renumbered, which means that they must be indexed again.
+   */
   async settleDuplicates(): Promise<boolean> {
     let isChanged = false
     for (let next = this.#duplicates[0]; next !== undefined; next = this.#duplicates[0]) {
@@ -159,26 +193,31 @@ export class Disks {
     return isChanged
   }
 
-  // --- watching -------------------------------------------------------------------------------------------------------------
+  // ---
+  // watching -------------------------------------------------------------------------------------------------------------
 
   #watch(): void {
     for (const disk of this.#parts.blocks.packs.listed) void this.#look(disk)
     this.#drainSoon()
   }
 
-  /** Never rejects. */
+  /**
+   * Checks that a disk is still present and updates its free space, or tries to attach a disk that is not in use. Never
+   * rejects.
+   */
   #look(disk: Disk): Promise<void> {
     const running = this.#looks.get(disk)
     if (running !== undefined) return running
     const { packs } = this.#parts.blocks
     const look = async (): Promise<void> => {
       if (disk.absence !== undefined) await this.#attach(disk)
-      // In the thread pool first, so that the node need not wait for a disk that is asleep.
+      // Read the marker in the thread pool first. This wakes a sleeping disk, so the synchronous check below does not
+      // block the node.
       else await disk.io.run(() => readFile(join(disk.folder, MARKER))).catch(() => undefined)
       if (this.#signal.aborted || !packs.confirm(disk)) return
       const isSharing = (other: Disk): boolean => other.isWritable && other.identity.device === disk.identity.device
       disk.readSpace(packs.listed.filter(isSharing).length)
-      // A disk that has become read-only is reported before a write goes to it.
+      // Detect a disk that has become read-only before a write is sent to it.
       if (disk.isWritable) await disk.io.run(() => access(disk.folder, constants.W_OK))
     }
     const ended = look()
@@ -213,7 +252,8 @@ export class Disks {
     const { dev: device, ino: inode } = await disk.io.run(() => stat(disk.folder, { bigint: true }))
     const numbers = await this.#packsOn(disk)
     const last = numbers.reduce((a, b) => Math.max(a, b), 0)
-    // Before the marker is filled, because the disk looks like one of this node afterwards.
+    // Record the origin of the packs before filling in the marker, because afterwards the disk looks as if it had
+    // always belonged to this node.
     if (found === undefined && numbers.length > 0) {
       packs.diskChanges++
       await origin.noteUnknown(`the disk ${disk.folder} had packs when it was given to this node`)
@@ -221,7 +261,8 @@ export class Disks {
     const marker = found ?? (await disk.fillMarker(storeId))
     const builtIn = statSync(packs.folder, { bigint: true })
     packs.builtIn.identity = { marker: '', device: builtIn.dev, inode: builtIn.ino }
-    // Each pack of a folder with two names would look like a spare copy of itself.
+    // Reject a folder that is already in use under another path. Each of its packs would look like a redundant copy of
+    // itself.
     const same = [packs.builtIn, ...packs.listed].find(
       ({ absence, identity }) =>
         absence === undefined &&
@@ -235,7 +276,8 @@ export class Disks {
     disk.absence = undefined
     index.lastPack = Math.max(index.lastPack, last)
     for (const pack of numbers) {
-      // The index may describe another pack with this number, whose disk was replaced by this one.
+      // If this is a new disk, the index may describe a different pack with this number, from the disk that this one
+      // replaced.
       if (packs.sizes.has(pack) || (found === undefined && index.coveredBytes(pack) !== undefined))
         this.#duplicates.push({ pack, disk })
       else packs.add(pack, disk)
@@ -262,7 +304,8 @@ export class Disks {
     return numbers
   }
 
-  // --- draining -------------------------------------------------------------------------------------------------------------
+  // ---
+  // draining -------------------------------------------------------------------------------------------------------------
 
   #drainSoon(): void {
     const isDue = (disk: Disk): boolean =>
@@ -277,7 +320,9 @@ export class Disks {
     })
   }
 
-  /** Never rejects. A pack that cannot be moved does not keep the others from moving. */
+  /**
+   * Moves all packs of a disk to other disks. If one pack cannot be moved, the others are still moved. Never rejects.
+   */
   async #drain(disk: Disk): Promise<void> {
     const { blocks, logger, isChecked } = this.#parts
     const { packs } = blocks
@@ -312,7 +357,10 @@ export class Disks {
   }
 }
 
-/** Reads the ID that the markers of this node have, or creates it. The key of the node would not do, because a damaged one is replaced. */
+/**
+ * Reads the ID of this store, or creates it. The marker files contain this ID. The node's key cannot serve as the ID,
+ * because a damaged key is replaced by a new one.
+ */
 async function readStoreId(path: string): Promise<string> {
   const stored = (await readNote(path)) ?? ''
   if (stored.trim() !== '') return stored.trim()

@@ -1,13 +1,16 @@
 /**
- * A thread that makes synchronous file calls for `disk-io.ts`. The caller waits for each, but only for a limited time, which is not possible for a call
- * on its own thread.
+ * A helper thread that makes synchronous file calls for `disk-io.ts`. The calling thread blocks until the result
+ * arrives or a timeout expires. A synchronous call made directly could not have a timeout.
  */
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 
 const START_MS = 60_000
 
-/** As text, because a file would have to be bundled, and takes several times as long to load from the sources. */
+/**
+ * The code of the thread. It is a string because a separate file would have to be bundled, and would load several times
+ * more slowly when running from the sources.
+ */
 const SOURCE = `
 const fs = require('node:fs')
 const { port, count } = require('node:worker_threads').workerData
@@ -34,7 +37,7 @@ signal()
 `
 
 export interface FileAnswer {
-  /** A copy, without its methods. */
+  /** The result of the call. It is a structured clone, so it has no methods. */
   readonly value?: unknown
   readonly error?: Pick<NodeJS.ErrnoException, 'message' | 'code' | 'errno'>
 }
@@ -42,10 +45,10 @@ export interface FileAnswer {
 export class FileThread {
   readonly #worker: Worker
   readonly #port: MessagePort
-  /** One for the start, and one for each answer. */
+  /** Shared counter that the caller waits on. The thread increments it when it has started, and after each response. */
   readonly #count = new Int32Array(new SharedArrayBuffer(4))
 
-  /** Waits until the thread runs. It does not keep the process alive. */
+  /** Starts the thread, and blocks until it is running. The thread does not keep the process alive. */
   constructor() {
     const { port1, port2: port } = new MessageChannel()
     this.#port = port1
@@ -55,7 +58,7 @@ export class FileThread {
       execArgv: [],
       workerData: { port, count: this.#count },
       transferList: [port],
-      // Its files outlive it, and the next thread closes them.
+      // Files must stay open when this thread ends. The thread that replaces it closes them.
       trackUnmanagedFds: false
     })
     this.#worker.unref()
@@ -63,19 +66,21 @@ export class FileThread {
   }
 
   /**
-   * @param name - of a function of `node:fs`, or `read`
-   * @returns undefined if the time is over. Only `retire` may be called then
+   * Makes a call in the thread, and blocks until the response arrives.
+   *
+   * @param name - the name of a function of `node:fs`, or `read`
+   * @returns undefined if the call timed out. After that, only `retire` may be called.
    */
   call(name: string, args: readonly unknown[], limitMs: number): FileAnswer | undefined {
     const before = Atomics.load(this.#count, 0)
     this.#port.postMessage([name, args])
-    // The notice of the previous answer may arrive only now.
+    // Wait in a loop, because a late notification for the previous response can wake this thread early.
     while (Atomics.load(this.#count, 0) === before)
       if (Atomics.wait(this.#count, 0, before, limitMs) === 'timed-out') return undefined
     return receiveMessageOnPort(this.#port)!.message
   }
 
-  /** Resolves to the late answer, and ends the thread. */
+  /** Waits for the response to the call that timed out, then terminates the thread. Resolves to that response. */
   async retire(): Promise<FileAnswer> {
     const answer = new Promise<FileAnswer>((resolve) => this.#port.once('message', resolve).unref())
     return await answer.finally(() => void this.#worker.terminate())

@@ -1,18 +1,29 @@
-/** The files in which the embedded node and its embedder note doubts for `deletion-gate.ts`. This stands alone, so that the embedder need not load the store. */
+/**
+ * Small files in the node's folder that tell `deletion-gate.ts` why deleting blocks may be unsafe. Both the embedded
+ * node and its embedder (the program that embeds it) write them. This module is separate so that the embedder does not
+ * have to load the store.
+ */
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '@quorate/base/disk'
 
-/** This file is there from the loss of the node's list of pins until every wanted pin is back. @param folder - the folder of the node */
+/**
+ * Returns the path of the file that records that the node has lost its list of pins. The file exists until every pin
+ * that the embedder wants has been restored.
+ *
+ * @param folder - the folder of the embedded node
+ */
 export const lostPinsNoteIn = (folder: string): string => join(folder, 'pins.lost')
 
 export const noteLostPins = (folder: string): Promise<void> => replaceFile(lostPinsNoteIn(folder), '', { mode: 0o600 })
 
-/** Each line is the ID of a cluster for which the node has stored blocks. */
+/**
+ * Returns the path of the file that lists the clusters for which the node has stored blocks, one cluster ID per line.
+ */
 export const clustersFileIn = (folder: string): string => join(folder, 'clusters')
 
-/** Undefined if the file is missing. */
+/** Reads a text file. Resolves to undefined if the file is missing. */
 export const readNote = (path: string): Promise<string | undefined> =>
   readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error
@@ -22,7 +33,10 @@ export const readNote = (path: string): Promise<string | undefined> =>
 export const readClusters = async (folder: string): Promise<readonly string[]> =>
   ((await readNote(clustersFileIn(folder))) ?? '').split('\n').filter((line) => line !== '')
 
-/** Records that the node in `folder` stores blocks for this cluster. A failure is ignored if the file names no other one. */
+/**
+ * Records that the node in `folder` stores blocks for this cluster. A write error is ignored if no other cluster is
+ * recorded yet.
+ */
 export async function noteCluster(folder: string, clusterId: string): Promise<void> {
   const known = await readClusters(folder)
   if (known.includes(clusterId)) return

@@ -1,14 +1,17 @@
 /**
- * Garbage collection that runs while pins, uploads and reads continue. Mark and sweep: it marks the blocks that `deletion-gate.ts` wants kept, and
- * deletes those that the permit of the gate allows. It tracks what no finished pin needs yet: the blocks of uploads (`Hold`), the running pins, and every
- * block that was requested or stored since the collection began (`touch`).
+ * Mark-and-sweep garbage collection that runs while pins, uploads and reads continue. It marks the blocks that
+ * `deletion-gate.ts` requires to be kept, and deletes the blocks that the gate's permit allows. It also protects blocks
+ * that are in use but belong to no finished pin yet: the blocks of uploads (`Hold`), the blocks of pins that are being
+ * fetched, and every block that was requested or stored since the collection began (`touch`).
  *
- * Why this protects an unfinished pin: let B be a block that the pin has already visited. If the visit happened after the collection began,
- * B was touched. If it happened before, the parents of B were on disk by then, so marking reaches B from the root. `touch` and "delete if
- * not touched" are both synchronous, so they cannot interleave: a pin that visits B after its deletion finds it missing and fetches it.
+ * Why a pin that is being fetched is safe: let B be a block that the pin has already visited. If the pin visited B
+ * after the collection began, B was touched. If it visited B earlier, the parents of B were already on disk, so marking
+ * reaches B from the root. `touch` and "delete if not touched" are both synchronous, so they cannot interleave. A pin
+ * that visits B after its deletion finds B missing and fetches it.
  *
- * Memory is limited: pins are read one after the other, and the marks, the visited nodes and the nodes that wait to be read go to temporary files. If the disk has no room for the marks, the
- * collection makes several passes. Each pass is a whole collection, with its own permit, that deletes only the blocks in a range of hashes.
+ * Memory use is bounded. Pins are read one at a time, and the marks, the visited DAG nodes and the DAG nodes still to
+ * be read spill to temporary files. If the disk has no room for the marks, the collection makes several passes. Each
+ * pass is a full mark and sweep with its own permit, but only deletes blocks in one range of hashes.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -30,37 +33,47 @@ import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
 import { WipeList } from './wipe-list.ts'
 
-/** The memory for about 1.4 million marks. The visited nodes get half as much, and the nodes that wait to be read an eighth. */
+/**
+ * Memory for the marks, enough for about 1.4 million blocks. The set of visited DAG nodes gets half this amount, and
+ * the stack of unread DAG nodes an eighth.
+ */
 const MARK_BYTES = 32 * 1024 * 1024
 const MAX_PASSES = 4096
 
 export interface GarbageInit {
-  /** Where temporary files go. */
+  /** The folder for temporary files. */
   readonly folder: string
-  /** @default MARK_BYTES */
+  /**
+   * Memory for the marks, in bytes.
+   *
+   * @default MARK_BYTES
+   */
   readonly markBytes?: number
-  /** How much of the disk the temporary files may still use. @default see `Scratch` */
+  /** Returns how many more bytes of disk space the temporary files may use. See `Scratch` for the default. */
   readonly freeBytes?: () => number
 }
 
-/** Protects blocks from garbage collection until `release`. */
+/** A set of blocks that garbage collection must keep until the set is passed to `Garbage.release`. */
 export class Hold {
   readonly blocks = new MultihashSet()
 }
 
 export interface GarbageComponents {
   readonly blocks: BlockStore
-  /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
+  /**
+   * Fetches a pinned block that is missing or damaged. The collection needs the block's links to know which other
+   * blocks to keep.
+   */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly gate: DeletionGate
   readonly isErased: (cid: CID) => boolean
 }
 
-/** What each pass does with its permit. */
+/** Describes one kind of collection: what each pass deletes once it has its permit, and what else it must keep. */
 interface Deletion<T> {
   readonly collectsUnknown: boolean
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
-  /** They are marked as far as their blocks are here. */
+  /** Roots to keep although they are not pinned. Their DAGs are marked as far as their blocks are stored. */
   readonly spared?: readonly StoredPin[]
   /** Called with the `blockKey` of each block that a pin needs. */
   readonly onMarked?: (key: string, pin: StoredPin, stage: PinStage) => unknown
@@ -73,7 +86,7 @@ export class Garbage {
   readonly #pinning = new Map<object, StoredPin>()
   readonly #activity = new Activity('collection')
   readonly #one = new Semaphore(1)
-  /** Of the current pass. Undefined if none runs. */
+  /** The marks of the current pass. Undefined if no pass is running. */
   #marks: Marks | undefined
   #isDiscarding = false
 
@@ -82,7 +95,7 @@ export class Garbage {
     this.#components = components
   }
 
-  /** Of the current or last collection. */
+  /** Returns the status of the running collection, or of the last one. */
   status(): WorkerStatus {
     const status = this.#activity.status()
     const { blocker } = this.#components.gate
@@ -101,7 +114,7 @@ export class Garbage {
     this.#holds.delete(hold)
   }
 
-  /** Runs the work of a pin, and protects the blocks of the pin until the work ends. */
+  /** Runs `work`, which fetches a pin, and protects the pin's blocks from garbage collection until `work` ends. */
   async whilePinning<T>(pin: StoredPin, work: () => Promise<T>): Promise<T> {
     const token = {}
     this.#pinning.set(token, pin)
@@ -113,20 +126,26 @@ export class Garbage {
   }
 
   /**
-   * Must be called immediately before a check whether a block exists, with no `await` in between, if the caller will rely on that block.
+   * Protects a block from the running collection. A caller that will rely on a block must call this immediately before
+   * it checks whether the block exists, with no `await` in between.
    */
   touch(cid: CID): void {
     this.#marks?.add(blockKey(cid))
   }
 
-  /** Like `touch`, for a block that is only read. It does nothing during `discard`, because a reader could otherwise prevent the deletion. */
+  /**
+   * Like `touch`, for a block that is only being read. It does nothing during `discard`, because a reader could
+   * otherwise prevent the deletion.
+   */
   touchForRead(cid: CID): void {
     if (!this.#isDiscarding) this.touch(cid)
   }
 
   /**
    * Deletes unneeded blocks and yields the CID of each. Collections run one at a time.
-   * @throws see `DeletionGate.permit`, also for `collectsUnknown`
+   *
+   * @param collectsUnknown - see `DeletionGate.permit`
+   * @throws the same errors as `DeletionGate.permit`
    */
   async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<CID> {
     const done = await this.#one.acquire()
@@ -146,19 +165,23 @@ export class Garbage {
       if (!signal.aborted) this.#activity.fail(error)
       throw error
     } finally {
-      // The caller may have cancelled the collection.
+      // Reset the status, in case the caller cancelled the collection.
       this.#activity.wait('idle', '')
       done()
     }
   }
 
-  /** A collection that deletes at most these blocks. It answers for each of them. @throws see `DeletionGate.permit` */
+  /**
+   * Runs a collection that may only delete the given blocks, and returns the outcome for each of them.
+   *
+   * @throws the same errors as `DeletionGate.permit`
+   */
   async remove(cids: readonly CID[], signal: AbortSignal): Promise<BlockRemoval[]> {
     const { blocks } = this.#components
     const done = await this.#one.acquire()
     try {
       signal.throwIfAborted()
-      // A block that is not written yet cannot be deleted.
+      // Write the buffered blocks first, because only a block that is on disk can be deleted.
       await blocks.commit()
       const vias = new Map<string, CID | undefined>(cids.map((cid) => [blockKey(cid), undefined]))
       const removed = new Set<string>()
@@ -179,7 +202,7 @@ export class Garbage {
     }
   }
 
-  /** See `EmbeddedFeatures.discard`. */
+  /** Deletes the unneeded blocks of specific content, and frees their space. See `EmbeddedFeatures.discard`. */
   async discard(content: Discard, signal: AbortSignal): Promise<number[]> {
     const { blocks } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
@@ -218,7 +241,11 @@ export class Garbage {
     }
   }
 
-  /** See `EmbeddedFeatures.wipe`. @param keys - the `blockKey` of each block */
+  /**
+   * Deletes blocks and removes their bytes from the packs. See `EmbeddedFeatures.wipe`.
+   *
+   * @param keys - the `blockKey` of each block
+   */
   async wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {
     const { blocks } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
@@ -235,7 +262,8 @@ export class Garbage {
       const deletion: Deletion<Uint8Array> = {
         collectsUnknown: false,
         delete: (permit) => blocks.sweep(permit, signal, list),
-        // A running pin may fail, and nothing would need its blocks then.
+        // Do not report a block as pinned because of a pin that is still being fetched. That pin may fail, and the
+        // block would then be unneeded.
         onMarked: (key, pin, stage) => stage !== 'running' && list.notePinned(key, pin.cid)
       }
       let wiped = 0
@@ -302,7 +330,7 @@ export class Garbage {
   }
 }
 
-/** Adds the remedy to the error of a pin that cannot be marked. */
+/** Rethrows the error of a pin that could not be marked, with advice for the operator added to the message. */
 function withAdvice(cause: unknown, { cid }: StoredPin): never {
   if (!(cause instanceof IpfsRequestError)) throw cause
   const advice =

@@ -1,6 +1,7 @@
 /**
- * Shows the progress of `store-check.ts` as the worker `index`, and lets pins wait for blocks that it may be about to find in the packs. Without this, a
- * node that has lost its index would fetch all of its content again. Used by `pinner.ts`.
+ * Tracks a rebuild of the index from the packs (`store-check.ts`), and reports its progress as the worker `index`.
+ * During a rebuild, pins wait for blocks that the rebuild may still find. Without this wait, a node that has lost its
+ * index would fetch all of its content again. Used by `pinner.ts`.
  */
 
 import { Activity, pauseOrThrow } from '@quorate/base'
@@ -9,28 +10,38 @@ import type { CID } from 'multiformats/cid'
 import type { ReadBlock } from '../../dag/unixfs.ts'
 import type { BlockStore } from './block-store.ts'
 
-/** This key is in the index until a rebuild is complete. */
+/** Index key that marks an unfinished rebuild. It is deleted when the rebuild is complete. */
 export const REBUILD_KEY = '/rebuilding'
 const POLL_MS = 100
 
 interface WaitingPin {
   readonly blocks: BlockStore
   readonly pinnedAtMs: number | undefined
-  /** Called with true when the pin waits for a block, and with false when it fetches one after all. */
+  /**
+   * Called with true when the pin starts to wait for a block, and with false when it stops waiting and fetches the
+   * block instead.
+   */
   readonly onWait: (isWaiting: boolean) => void
 }
 
 export class IndexRebuild {
   readonly activity = new Activity('index')
-  /** Whether this run of the node has rebuilt a lost index, or is doing so. Its pins are missing then, but their content is not. */
+  /**
+   * Whether the node has rebuilt a lost index since it started, or is rebuilding it now. If so, its list of pins is
+   * lost, but their content is still in the packs.
+   */
   hasLostIndex = false
-  /** Since when the packs may have blocks that the index lacks. Milliseconds since the Unix epoch. */
+  /**
+   * When the running rebuild began, in milliseconds since the Unix epoch. Undefined if none is running. During a
+   * rebuild, the packs may contain blocks that are not indexed.
+   */
   #sinceMs: number | undefined
 
   /**
-   * Call it before the first write to the index, and before the first pin.
+   * Detects whether a rebuild is needed or was interrupted. Call it before the first write to the index, and before the
+   * first pin.
    *
-   * @returns whether the index is lost: it is empty although there are packs
+   * @returns true if the index is lost, which means that it is empty although packs exist
    */
   async open(blocks: BlockStore, database: LevelDatastore): Promise<boolean> {
     const isLost = blocks.packs.sizes.size > 0 && (await database.db.keys({ limit: 1 }).all()).length === 0
@@ -47,7 +58,10 @@ export class IndexRebuild {
     this.#sinceMs = undefined
   }
 
-  /** Returns a `fetch` that first waits until the rebuild has found the block or has ended. A pin that is younger than the rebuild does not wait. */
+  /**
+   * Wraps `fetch` so that it first waits until the rebuild has found the block or has ended. A pin that was created
+   * after the rebuild began does not wait.
+   */
   before(fetch: ReadBlock, { blocks, pinnedAtMs = 0, onWait }: WaitingPin): ReadBlock {
     const mayFind = (): boolean => this.#sinceMs !== undefined && pinnedAtMs < this.#sinceMs
     const find = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {

@@ -1,5 +1,5 @@
 /**
- * The store of the embedded node, for a migration that writes to it while the node is stopped.
+ * Exports the store of the embedded node, so that a migration can write to it while the node is stopped.
  *
  * @packageDocumentation
  */

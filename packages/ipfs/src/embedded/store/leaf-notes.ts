@@ -1,9 +1,12 @@
 /**
- * Notes in the index that a block has no links, so that a walk of a DAG need not read it. With the default options of `add`, the chunks of a file are
- * dag-pb nodes, whose CIDs do not show this. Each block store has one `LeafNotes`, and writes the notes with its next group.
+ * Records in the index which blocks are leaves (blocks without links), so that a DAG walk does not have to read them.
+ * This matters because, with the default options of `add`, the chunks of a file are dag-pb nodes, and their CIDs do not
+ * show that they are leaves. Each block store has one `LeafNotes`, and writes the notes with its next group (batch) of
+ * blocks.
  *
- * The key is `/leaf/` and the multihash. The value is the codec, because the same bytes may have links under another one. A note is a fact about
- * the bytes, so it cannot become wrong. It does not say that the block is stored, and a leaf without a note only costs a read.
+ * The key of a note is `/leaf/` followed by the multihash. The value is the codec, because the same bytes may have
+ * links under another codec. A note is a fact about the bytes, so it never becomes wrong. It does not imply that the
+ * block is stored. A missing note only costs one extra read.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -15,16 +18,22 @@ import type { BlockIndex, Change } from './block-index.ts'
 const PREFIX = '/leaf/'
 
 /**
- * The codec under which a block needs a note, or undefined. Without a CID, only the chunks of files are recognised.
+ * Returns the codec to record in a block's leaf note, or undefined if the block needs no note. Without a CID, only the
+ * dag-pb chunks of files are recognised as leaves.
  *
- * @param bytes - verified. Empty ones get no note, because earlier versions wrote some blocks without their bytes
+ * @param bytes - the verified content of the block. An empty block gets no note, because earlier releases wrote some
+ *   blocks without their bytes.
  */
 function leafCodecOf(bytes: Uint8Array, cid?: CID): number | undefined {
   if (isOnlyData(bytes)) return DAG_PB
   return cid === undefined || bytes.length === 0 || isLeafCodec(cid) || mayHaveLinks(cid, bytes) ? undefined : cid.code
 }
 
-/** The entry of a note. @param key - the `blockKey` */
+/**
+ * Returns the index change that writes a leaf note.
+ *
+ * @param key - the `blockKey` of the block
+ */
 export function leafChange(key: string, codec: number): Change {
   return { type: 'put', key: PREFIX + key, value: Uint8Array.of(codec & 0xff, codec >> 8) }
 }
@@ -32,17 +41,23 @@ export function leafChange(key: string, codec: number): Change {
 export class LeafNotes {
   readonly #index: BlockIndex
   readonly #onNote: () => void
-  /** Codecs by `blockKey`, for the next group and for the last one. */
+  /**
+   * Notes in memory, as codecs by `blockKey`. `#next` is written with the next group. `#last` belongs to the previous
+   * group, which may not be on disk yet.
+   */
   #next = new Map<string, number>()
   #last = new Map<string, number>()
 
-  /** @param onNote - called when a note waits to be written */
+  /** @param onNote - called when a new note is waiting to be written */
   constructor(index: BlockIndex, onNote: () => void) {
     this.#index = index
     this.#onNote = onNote
   }
 
-  /** The number of notes that wait in memory. A caller that notes many blocks commits from time to time. */
+  /**
+   * The number of notes that are buffered in memory. A caller that adds many notes should commit whenever this gets
+   * large.
+   */
   get waiting(): number {
     return this.#next.size
   }
@@ -52,7 +67,11 @@ export class LeafNotes {
     return isLeafCodec(cid) || this.codecOf(blockKey(cid)) === cid.code
   }
 
-  /** The codec in the note of a block. @param key - the `blockKey` */
+  /**
+   * Returns the codec in a block's leaf note, or undefined if the block has no note.
+   *
+   * @param key - the `blockKey` of the block
+   */
   codecOf(key: string): number | undefined {
     const waiting = this.#next.get(key) ?? this.#last.get(key)
     if (waiting !== undefined) return waiting
@@ -60,7 +79,11 @@ export class LeafNotes {
     return value?.length === 2 ? value[0]! | (value[1]! << 8) : undefined
   }
 
-  /** Notes a stored block if it is a leaf and has no note. @param bytes - verified by their hash or their checksum */
+  /**
+   * Adds a note for a stored block if the block is a leaf and has no note yet.
+   *
+   * @param bytes - the content of the block, verified by its hash or its checksum
+   */
   note(key: string, bytes: Uint8Array, cid?: CID): void {
     const codec = leafCodecOf(bytes, cid)
     if (codec === undefined || this.codecOf(key) === codec) return
@@ -68,13 +91,16 @@ export class LeafNotes {
     this.#onNote()
   }
 
-  /** Like `note`, for a block that the next group writes. */
+  /** Like `note`, for a new block that is written with the next group. */
   noteNew(key: string, bytes: Uint8Array, cid?: CID): void {
     const codec = leafCodecOf(bytes, cid)
     if (codec !== undefined) this.#next.set(key, codec)
   }
 
-  /** The changes for a group that deletes and adds these blocks. Call it when the group stops accepting blocks. */
+  /**
+   * Returns the index changes to write with a group: the buffered notes, and the removal of the notes of deleted
+   * blocks. Call it when the group stops accepting blocks.
+   */
   take(deleted: ReadonlySet<string>, added: { has(key: string): boolean }): Change[] {
     const changes: Change[] = []
     for (const key of deleted) {

@@ -1,7 +1,8 @@
 /**
- * Marks the blocks below pins, for one pass of a collection. Called by `garbage.ts`.
+ * The mark phase of one garbage collection pass: walks the DAGs of pins and marks their blocks. Called by `garbage.ts`.
  *
- * It does not use `dag-walk.ts`, whose memory grows with the depth of a DAG, and whose promises cost more than the work for a leaf.
+ * It does not use `dag-walk.ts`, because that walker's memory grows with the depth of the DAG, and its promises cost
+ * more than marking a leaf.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -16,25 +17,38 @@ import { fingerprintOf, type SpillingSet } from './spilling-set.ts'
 import type { SpillingStack } from './spilling-stack.ts'
 
 const NOTES_AT_A_TIME = 1024
-/** Forgetting the visited nodes is safe, but the repeated visits in a DAG with many shared nodes may never end. */
+/**
+ * Maximum number of times that the set of visited nodes is cleared for lack of disk space. Clearing it is safe, but in
+ * a DAG with many shared nodes the repeated visits might never end.
+ */
 const MAX_FORGETTING = 1000
 
 /**
- * The walk of a pin that is not `finished` ends at a missing or malformed block, because the pin cannot have visited anything below it. That of an
- * `unfinished` one also ends before an erased block, which the pin will never get. A `running` one may have got it before the erasure.
+ * How far a pin has been fetched, which determines where the walk of its DAG stops.
+ *
+ * - `finished`: the whole DAG is walked, and missing blocks with links are fetched.
+ * - `running`: the walk stops at a missing or malformed block, because the pin cannot have visited anything below that
+ *   block. Erased blocks are followed, because the pin may have fetched them before the erasure.
+ * - `unfinished`: like `running`, but the walk also stops before an erased block, which the pin will never receive.
  */
 export type PinStage = 'finished' | 'unfinished' | 'running'
 
 export interface MarkerComponents {
   readonly blocks: BlockStore
   readonly marks: Pick<Marks, 'add' | 'assertComplete'>
-  /** The nodes that were put on `pending`. A node is a block with a codec, because the links of a block depend on it. */
+  /**
+   * The DAG nodes that have already been pushed onto `pending`. A node is identified by block and codec, because the
+   * links of a block depend on its codec.
+   */
   readonly visited: SpillingSet
   readonly pending: SpillingStack
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly isErased: (cid: CID) => boolean
   readonly salt: string
-  /** Whether the index has room for notes about the leaves that had to be read. */
+  /**
+   * Whether the disk has room for new leaf notes (`leaf-notes.ts`). The walk adds a note for each leaf that it had to
+   * read.
+   */
   readonly mayNote: () => boolean
 }
 
@@ -52,7 +66,12 @@ export class Marker {
     this.#mayNote = components.mayNote()
   }
 
-  /** @throws {IpfsRequestError} if a block of a finished pin can have links, is not erased, and cannot be read or fetched */
+  /**
+   * Marks the blocks that are reachable from a pin.
+   *
+   * @throws {IpfsRequestError} if a finished pin has a block that may have links, is not erased, and can be neither
+   *   read nor fetched
+   */
   async mark({ cid: root, mode }: StoredPin, stage: PinStage): Promise<void> {
     const { blocks, marks, pending, isErased } = this.#parts
     this.#reach(root, stage, mode)
@@ -80,7 +99,8 @@ export class Marker {
     marks.add(key)
     if (mode === 'direct' || blocks.leaves.isLeaf(cid)) return
     const node = `${cid.code} ${key}`
-    // The other walks end sooner than that of a finished pin, so their visits count only for the same stage.
+    // A node that was visited for a finished pin needs no further visit. Walks of the other stages may stop early, so
+    // their visits only apply to walks of the same stage.
     if (stage !== 'finished' && visited.has(fingerprintOf(salt, `finished ${node}`))) return
     const result = visited.add(fingerprintOf(salt, `${stage} ${node}`))
     if (result === 'present') return
@@ -107,11 +127,11 @@ export class Marker {
     const { blocks, mayNote } = this.#parts
     blocks.leaves.note(blockKey(cid), bytes, cid)
     if (blocks.leaves.waiting < NOTES_AT_A_TIME) return
-    // The collection does not need the notes.
+    // If the write fails, stop adding leaf notes. They are only an optimisation, so the collection continues.
     this.#mayNote = await blocks.commit().then(mayNote, () => false)
   }
 
-  /** Fetches missing blocks at the same time, and follows their links. */
+  /** Fetches missing blocks concurrently, and follows their links. */
   async #restore(cids: readonly CID[]): Promise<void> {
     const failed = new AbortController()
     const signal = AbortSignal.any([this.#signal, failed.signal])

@@ -1,17 +1,20 @@
 /**
- * The blocks that one pass of a collection keeps. A pass decides only about the blocks in its range, which is all of them unless the disk is too full
- * for their marks. Created by `garbage.ts`.
+ * The set of blocks that one pass of a garbage collection must keep. A pass only handles the blocks in its range of
+ * hashes. That range covers all blocks, unless the disk is too full to store all marks. Created by `garbage.ts`.
  */
 
 import { fingerprintOf, type SpillingSet } from './spilling-set.ts'
 
-/** A part of [0, 1), into which the fingerprints of blocks fall evenly. */
+/**
+ * A subrange of [0, 1). The fingerprint (salted hash) of each block maps to a point in [0, 1), with a uniform
+ * distribution.
+ */
 export interface Range {
   readonly start: number
   readonly width: number
 }
 
-/** The marks of the range fit neither into memory nor on the disk. */
+/** Thrown when the marks of a pass fit neither in memory nor on disk. */
 export class NoRoomForMarksError extends Error {
   override readonly name = 'NoRoomForMarksError'
 }
@@ -22,14 +25,19 @@ export class Marks {
   readonly #range: Range
   #failure: { readonly error: unknown } | undefined
 
-  /** @param salt - the same for all passes of a collection, so that their ranges cover each block */
+  /** @param salt - must be the same for all passes of a collection, so that their ranges together cover every block */
   constructor(set: SpillingSet, salt: string, range: Range) {
     this.#set = set
     this.#salt = salt
     this.#range = range
   }
 
-  /** Never throws, because uploads and reads call it. A failure ends the pass before its next deletion. @param key - the `blockKey` */
+  /**
+   * Marks a block. It never throws, because uploads and reads call it. If the mark cannot be stored, the pass fails
+   * before its next deletion instead.
+   *
+   * @param key - the `blockKey` of the block
+   */
   add(key: string): void {
     if (this.#failure !== undefined) return
     const fingerprint = fingerprintOf(this.#salt, key)
@@ -41,19 +49,26 @@ export class Marks {
     }
   }
 
-  /** @throws if a mark was lost */
+  /** @throws if an earlier `add` failed to store its mark */
   assertComplete(): void {
     if (this.#failure !== undefined) throw this.#failure.error
   }
 
-  /** True only for a block in the range that was not marked. @throws if a mark was lost */
+  /**
+   * Returns true if the block is in the range of this pass and is not marked.
+   *
+   * @throws if an earlier `add` failed to store its mark
+   */
   isUnmarked(key: string): boolean {
     this.assertComplete()
     const fingerprint = fingerprintOf(this.#salt, key)
     return this.#isInRange(fingerprint) && !this.#set.has(fingerprint)
   }
 
-  /** Uses another word than the one that selects the page. */
+  /**
+   * Whether a block belongs to this pass. It uses the second 32-bit word of the fingerprint, because `SpillingSet` uses
+   * the first word to select a page.
+   */
   #isInRange(fingerprint: Uint32Array): boolean {
     const offset = fingerprint[1]! / 2 ** 32 - this.#range.start
     return offset >= 0 && offset < this.#range.width

@@ -1,4 +1,7 @@
-/** Opens the index of the embedded node. A damaged one is replaced by an empty one, which `store-check.ts` fills from the packs. Called by `node.ts`. */
+/**
+ * Opens the index of the embedded node. A damaged index is replaced by an empty one, which `store-check.ts` then
+ * rebuilds from the packs. Called by `node.ts`.
+ */
 
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -9,17 +12,21 @@ import { isDamage, openDatabase, replaceFile } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { noteLostPins } from './folder-notes.ts'
 
-/** This file is there from the moment when the index is found to be damaged until it is replaced. */
+/** Returns the path of the file that marks the index as damaged. The file exists until the index has been replaced. */
 const damageNoteIn = (folder: string): string => join(folder, 'index.damaged')
 
-/** Has the next `openIndex` replace the index. LevelDB notices some damage only when a record is read. */
+/**
+ * Marks the index as damaged, so that the next `openIndex` replaces it. This is needed because LevelDB detects some
+ * damage only when a record is read.
+ */
 export const noteDamagedIndex = (folder: string): Promise<void> =>
   replaceFile(damageNoteIn(folder), '', { mode: 0o600 })
 
 export async function openIndex(database: LevelDatastore, folder: string, logger: Logger): Promise<void> {
   const index = join(folder, 'index')
   try {
-    // Also if it is known to be damaged, because this fails if another node uses the folder.
+    // Open the index even if it is known to be damaged. Opening fails if another node is using the folder, and the
+    // index must not be deleted then.
     await openDatabase(database, index)
     if (!existsSync(damageNoteIn(folder))) return
   } catch (error) {

@@ -1,19 +1,24 @@
-/** Makes the background work of the store take short turns, and pause while uploads and reads are running. Each block store has one `Pace`. */
+/**
+ * Throttles the background work of the store. The work runs in short time slices, called turns, and pauses between them
+ * while the store is busy with uploads or reads. Each block store has one `Pace`.
+ */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pause } from '@quorate/base'
 
-/** The length of a turn while the store has no users. It bounds the delay of the first request. */
+/** Length of a turn while the store is idle. This bounds the delay of the first request that arrives. */
 const IDLE_TURN_MS = 5
-/** The length of a turn while the store has users. */
+/** Length of a turn while the store is busy with uploads or reads. */
 const BUSY_TURN_MS = 0.5
-/** While the store has users, a pause is this many times as long as the turn before it. */
+/** While the store is busy, each pause is this many times as long as the turn before it. */
 const PAUSE_FACTOR = 4
 const LONGEST_PAUSE_MS = 50
-/** The store has users for this time after an upload or a read. */
+/** The store is considered busy for this long after an upload or a read. */
 const BUSY_MS = 250
 
 /**
+ * The current time slice of a background job.
+ *
  * @example
  * const turn = blocks.pace.turn(signal)
  * for (const item of items) {
@@ -23,9 +28,13 @@ const BUSY_MS = 250
  */
 export interface Turn {
   readonly isOver: boolean
-  /** Whether the store has users, and none of them waits for the background work. */
+  /** Whether uploads or reads are using the store, and none of them is waiting for the background work. */
   readonly isBusy: boolean
-  /** Lets other work run, and begins the next turn. @throws the reason of the signal */
+  /**
+   * Lets other work run, and then begins the next turn.
+   *
+   * @throws the abort reason if the signal has aborted
+   */
   pause(): Promise<void>
 }
 
@@ -33,12 +42,15 @@ export class Pace {
   #usedAtMs = Number.NEGATIVE_INFINITY
   #hurriedAtMs = Number.NEGATIVE_INFINITY
 
-  /** An upload or a read uses the store. */
+  /** Records that an upload or a read is using the store. */
   noteUse(): void {
     this.#usedAtMs = performance.now()
   }
 
-  /** A user waits for the background work, which therefore runs as if the store had no users. */
+  /**
+   * Records that a request is waiting for the background work. For the next `BUSY_MS`, the work runs at full speed, as
+   * if the store were idle.
+   */
   hurry(): void {
     this.#hurriedAtMs = performance.now()
   }

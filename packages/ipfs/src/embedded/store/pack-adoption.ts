@@ -1,4 +1,7 @@
-/** Adds the blocks of a pack to the index: from its table if it has one, otherwise by a scan. Called by `store-check.ts`. */
+/**
+ * Adds the blocks of a pack to the index. It lists them from the pack's table (`pack-tables.ts`) if there is one, and
+ * otherwise scans the pack. Called by `store-check.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { type Change, packChange, placeChange } from './block-index.ts'
@@ -11,13 +14,13 @@ import { cidOfKey, scanPack } from './pack-scan.ts'
 import { isMissing, TABLE_PREFIX, tableChange } from './pack-tables.ts'
 import { scrubAtOnce } from './scrub-progress.ts'
 
-/** A small batch fits into the reserve of a full disk. */
+/** Number of index changes in one batch. The batch is small enough to fit into the reserved space of a full disk. */
 const BATCH_CHANGES = 2048
 
 /**
- * Leaves out the blocks of which the index has an intact copy.
+ * Adds the blocks of a pack to the index, except for blocks of which the store already has an intact copy.
  *
- * @param start - the index has the blocks before this offset
+ * @param start - the offset at which to begin. The blocks before it are already indexed.
  * @returns the number of added blocks
  */
 export async function adoptPack(
@@ -31,7 +34,7 @@ export async function adoptPack(
   let changes: Change[] = []
   let blocks: { readonly cid: CID; readonly key: string; readonly place: Place }[] = []
   const flush = async (): Promise<void> => {
-    // A copy that was stored in the meantime is verified, and stays.
+    // Skip the blocks that were stored again in the meantime. The new copy was verified, so it is kept.
     const added = blocks.filter(({ cid }) => !store.has(cid))
     await store.commit([...added.map(({ key, place }) => placeChange(key, place)), ...changes])
     for (const { cid } of added) onFound(cid)
@@ -52,7 +55,8 @@ export async function adoptPack(
     if (turn.isOver) await turn.pause()
   }
 
-  // These two keys disagree after a block of the pack was lost, also if an earlier release noticed that and left the table valid.
+  // If the index has an entry for the pack's table but none for the pack, a block of this pack was lost. Ignore the
+  // table then, because an earlier release may have noticed the loss without invalidating the table.
   const hasLostBlock =
     store.index.coveredBytes(pack) === undefined && store.index.get(TABLE_PREFIX + pack) !== undefined
   const table = hasLostBlock ? undefined : await store.tables.read(pack)
@@ -66,7 +70,8 @@ export async function adoptPack(
         await rest()
       }
       changes.push(tableChange(pack, table))
-      // The index may have been lost to a fault that has damaged blocks too.
+      // Schedule a scrub (a check of all blocks), because the fault that destroyed the index may also have damaged
+      // blocks.
       if (found + blocks.length > 0) changes.push(scrubAtOnce())
     } else {
       file = io.call<number>('openSync', store.packs.path(pack), 'r')
@@ -83,7 +88,8 @@ export async function adoptPack(
     changes.push(packChange(pack, end))
   } catch (error) {
     if (!isReadFailure(error) && !isMissing(error)) throw error
-    // The rest may have needed blocks. The next start tries again.
+    // The unread part of the pack may contain needed blocks, so protect the pack from compaction. The next start tries
+    // again.
     store.keepPack(pack)
   } finally {
     if (file !== undefined) io.close(file)

@@ -1,30 +1,37 @@
 /**
- * Holds blocks that are not written yet, in the format of a pack. `block-store.ts` fills one buffer while `pack-writer.ts` writes the previous one.
+ * Buffers blocks that are not written yet, in the format of a pack. `block-store.ts` fills one buffer while
+ * `pack-writer.ts` writes the previous one.
  *
- * The blocks are copied into segments of memory that are used again and again. So a block is garbage at once, and does not
- * stay in memory until V8 collects the old generation.
+ * Blocks are copied into reusable memory segments. V8 can therefore free the original bytes right away, instead of
+ * keeping them until it collects the old generation.
  */
 
 import { checksumOf } from './checksum.ts'
 import { encodeHeader, type Place } from './pack-format.ts'
 import { SEGMENT_BYTES, type SegmentPool } from './segment-pool.ts'
 
-/** A write that bypasses the page cache must begin and end at multiples of this, in the file and in memory. */
+/**
+ * Alignment for direct I/O. A write that bypasses the page cache must begin and end at multiples of this size, both in
+ * the file and in memory.
+ */
 export const PAGE_BYTES = 4096
 
 export class PackBuffer {
-  /** How many of the bytes nobody is expected to read soon. */
+  /** How many of the buffered bytes are not expected to be read soon. */
   coldBytes = 0
-  /** The location of each block by its `blockKey`. Offsets count from the start of this buffer. */
+  /** The location of each block, by its `blockKey`. Offsets are relative to the start of this buffer. */
   readonly places = new Map<string, Omit<Place, 'pack'>>()
   readonly #pool: SegmentPool
-  /** All but the last one are full. */
+  /** The memory segments of this buffer. All except the last are full. */
   readonly #segments: Uint8Array[] = []
-  /** The unused bytes before the content. */
+  /** Number of unused bytes before the content in the first segment. They align the content for direct I/O. */
   #lead: number
   #bytes = 0
 
-  /** @param offset - where the content will probably be in its pack, so that `alignWith` has nothing to do */
+  /**
+   * @param offset - the expected offset of the content in its pack. If it turns out to be right, `alignWith` does not
+   *   have to move any bytes.
+   */
   constructor(pool: SegmentPool, offset = 0) {
     this.#pool = pool
     this.#lead = offset % PAGE_BYTES
@@ -58,7 +65,10 @@ export class PackBuffer {
     return parts
   }
 
-  /** Moves the content, so that it begins as far into a page as this offset in a file does. No block may be added afterwards. */
+  /**
+   * Moves the content in memory so that it has the same alignment within a page as the given file offset. No block may
+   * be added afterwards.
+   */
   alignWith(offset: number): void {
     const shift = (PAGE_BYTES + ((offset - this.#lead) % PAGE_BYTES)) % PAGE_BYTES
     const segments = this.#segments
@@ -70,7 +80,7 @@ export class PackBuffer {
     }
   }
 
-  /** Gives the memory back to the pool. No write may be using it. */
+  /** Empties the buffer and returns its memory to the pool. It must not be called while a write is using the memory. */
   clear(): void {
     this.#pool.giveBack(this.#segments.splice(0))
     this.places.clear()

@@ -1,4 +1,6 @@
-/** The disk and the size of each pack, in five bytes of memory. Used by `pack-files.ts`. */
+/**
+ * An in-memory table of the disk and the size of each pack, which takes five bytes per pack. Used by `pack-files.ts`.
+ */
 
 import type { Disk } from './disk.ts'
 
@@ -6,18 +8,18 @@ const PAGE_PACKS = 1024
 const UNKNOWN = 0xffff_ffff
 
 interface Page {
-  /** Positions in `#disks`. 0: there is no such pack. */
+  /** For each pack, the position of its disk in `#disks`. 0 means that the pack does not exist. */
   readonly disks: Uint8Array
   readonly sizes: Uint32Array
 }
 
 export class PackCatalog {
-  /** The highest number that was in the catalog. */
+  /** The highest pack number that has ever been in the catalog. */
   last = 0
   count = 0
   /** The number of packs whose size is not known. */
   unknownCount = 0
-  /** The sum of the known sizes. */
+  /** The total size of all packs whose size is known. */
   bytes = 0
   readonly #pages = new Map<number, Page>()
   readonly #disks: (Disk | undefined)[] = [undefined]
@@ -26,14 +28,14 @@ export class PackCatalog {
     return this.#disks[this.#pageOf(pack)?.disks[pack % PAGE_PACKS] ?? 0]
   }
 
-  /** Undefined if the pack is missing, or its size is not known. */
+  /** Returns the size of a pack. Undefined if the pack is missing or its size is not known. */
   size(pack: number): number | undefined {
     const page = this.#pageOf(pack)
     const bytes = page?.disks[pack % PAGE_PACKS] ? page.sizes[pack % PAGE_PACKS] : undefined
     return bytes === UNKNOWN ? undefined : bytes
   }
 
-  /** @param bytes - undefined: not known yet */
+  /** @param bytes - the size of the pack, or undefined if it is not known yet */
   set(pack: number, disk: Disk, bytes: number | undefined): void {
     this.delete(pack)
     let page = this.#pageOf(pack)
@@ -54,7 +56,11 @@ export class PackCatalog {
     this.#pageOf(pack)!.disks[pack % PAGE_PACKS] = 0
   }
 
-  /** In ascending order. The catalog may change meanwhile. @param disk - only the packs of this disk */
+  /**
+   * Yields the pack numbers in ascending order. The catalog may be changed during the iteration.
+   *
+   * @param disk - if given, only the packs on this disk are listed
+   */
   *keys(disk?: Disk): Generator<number, undefined> {
     for (const [number, { disks }] of [...this.#pages].sort(([a], [b]) => a - b)) {
       for (let at = 0; at < PAGE_PACKS; at++) {

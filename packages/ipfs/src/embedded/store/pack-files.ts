@@ -1,7 +1,8 @@
 /**
- * The packs of the node: on which disk each is, its size, and reading from it. Used by `block-store.ts`, and by `disks.ts`, which adds and removes disks.
+ * Manages the node's packs (the files that contain blocks). It tracks the disk and the size of each pack, and reads
+ * blocks from them. Used by `block-store.ts`, and by `disks.ts`, which adds and removes disks.
  *
- * A start reads only the names. The size of a pack is looked up when it is first needed, or by `measure`.
+ * At the start, only the file names are read. The size of a pack is read when it is first needed, or by `measure`.
  */
 
 import { mkdirSync, opendirSync, type Stats } from 'node:fs'
@@ -19,18 +20,24 @@ import { type Place, readBlock } from './pack-format.ts'
 
 const OPEN_PACKS = 64
 const NAME = /^(\d{8,})\.pack$/
-/** The sizes of this many packs of a disk are looked up at once, so that the size of a small repository is always known. */
+/**
+ * The sizes of the first this many packs of each disk are read immediately, so that the size of a small repository is
+ * always known.
+ */
 const MEASURED_AT_ONCE = 256
 const TURN_MS = 2
-/** On a small listed disk a pack is at most this share of it, so that the disks fill evenly. */
+/** A pack on a configured disk is limited to this fraction of the disk's capacity, so that small disks fill evenly. */
 const PACK_SHARE = 0.05
 
-/** The file name of a pack while it is copied to another disk. Packs move one at a time, so a crash leaves at most one. */
+/**
+ * The temporary file name of a pack while it is copied to another disk. Packs move one at a time, so a crash leaves at
+ * most one such file.
+ */
 export const UNFINISHED_COPY = 'copy.tmp'
 
 export const packPath = (folder: string, pack: number): string => join(folder, `${String(pack).padStart(8, '0')}.pack`)
 
-/** Undefined if the file is not a pack. */
+/** Returns the pack number in a file name, or undefined if the file is not a pack. */
 export function packNumber(name: string): number | undefined {
   const pack = Number(NAME.exec(name)?.[1])
   return pack <= 0xffff_ffff ? pack : undefined
@@ -45,27 +52,27 @@ interface PackSizes extends Iterable<[pack: number, bytes: number]> {
 }
 
 export class PackFiles {
-  /** The folder `packs` of the node. Other disks may have packs too. */
+  /** The node's built-in folder `packs`. The configured disks may contain further packs. */
   readonly folder: string
   readonly builtIn: Disk
-  /** The disks of the configuration. Without any, `builtIn` gets the new packs. */
+  /** The configured disks. If there are none, new packs are written to `builtIn`. */
   listed: readonly Disk[] = []
-  /** Grows when a disk with packs goes or comes. */
+  /** A counter that increases whenever a disk with packs disappears or appears. */
   diskChanges = 0
   readonly catalog = new PackCatalog()
-  /** Held while a pack moves to another disk, and so has two files. */
+  /** Lock that is held while a pack is moved to another disk. During the move, the pack exists as two files. */
   readonly moving = new Lock()
-  /** The size of each pack, as this node has written or last seen it. */
+  /** The size of each pack, as this node last wrote or observed it. */
   readonly sizes: PackSizes
   readonly #onDiskLost: (() => void) | undefined
   /** Packs that are open for reading, most recently used last. */
   readonly #open = new Map<number, { readonly file: number; readonly io: DiskIo }>()
-  /** The disk on which a pack was last created, or could not be. */
+  /** The disk on which the node last created a pack, or tried to create one. */
   #newestDisk: Disk | undefined
   /** The disks on which the current write has failed. */
   readonly #tried = new Set<Disk>()
 
-  /** @param onDiskLost - called when the packs of a disk have become missing. It may be called in the middle of a read */
+  /** @param onDiskLost - called when a disk with packs has disappeared. It may be called in the middle of a read. */
   constructor(folder: string, onDiskLost?: () => void) {
     this.folder = folder
     this.builtIn = new Disk(folder, true)
@@ -105,7 +112,7 @@ export class PackFiles {
     for (const pack of this.#open.keys()) this.closePack(pack)
   }
 
-  /** Notes a pack that was found on a disk, or that has moved there. */
+  /** Registers a pack that was found on a disk, or that was moved to that disk. */
   add(pack: number, disk: Disk): void {
     const bytes = this.catalog.size(pack)
     this.closePack(pack)
@@ -113,12 +120,12 @@ export class PackFiles {
     try {
       if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
     } catch (error) {
-      // It is measured at its first use.
+      // If the disk is busy, the size is read when the pack is first used.
       if (!(error instanceof DiskBusyError)) throw error
     }
   }
 
-  /** Looks up the sizes that are not known yet, in short turns. */
+  /** Reads the size of every pack whose size is not known yet. It regularly yields to the event loop. */
   async measure(signal: AbortSignal): Promise<void> {
     if (this.catalog.unknownCount === 0) return
     let turnBeganMs = performance.now()
@@ -135,17 +142,17 @@ export class PackFiles {
     return this.catalog.size(pack)
   }
 
-  /** The sum of the sizes that are known. */
+  /** The total size of all packs whose size is known. */
   get bytes(): number {
     return this.catalog.bytes
   }
 
-  /** It changes when the pack moves to another disk. */
+  /** Returns the path of a pack. The path changes when the pack moves to another disk. */
   path(pack: number): string {
     return packPath(this.catalog.disk(pack)?.folder ?? this.folder, pack)
   }
 
-  /** Makes the calls for the file at `path`. */
+  /** Returns the `DiskIo` through which calls on the pack's file must be made. */
   ioOf(pack: number): DiskIo {
     return this.catalog.disk(pack)?.io ?? directIo
   }
@@ -154,12 +161,12 @@ export class PackFiles {
     return this.ioOf(pack).open(this.path(pack), flags)
   }
 
-  /** Of the file system that has the pack. */
+  /** Returns the free space of the file system that contains the pack. */
   freeBytesBeside(pack: number): number {
     return this.ioOf(pack).space(dirname(this.path(pack)))?.freeBytes ?? Number.POSITIVE_INFINITY
   }
 
-  /** Undefined if the file is missing. */
+  /** Reads the current size of a pack from its disk. Undefined if the file is missing or unreadable. */
   sizeOnDisk(pack: number): number | undefined {
     try {
       return this.ioOf(pack).call<Stats>('statSync', this.path(pack)).size
@@ -169,10 +176,14 @@ export class PackFiles {
     }
   }
 
-  /** Ignores a pack that is gone. @param bytes - undefined: the pack is gone */
+  /**
+   * Records the size of a pack. Does nothing if the pack is no longer in the catalog.
+   *
+   * @param bytes - the new size, or undefined to remove the pack from the catalog
+   */
   setSize(pack: number, bytes: number | undefined): void {
     const disk = this.catalog.disk(pack)
-    // The descriptor may belong to a file that was deleted or replaced.
+    // Close the pack, because the open descriptor may refer to a file that was deleted or replaced.
     if (bytes === undefined || bytes < (this.catalog.size(pack) ?? 0)) this.closePack(pack)
     if (bytes === undefined) this.catalog.delete(pack)
     else if (disk !== undefined) this.catalog.set(pack, disk, bytes)
@@ -183,13 +194,17 @@ export class PackFiles {
     return offset + bytes <= (this.sizes.get(pack) ?? -1)
   }
 
-  /** Adds the folder to a location, unless it is `this.folder`. */
+  /** Adds the folder of the pack's disk to a location. The folder is omitted if it is the built-in one. */
   withFolder(place: Place | undefined): PlaceOnDisk | undefined {
     const disk = place && this.catalog.disk(place.pack)
     return place === undefined || disk === undefined || disk.isBuiltIn ? place : { ...place, folder: disk.folder }
   }
 
-  /** Returns undefined if the bytes are damaged or missing. @throws {DiskBusyError} or the error of the system */
+  /**
+   * Reads a block and verifies its checksum. Returns undefined if the bytes are damaged or missing.
+   *
+   * @throws {DiskBusyError} if the disk does not respond. Errors of the file system are passed on.
+   */
   read(place: Place): Uint8Array | undefined {
     const { pack } = place
     try {
@@ -210,18 +225,19 @@ export class PackFiles {
     }
   }
 
-  /** Whether an error means that the pack is missing, alone or with its disk. */
+  /** Whether an error means that the pack, or its whole disk, is missing. */
   #isMissing(pack: number, error: unknown): boolean {
     const { code } = error as NodeJS.ErrnoException
     const disk = this.catalog.disk(pack)
-    // A lack of descriptors says nothing about the disk.
+    // Running out of file descriptors or hitting a busy disk does not mean that anything is missing.
     if (code === 'EMFILE' || code === 'ENFILE' || error instanceof DiskBusyError) return false
     if (disk !== undefined && !this.confirm(disk)) return true
     if (isReadFailure(error)) disk?.noteFault(error)
     return code === 'ENOENT'
   }
 
-  // --- deleting ---------------------------------------------------------------------------------------------------------------
+  // ---
+  // deleting ---------------------------------------------------------------------------------------------------------------
 
   truncate(pack: number, bytes: number, permit: DeletionPermit): void {
     if (!this.#mayChange(pack, permit)) return
@@ -247,21 +263,27 @@ export class PackFiles {
     return isPresent
   }
 
-  // --- disks ---------------------------------------------------------------------------------------------------------------
+  // ---
+  // disks ---------------------------------------------------------------------------------------------------------------
 
-  /** A listed disk that is not in use. */
+  /** The first configured disk that is not in use, if there is one. */
   get missingDisk(): Disk | undefined {
     return this.listed.find((disk) => disk.absence !== undefined)
   }
 
-  /** Whether the disk is in use and still has its marker. If it has lost the marker, its packs count as missing. @throws {DiskBusyError} */
+  /**
+   * Checks that a disk is in use and still has its marker file. If the marker is gone, the disk's packs are treated as
+   * missing from then on.
+   *
+   * @throws {DiskBusyError} if the disk does not respond
+   */
   confirm(disk: Disk): boolean {
     const reason = disk.absence === undefined ? disk.whyGone() : undefined
     if (reason !== undefined) this.drop(disk, reason)
     return disk.absence === undefined
   }
 
-  /** The packs of the disk count as missing from now on. */
+  /** Stops using a disk. Its packs are treated as missing from now on. */
   drop(disk: Disk, reason: string): void {
     disk.absence = reason
     if (disk.packs === 0) return
@@ -270,7 +292,10 @@ export class PackFiles {
     this.#onDiskLost?.()
   }
 
-  /** The writable disk with the most room. One that answers and has no recent error is preferred. */
+  /**
+   * Chooses the disk for a new pack: the writable disk with the most room. Disks that respond and have no recent error
+   * are preferred.
+   */
   bestDisk(): Disk | undefined {
     const rank = (disk: Disk): number =>
       (disk.roomBytes <= 0 ? 4 : 0) + (disk.io.isBusy ? 2 : 0) + (disk.fault === undefined ? 0 : 1)
@@ -279,10 +304,12 @@ export class PackFiles {
       .sort((a, b) => rank(a) - rank(b) || b.roomBytes - a.roomBytes)[0]
   }
 
-  /** Whether a new pack would go to a disk that answers. */
+  /** Whether the disk that would receive a new pack is responding. */
   readonly hasReadyDisk = (): boolean => this.bestDisk()?.io.isBusy === false
 
-  /** Whether this many more bytes should go to the pack that is being written, and not to a new one. */
+  /**
+   * Whether this many more bytes should be appended to the given pack. False means that a new pack should be started.
+   */
   accepts(pack: number, bytes: number): boolean {
     const disk = this.catalog.disk(pack)
     if (disk?.isWritable !== true || disk.io.isBusy) return false
@@ -292,9 +319,9 @@ export class PackFiles {
   }
 
   /**
-   * Chooses the disk of a new pack, and calls `make` to create the file. The caller syncs its folder.
+   * Chooses the disk for a new pack, and calls `make` to create the file. The caller must sync the folder.
    *
-   * @throws {IpfsRequestError} `no-space` if no disk can be written
+   * @throws {IpfsRequestError} `no-space` if no disk is writable
    */
   create<T>(pack: number, make: (path: string, io: DiskIo) => T): T {
     let disk = this.bestDisk()
@@ -307,7 +334,10 @@ export class PackFiles {
     return made
   }
 
-  /** Calls `append`, which writes to the newest pack or creates one. If it fails on a listed disk, calls it again for each other disk. */
+  /**
+   * Calls `append`, which writes to the newest pack or creates a pack. If the write fails on a configured disk, it is
+   * retried on the other disks, one after another.
+   */
   async onSomeDisk<T>(append: () => Promise<T>): Promise<T> {
     try {
       for (;;) {
@@ -339,8 +369,12 @@ export class PackFiles {
   }
 }
 
-/** A location, for a reader that does not know the disks. */
+/** The location of a block including its folder, for a reader that does not know the list of disks. */
 export interface PlaceOnDisk extends Place {
-  /** @default the folder `packs` of the node */
+  /**
+   * The folder that contains the pack.
+   *
+   * @default the node's built-in folder `packs`
+   */
   readonly folder?: string
 }

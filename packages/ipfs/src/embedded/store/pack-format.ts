@@ -1,19 +1,22 @@
 /**
- * The format of the files that contain blocks, and of the location of a block. `pack-buffer.ts` writes the records.
+ * Defines the format of packs, which are the files that contain blocks, and the encoding of a block's location in the
+ * index. All numbers are little endian. `pack-buffer.ts` writes the records.
  *
- * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
- * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.
+ * A pack is a sequence of records. Each record consists of the length of the block (4 bytes), the CRC-32 of the block
+ * (4 bytes), the length of the multihash (1 byte), the multihash, and the block. A location consists of 4 bytes each
+ * for the pack number, the offset of the block, its length and its CRC-32.
  *
- * Packs of earlier releases also contain padding: records with a multihash of one byte and a wrong checksum, which readers skip. The last record may be a table (`pack-tables.ts`).
+ * The last record of a pack may be a table of its blocks (`pack-tables.ts`). Packs from earlier releases also contain
+ * padding, which readers skip: records with a one-byte multihash and a wrong checksum.
  */
 
 import { checksumOf } from './checksum.ts'
 import { directIo } from './disk-io.ts'
 
-/** The size of a record without its multihash and its bytes. */
+/** The size of a record without its multihash and its block. */
 export const HEADER_BYTES = 9
 export const PLACE_BYTES = 16
-/** What a table and padding have in the place of a multihash. */
+/** Table records and padding records have one of these keys instead of a multihash. */
 export const TABLE_KEY = 'T'
 export const PADDING_KEY = '\0'
 
@@ -25,7 +28,11 @@ export interface Place {
   readonly checksum: number
 }
 
-/** Returns the part of a record before its bytes. @param key - the `blockKey` */
+/**
+ * Encodes the part of a record that precedes the block: the header and the multihash.
+ *
+ * @param key - the `blockKey` of the block
+ */
 export function encodeHeader(key: string, bytes: number, checksum: number): Uint8Array {
   const header = Buffer.allocUnsafe(HEADER_BYTES + key.length)
   header.writeUInt32LE(bytes, 0)
@@ -35,7 +42,7 @@ export function encodeHeader(key: string, bytes: number, checksum: number): Uint
   return header
 }
 
-/** Returns undefined if the bytes are damaged or missing. */
+/** Reads a block from an open pack and verifies its checksum. Returns undefined if the bytes are damaged or missing. */
 export function readBlock(file: number, { offset, bytes, checksum }: Place, io = directIo): Uint8Array | undefined {
   const data = io.read(file, bytes, offset)
   return data.length === bytes && checksumOf(data) === checksum ? data : undefined

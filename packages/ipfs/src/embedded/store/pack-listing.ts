@@ -1,4 +1,7 @@
-/** Lists and reads the blocks of one pack, in the order of their bytes. Used by `compaction.ts`, `scrubber.ts` and `pack-sealer.ts`. */
+/**
+ * Lists and reads the blocks of one pack, in the order in which they are stored. Used by `compaction.ts`,
+ * `scrubber.ts`, `pack-sealer.ts` and `wipe-packs.ts`.
+ */
 
 import type { BlockIndex } from './block-index.ts'
 import { checksumOf } from './checksum.ts'
@@ -13,12 +16,15 @@ const READ_BYTES = 1024 * 1024
 
 type ListedStore = { readonly index: BlockIndex; readonly packs: PackFiles; readonly tables: PackTables }
 
-/** Reads the table of the pack, or else scans the pack. */
+/** Lists the blocks of a pack from its table. If the pack has no valid table, scans the pack instead. */
 export async function listPack(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
   return (await store.tables.read(pack))?.list ?? (await listRecords(store, pack, turn))
 }
 
-/** Reads the header of each record, and the bytes of those that the index does not know. The entries have no leaf notes. */
+/**
+ * Lists the blocks of a pack by scanning its record headers. A block that is not indexed is also read, to verify it.
+ * The `leaf` field of every entry is undefined.
+ */
 export async function listRecords(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
   const list = new PackList(pack)
   const isKnown = (key: string, place: Place): boolean => isSamePlace(store.index.place(key), place)
@@ -41,9 +47,10 @@ export async function listRecords(store: ListedStore, pack: number, turn: Turn):
 }
 
 /**
- * Reads the listed blocks in the thread pool, many at a time.
+ * Reads the listed blocks in the thread pool, with many blocks in each read.
  *
- * @returns each entry with its bytes, which are valid until the next entry. They are undefined if the block is damaged or cannot be read
+ * @returns each entry with its bytes. The bytes are only valid until the next entry is requested, and are undefined if
+ *   the block is damaged or unreadable.
  */
 export async function* readListed(
   store: ListedStore,

@@ -1,4 +1,7 @@
-/** Moves a whole pack to another disk, and settles a number that two disks have. Called by `disks.ts`. */
+/**
+ * Moves whole packs to other disks, and resolves conflicts in which two disks have a pack with the same number. Called
+ * by `disks.ts`.
+ */
 
 import type { BigIntStats } from 'node:fs'
 import { rename, rm, unlink } from 'node:fs/promises'
@@ -21,13 +24,14 @@ const fileOf = (disk: Disk, pack: number): FileOnDisk => ({ disk, path: packPath
 
 const syncNames = ({ io, folder }: Disk): Promise<void> => io.run(() => syncFolder(folder))
 
-/** Awaited after each chunk. @throws to end the work */
+/** Awaited after each chunk, to let other work run. It throws to cancel the operation. */
 type Pause = () => Promise<void>
 
 /**
- * The original is deleted only when the copy is equal to it, and durable under its name. If the original changes meanwhile, it stays.
+ * Moves a pack to another disk. The original is only deleted after the copy has been compared with it and is durable
+ * under its final name. If the original changes during the move, it is kept.
  *
- * @returns whether the pack has moved
+ * @returns whether the pack was moved
  */
 export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: Pause): Promise<boolean> {
   const from = packs.catalog.disk(pack)
@@ -48,7 +52,7 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
     await to.io.run(() => rename(unfinished.path, target))
     copy = target
     await syncNames(to)
-    // If the disk of the original has gone, the copy may be the only one. The next start finds it.
+    // If the original's disk has disappeared, keep the copy, because it may be the only one. The next start finds it.
     if (!packs.confirm(from)) copy = undefined
     if (!isUnchanged()) return false
     copy = undefined
@@ -57,7 +61,7 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
     return true
   } finally {
     const spare = copy
-    // `settleDuplicate` may have kept the copy instead of the original.
+    // Check again that the copy is redundant, because `settleDuplicate` may have kept it instead of the original.
     const isSpare = (): boolean =>
       spare !== packs.path(pack) && packs.confirm(to) && (spare !== target || packs.confirm(from))
     if (spare !== undefined && (await despiteBusyDisks(isSpare))) await to.io.run(() => rm(spare, { force: true }))
@@ -65,8 +69,10 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
 }
 
 /**
- * Settles a pack on `disk` whose number the store has on another disk. An equal copy, which a crash in `movePack` leaves, is deleted. Otherwise it is
- * not known which of the two the index describes. Both get new numbers then, so that the check of the store scans them.
+ * Resolves a conflict in which `disk` has a pack whose number is also used on another disk. If the two files are
+ * identical, as after a crash in `movePack`, one of them is deleted. Otherwise it is unknown which file the index
+ * describes. Both files then get new numbers, so that the next check of the store (`store-check.ts`) scans and indexes
+ * them.
  *
  * @returns whether the store must be checked again
  */
@@ -78,7 +84,7 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   const known = fileOf(other ?? packs.builtIn, pack)
   const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, file, pause))
   const kept = other?.role === 'drain' ? disk : other
-  // The crash may have come before the name of the copy was durable.
+  // Sync the folder first, because the crash may have happened before the copy's file name was durable.
   if (isEqual) await syncNames(kept ?? packs.builtIn)
   if (!isEqual) await blocks.endPack()
   await blocks.origin.claimUpTo(index.lastPack + 2)
@@ -104,7 +110,10 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   return true
 }
 
-/** A failing disk keeps the copy, and the store ignores it until the next start. */
+/**
+ * Deletes a redundant copy of a pack. If the disk is failing or read-only, the file stays, and the store ignores it
+ * until the next start.
+ */
 async function removeSpare({ disk, path }: FileOnDisk): Promise<void> {
   try {
     await disk.io.run(() => unlink(path))
@@ -117,7 +126,7 @@ async function removeSpare({ disk, path }: FileOnDisk): Promise<void> {
 const statOf = ({ disk, path }: FileOnDisk): BigIntStats | undefined =>
   disk.io.call<BigIntStats | undefined>('statSync', path, { bigint: true, throwIfNoEntry: false })
 
-/** Changes with each write. Undefined if the file is missing. */
+/** Returns a string that changes whenever the file is written. Undefined if the file is missing. */
 function versionOf(file: FileOnDisk): string | undefined {
   const found = statOf(file)
   return found && `${found.ino} ${found.size} ${found.mtimeNs}`

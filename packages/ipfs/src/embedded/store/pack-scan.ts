@@ -1,8 +1,10 @@
 /**
- * Finds the intact blocks in a pack without the help of the index. Called by `pack-adoption.ts` and `pack-listing.ts`.
+ * Finds the intact blocks in a pack by reading the file, without relying on the index. Called by `pack-adoption.ts` and
+ * `pack-listing.ts`.
  *
- * A damaged header does not say where the next record begins. The scan then tries each following byte, so that the blocks behind it are not lost. Content
- * can look like a record, so a block counts only if it matches its hash.
+ * After a damaged header, the start of the next record is unknown. The scan then tries every following offset, so that
+ * the blocks after the damage are not lost. The content of a block can look like a record, so a block is only accepted
+ * if it matches its hash.
  */
 
 import { orUndefined } from '@quorate/base'
@@ -16,31 +18,34 @@ const LONGEST_HEADER_BYTES = HEADER_BYTES + 255
 const WINDOW_BYTES = 8192
 
 export interface PackRecord {
-  /** The `blockKey`. */
+  /** The `blockKey` of the block. */
   readonly key: string
   readonly place: Place
-  /** Undefined if the record was known, and therefore not read. */
+  /** The content of the block. Undefined if the record was already indexed and therefore not read. */
   readonly bytes: Uint8Array | undefined
 }
 
 export interface ScanInit {
   readonly pack: number
-  /** Open for reading. */
+  /** File descriptor of the pack, open for reading. */
   readonly file: number
-  /** Of its disk. */
+  /** Makes the file calls for the pack's disk. */
   readonly io?: DiskIo
   readonly start: number
   readonly end: number
-  /** Whether the index has exactly this location. */
+  /** Whether the index has exactly this location for the block. */
   readonly isKnown: (key: string, place: Place) => boolean
 }
 
-/** The CID of a `blockKey`; undefined if it is no multihash. */
+/** Converts a `blockKey` into a CID with the codec `raw`. Returns undefined if the key is not a valid multihash. */
 export function cidOfKey(key: string): CID | undefined {
   return orUndefined(() => CID.createV1(RAW, Digest.decode(Buffer.from(key, 'latin1'))))
 }
 
-/** Yields `damage` at the first byte that belongs to no record, and again from time to time, so that the caller can pause. */
+/**
+ * Yields the intact records of a pack. Yields `damage` at the first byte that belongs to no record, and again for every
+ * `WINDOW_BYTES` of such bytes, so that the caller can pause.
+ */
 export function* scanPack(init: ScanInit): Generator<PackRecord | 'damage'> {
   const { pack, file, end, isKnown, io = directIo } = init
   const window = Buffer.alloc(WINDOW_BYTES)
@@ -65,7 +70,7 @@ export function* scanPack(init: ScanInit): Generator<PackRecord | 'damage'> {
     const bytes = readBlock(file, header.place, io)
     return bytes !== undefined && matches(cid, bytes) ? { ...header, bytes } : undefined
   }
-  /** The location of the bytes of an intact table or padding. */
+  /** If an intact table or padding record begins at `start`, returns the location of its content. */
   const fillerAt = (start: number): Place | undefined => {
     const header = headerAt(start)
     if (header?.key !== TABLE_KEY && header?.key !== PADDING_KEY) return undefined
@@ -76,12 +81,13 @@ export function* scanPack(init: ScanInit): Generator<PackRecord | 'damage'> {
   for (let { start } = init; start < end; ) {
     const record = recordAt(start)
     if (record !== undefined) yield record
-    // Behind damage, the scan may be inside of a block, whose content must not make it jump.
+    // After damage, do not skip tables or padding. The scan may be inside a block whose content only looks like such a
+    // record.
     const place = record?.place ?? (skippedBytes === 0 ? fillerAt(start) : undefined)
     if (place === undefined && skippedBytes++ % WINDOW_BYTES === 0) yield 'damage'
     start = place === undefined ? start + 1 : place.offset + place.bytes
   }
 }
 
-/** Undefined if the hash function is unknown. */
+/** Whether the bytes match the hash in the CID. Undefined if the hash function is unknown. */
 const matches = (cid: CID, bytes: Uint8Array): boolean | undefined => orUndefined(() => matchesCid(cid, bytes))

@@ -1,7 +1,8 @@
 /**
- * Appends a table (`pack-tables.ts`) to each pack that gets no more blocks. This also migrates the packs of earlier releases in place: it reads each
- * of them once, and notes their leaves. A pack without a table is only slower to list, so this work may be skipped or interrupted at any point.
- * Started by `node.ts` after the check of the store.
+ * Appends a table of its blocks (`pack-tables.ts`) to each finished pack. This also migrates the packs of earlier
+ * releases in place: each is read once, and its leaves are recorded (`leaf-notes.ts`). A pack without a table is merely
+ * slower to list, so this work may be skipped or interrupted at any point. `node.ts` starts it after the index has been
+ * compared with the packs.
  */
 
 import { fdatasync, type Stats } from 'node:fs'
@@ -16,11 +17,14 @@ import { isSamePlace } from './pack-format.ts'
 import { listRecords, readListed } from './pack-listing.ts'
 import { isMissing, PackList, tableChange } from './pack-tables.ts'
 
-/** A smaller pack is scanned about as fast as a table is read. */
+/** Smaller packs get no table, because scanning them is about as fast as reading a table. */
 const LEAST_PACK_BYTES = 4 * 1024 * 1024
-/** A table leaves at least this much of the disk free. */
+/** A table is only written if at least this much disk space remains free afterwards. */
 const FREE_BYTES = 64 * 1024 * 1024
-/** Beyond this share of the repository, the space is for uploads and compaction. */
+/**
+ * No table is written if the repository would exceed this fraction of its limit. The rest is kept for uploads and
+ * compaction.
+ */
 const FULL_SHARE = 0.95
 const NEW_PACKS_INTERVAL_MS = 5000
 /** Packs that were skipped, or whose table is damaged, are tried again after this time. */
@@ -45,7 +49,7 @@ export class PackSealer extends LoopWorker {
 
   protected async run(signal: AbortSignal): Promise<void> {
     const { blocks } = this.#parts
-    // The leaves of later packs were noted when they were stored.
+    // Packs from this number on need no migration, because their leaves were recorded when the blocks were stored.
     const firstNew = blocks.newestPack ?? blocks.index.lastPack + 1
     for (;;) {
       let next = blocks.newestPack ?? blocks.index.lastPack + 1
@@ -84,19 +88,24 @@ export class PackSealer extends LoopWorker {
   }
 }
 
-/** @param isOld - its leaves may have no notes @returns false if the pack still lacks a table */
+/**
+ * Appends a table to one pack.
+ *
+ * @param isOld - true if the pack's leaves may not be recorded yet
+ * @returns false if the pack still lacks a table
+ */
 async function sealPack(
   { blocks, repoStat }: PackSealerComponents,
   pack: number,
   isOld: boolean,
   turn: Turn
 ): Promise<boolean> {
-  // The last group of this pack may still be on its way.
+  // Wait for pending writes, because the last blocks of this pack may not be on disk yet.
   await blocks.commit()
   const { losses } = blocks
   const start = blocks.packs.sizes.get(pack)
   if (start === undefined) return true
-  // A pack that has lost its end must not grow, because locations beyond that end would count again.
+  // Never append to a pack that has lost its end. Index entries that point past the end would look valid again.
   if (blocks.index.coveredBytes(pack) !== start) return false
   const existing = await blocks.tables.read(pack)
   if (existing !== undefined) {
@@ -123,7 +132,11 @@ async function sealPack(
   return hasRoom(record.length) && (await append(blocks, pack, start, record))
 }
 
-/** Reports damaged blocks to the store. @returns their number */
+/**
+ * Reads the live blocks of a pack, records which of them are leaves, and reports damaged blocks to the store.
+ *
+ * @returns the number of damaged blocks
+ */
 async function noteLeaves(blocks: BlockStore, list: PackList, turn: Turn): Promise<number> {
   let damaged = 0
   for await (const [{ key, place }, read] of readListed(blocks, list, turn)) {
@@ -139,7 +152,10 @@ async function noteLeaves(blocks: BlockStore, list: PackList, turn: Turn): Promi
   return damaged
 }
 
-/** The pack grows in one synchronous step, so that no other work sees a part of the table. */
+/**
+ * Appends the table record to the pack, and returns whether it did. The write is one synchronous step, so that no other
+ * work sees a partial table.
+ */
 async function append(blocks: BlockStore, pack: number, start: number, record: Buffer): Promise<boolean> {
   const end = start + record.length
   const io = blocks.packs.ioOf(pack)

@@ -1,14 +1,18 @@
 /**
- * The table at the end of a pack, which lists its blocks. `pack-sealer.ts` appends it. With it, a rebuild of the index, a compaction and the scrub need
- * not scan the pack (`docs/decisions/0057-tables-in-packs.md`).
+ * Reads and encodes the table at the end of a pack, which lists the pack's blocks. `pack-sealer.ts` appends it. With a
+ * table, rebuilding the index, compaction and the scrub do not have to scan the pack
+ * (`docs/decisions/0057-tables-in-packs.md`).
  *
- * A table is a record with the key `T`, which is no multihash, so all readers of blocks skip it. Its bytes are, little endian:
+ * A table is a record with the key `T`. That key is not a multihash, so all code that reads blocks skips the record.
+ * Its content is as follows, in little endian and with sizes in bytes:
  *
- * - for each block: length of the multihash (1), multihash, offset (4), length (4), CRC-32 (4), codec of its leaf note or 0 (2)
- * - whether the list is complete (1), the size of the whole record (4), and an HMAC-SHA256 (32)
+ * - for each block: length of the multihash (1), multihash, offset (4), length (4), CRC-32 (4), codec of its leaf note
+ *   or 0 (2)
+ * - at the end: whether the list is complete (1), the size of the whole record (4), and an HMAC-SHA256 (32)
  *
- * A checksum would not do, because the last block of a pack without a table is a user's content, and can look like a table. The HMAC covers the number of
- * the pack and the offset of the table too. Its key is the file `tables.key`.
+ * A checksum would not be enough, because a pack without a table ends with a user's content, which can be crafted to
+ * look like a table. The HMAC also covers the pack number and the offset of the table. Its key is stored in the file
+ * `tables.key`.
  */
 
 import { createHmac, randomBytes } from 'node:crypto'
@@ -22,27 +26,33 @@ import { isReadFailure } from './disk-faults.ts'
 import type { PackFiles } from './pack-files.ts'
 import { encodeHeader, HEADER_BYTES, type Place, TABLE_KEY } from './pack-format.ts'
 
-/** Followed by the number of a pack. The value is the start and the end of its table. It saves reading the pack, and proves nothing. */
+/**
+ * Index key prefix, followed by a pack number. The value is the start and end offset of the pack's table. It is only a
+ * hint that saves reading the pack, and does not prove that the table is valid.
+ */
 export const TABLE_PREFIX = '/table/'
 const KEY_BYTES = 32
 const MAC_BYTES = 32
 const HEAD_BYTES = HEADER_BYTES + TABLE_KEY.length
 const TAIL_BYTES = 5 + MAC_BYTES
-/** The size of an entry without its multihash. */
+/** The size of a table entry without its multihash. */
 const ENTRY_BYTES = 15
 
 export interface PackEntry {
-  /** The `blockKey`. */
+  /** The `blockKey` of the block. */
   readonly key: string
   readonly place: Place
-  /** The codec of its note in `leaf-notes.ts`. */
+  /** The codec in the block's leaf note (`leaf-notes.ts`). Undefined if the block is not known to be a leaf. */
   readonly leaf: number | undefined
 }
 
-/** The blocks of a pack in the order of their bytes, including garbage. They stay encoded, because a pack can have a million. */
+/**
+ * The list of all blocks in a pack, including garbage, in the order in which they are stored. The entries stay encoded
+ * to save memory, because a pack can have a million blocks.
+ */
 export class PackList {
   readonly pack: number
-  /** False if a part of the pack is damaged. A location may then point to a block that is not in the list. */
+  /** False if part of the pack is damaged. The index may then point to a block that this list omits. */
   isComplete = true
   /** Whether the list was read from a table. */
   readonly isTable: boolean
@@ -85,12 +95,15 @@ export class PackList {
   }
 }
 
-/** Where the table of a pack is. `end` is the size of the pack. */
+/** The offsets of a pack's table. The table is the last record, so `end` equals the size of the pack. */
 export interface TableRange {
   readonly start: number
   readonly end: number
 }
 
+/**
+ * Returns the index change that records the offsets of a pack's table. Without a range, the change deletes the entry.
+ */
 export function tableChange(pack: number, range?: TableRange): Change {
   const key = TABLE_PREFIX + pack
   return range ? { type: 'put', key, value: Buffer.from(`${range.start} ${range.end}`) } : { type: 'del', key }
@@ -102,14 +115,17 @@ export class PackTables {
   readonly #index: BlockIndex
   #key: Buffer | undefined
 
-  /** @param folder - of the node */
+  /** @param folder - the folder of the embedded node */
   constructor(folder: string, packs: PackFiles, index: BlockIndex) {
     this.#keyPath = join(folder, 'tables.key')
     this.#packs = packs
     this.#index = index
   }
 
-  /** Where the index says that the table is. Undefined if the pack has another size by now. */
+  /**
+   * Returns the offsets of a pack's table according to the index. Undefined if none are recorded, or if the size of the
+   * pack has changed since.
+   */
   rangeOf(pack: number): TableRange | undefined {
     const value = this.#index.get(TABLE_PREFIX + pack)
     if (value === undefined) return undefined
@@ -117,7 +133,7 @@ export class PackTables {
     return end === this.#packs.sizes.get(pack) ? { start, end } : undefined
   }
 
-  /** Undefined if the pack has no valid table. */
+  /** Reads and authenticates the table of a pack. Resolves to undefined if the pack has no valid table. */
   async read(pack: number): Promise<(TableRange & { readonly list: PackList }) | undefined> {
     const end = this.#packs.sizes.get(pack) ?? 0
     const key = this.#loadKey()
@@ -141,7 +157,7 @@ export class PackTables {
     }
   }
 
-  /** The record to append to a pack of `start` bytes. Only one call at a time. */
+  /** Encodes the table record for a pack that is currently `start` bytes long. Calls must not overlap. */
   async encode(list: PackList, start: number): Promise<Buffer> {
     const key = this.#loadKey() ?? (await this.#makeKey())
     const { encoded } = list
@@ -155,7 +171,10 @@ export class PackTables {
     return record
   }
 
-  /** Makes the table of a pack with a damaged block invalid, so that a rebuild of the index does not take that block for intact. */
+  /**
+   * Invalidates the table of a pack that has a damaged block. Otherwise a rebuild of the index would trust the table
+   * and treat the block as intact.
+   */
   revoke(pack: number): void {
     const range = this.rangeOf(pack)
     try {
@@ -168,7 +187,8 @@ export class PackTables {
         io.close(file)
       }
     } catch {
-      // The disk is failing. The index knows of the damage, and a scrub follows each rebuild.
+      // The disk is failing. This can be ignored, because the index records the damage, and every rebuild is followed
+      // by a scrub that checks all blocks.
     }
   }
 

@@ -1,7 +1,8 @@
 /**
- * Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`.
+ * Appends groups (batches) of blocks to a new pack, and syncs them. Used by `block-store.ts`.
  *
- * Large groups that nobody will read soon bypass the page cache, where the system allows it (decision 0070). The file gets the same bytes either way.
+ * Large groups that are not expected to be read soon bypass the page cache, if the system supports that (decision
+ * 0070). The file has the same content either way.
  */
 
 import { constants, fdatasync, type Stats, writeSync, writev } from 'node:fs'
@@ -13,19 +14,22 @@ import { PAGE_BYTES, type PackBuffer } from './pack-buffer.ts'
 const syncData = promisify(fdatasync)
 const writeParts = promisify(writev)
 
-/** A smaller group is written in less time than a round trip to the thread pool takes. */
+/** Groups below this size are written synchronously, because that is faster than a round trip to the thread pool. */
 const LARGE_BYTES = 1024 * 1024
 
 export class PackWriter {
   readonly number: number
   readonly #file: number
   readonly #io: DiskIo
-  /** The same file, for writes that bypass the page cache. Undefined if the system has none. */
+  /**
+   * A second descriptor of the same file, for writes that bypass the page cache (`O_DIRECT`). Undefined if the system
+   * does not support them.
+   */
   readonly #uncached: number | undefined
   #bytes = 0
   #isClosed = false
 
-  /** Creates the file. The caller syncs its folder. */
+  /** Creates the file. The caller must sync the folder that contains it. */
   constructor(number: number, path: string, io = directIo) {
     this.#io = io
     this.number = number
@@ -34,21 +38,27 @@ export class PackWriter {
     this.#uncached = O_DIRECT && orUndefined(() => io.call<number>('openSync', path, O_WRONLY | O_DIRECT))
   }
 
-  /** The synced size of the pack. */
+  /** The size of the pack as of the last successful sync. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** Whether the file was deleted, or replaced by another one. It still accepts writes then. */
+  /**
+   * Whether the file was deleted or replaced. Writes to the open descriptor would still succeed, but their data would
+   * be lost.
+   */
   get isUnlinked(): boolean {
     return this.#io.call<Stats>('fstatSync', this.#file).nlink === 0
   }
 
   /**
-   * Resolves to the offset of the group in the pack, once it is durable. Only one call may run at a time.
+   * Appends a group of blocks. Resolves to the group's offset in the pack once the group is durable. Calls must not
+   * overlap.
    *
-   * @param mayLeave - see `DiskIo.run`. A write that was left may later put other bytes behind the synced end, to which no location points
-   * @throws the error of the system. The pack is closed then, because its content on disk is unknown after a failed sync
+   * @param mayLeave - see `DiskIo.run`. An abandoned write may later add bytes after the synced end of the pack. No
+   *   index entry points to those bytes.
+   * @throws the error of the file system. The pack is then closed, because its content on disk is unknown after a
+   *   failed sync.
    */
   async append(group: PackBuffer, mayLeave?: () => boolean): Promise<number> {
     const start = this.#bytes
@@ -63,7 +73,7 @@ export class PackWriter {
     return start
   }
 
-  /** No `append` may be running. */
+  /** Closes the file. It must not be called while an `append` is running. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -81,7 +91,8 @@ export class PackWriter {
       group.alignWith(start)
       await writeUpTo(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
       await writeUpTo(group.bytes - ((start + group.bytes) % PAGE_BYTES), this.#uncached).catch((error: unknown) => {
-        // The file system needs another alignment, so the rest goes through the cache.
+        // EINVAL means that the file system needs a different alignment. The rest is then written through the page
+        // cache.
         if (errorCode(error) !== 'EINVAL') throw error
       })
     }
@@ -90,7 +101,7 @@ export class PackWriter {
     await syncData(this.#file)
   }
 
-  /** The system may accept only some bytes at a time. */
+  /** Writes the parts synchronously. It loops because one system call may write only some of the bytes. */
   #write(parts: readonly Uint8Array[], start: number): void {
     let offset = start
     for (const part of parts) {
@@ -103,7 +114,7 @@ export class PackWriter {
     try {
       this.#io.call('ftruncateSync', this.#file, this.#bytes)
     } catch {
-      // The bytes remain in the pack. They do no harm, because no location points to them.
+      // The bytes of the failed write remain in the pack. They do no harm, because no index entry points to them.
     }
     this.close()
   }

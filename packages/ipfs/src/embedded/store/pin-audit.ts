@@ -1,4 +1,6 @@
-/** Finds out whether a pin lacks a block, after the block store has lost some. Called by `upkeep.ts` and `pinner.ts`. */
+/**
+ * Checks whether a pin is still complete after the block store has lost blocks. Called by `upkeep.ts` and `pinner.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { inlineBytes } from '../../dag/cids.ts'
@@ -8,10 +10,15 @@ import { NodeSet } from '../../dag/multihash-set.ts'
 import type { BlockStore } from './block-store.ts'
 import type { StoredPin } from './pin-store.ts'
 
-/** Made once, because a lost pack can affect a million pins. */
+/**
+ * This error is created once and reused, because one lost pack can affect a million pins and creating errors is slow.
+ */
 const MISSING = new Error('a block is missing')
 
-/** Whether the store has all blocks of a pin. Reads no block that is known to be a leaf. */
+/**
+ * Whether the store has all blocks of a pin. Blocks that are known to be leaves are only checked for existence, not
+ * read.
+ */
 export async function isComplete(
   blocks: Pick<BlockStore, 'has' | 'read' | 'leaves'>,
   { cid: root, mode }: StoredPin,

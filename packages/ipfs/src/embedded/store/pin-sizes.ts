@@ -1,6 +1,6 @@
 /**
- * The sizes of the pins of the embedded node. `pin-fetcher.ts` counts a size while it walks the DAG, and `pin-store.ts` writes it with the pin. Pins
- * without one are measured here, in the background.
+ * Provides the sizes of the embedded node's pins. Normally `pin-fetcher.ts` computes the size while it walks the DAG,
+ * and `pin-store.ts` stores it with the pin. This file measures, in the background, the pins that have no stored size.
  */
 
 import type { LevelDatastore } from 'datastore-level'
@@ -19,11 +19,14 @@ import type { PinStore, StoredPin } from './pin-store.ts'
 
 const MISSING = new Error('a block is missing')
 
-/** Adds up the bytes of distinct blocks. */
+/** Adds up the sizes of blocks, counting each distinct block once. */
 export class SizeCount {
   bytes = 0
   #first: CID | undefined
-  /** Made for the second block, because many pins have only one. */
+  /**
+   * The blocks counted so far. The set is only created when a second block arrives, because many pins have just one
+   * block.
+   */
   #counted: MultihashSet | undefined
 
   add(cid: CID, bytes: number): void {
@@ -73,13 +76,16 @@ export class StoredSizes {
     return { pins: await this.#table.largest(limit, after, signal), isComplete }
   }
 
-  /** @param signal - that of the worker */
+  /** @param signal - the abort signal of the size worker */
   async #pause(signal: AbortSignal): Promise<void> {
     this.#turn ??= this.#parts.blocks.pace.turn(signal)
     if (this.#turn.isOver) await this.#turn.pause()
   }
 
-  /** Undefined if a block is missing. The pin that repairs it notes the size. */
+  /**
+   * Computes the size of a pin. Resolves to undefined if a block is missing. In that case, the size is stored later,
+   * when the pin is fetched again.
+   */
   async #measure({ cid: root, mode }: StoredPin, signal: AbortSignal): Promise<number | undefined> {
     const { blocks, pins } = this.#parts
     const size = new SizeCount()

@@ -1,15 +1,19 @@
 /**
- * Stores the pins of the embedded node: the root CID and the mode of each. It does not count how many pins need a block, because such
- * counters can diverge from the pins. (Helia has them. After add A, add B, remove A, add A, remove B, its collector deletes a block that A
- * needs.) Instead, garbage collection visits the DAG of each pin.
+ * Stores the pins of the embedded node: the root CID and the mode of each pin. It keeps no reference counts for blocks,
+ * because such counts can diverge from the pins. (Helia uses reference counts. After add A, add B, remove A, add A,
+ * remove B, its collector deletes a block that A needs.) Instead, garbage collection walks the DAG of each pin.
  *
- * Pins are in the same LevelDB as the locations of the blocks. The block store writes a pin together with its last blocks, or after them.
- * The key is `/pin/` and the CID in base32. The value is a letter for the mode and the CID. Two CIDs of the same block are two pins, as in
- * Kubo, because the links of a block depend on the codec.
+ * Pins are stored in the same LevelDB as the locations of the blocks. The block store writes a pin together with its
+ * last blocks, or after them. The key is `/pin/` followed by the CID in base32. The value is a letter for the mode,
+ * followed by the CID. As in Kubo, two CIDs of the same block are two separate pins, because the links of a block
+ * depend on the codec.
  *
- * The size of a pin has a key of its own (`size-table.ts`), which is written and deleted in the same batch.
+ * The size of a pin is stored under a separate key (`size-table.ts`), which is written and deleted in the same batch as
+ * the pin.
  *
- * A pin that has lost a block is incomplete: it has a second key with `/incomplete/`. It counts as absent until it is pinned again, but still protects its blocks.
+ * A pin that has lost a block is *incomplete*, which is recorded by a second key with the prefix `/incomplete/`. An
+ * incomplete pin is reported as absent until it is pinned again, but it still protects its remaining blocks from
+ * garbage collection.
  */
 
 import type { LevelDatastore } from 'datastore-level'
@@ -42,9 +46,9 @@ export interface PinStoreComponents {
 export class PinStore {
   readonly #database: LevelDatastore['db']
   readonly #blocks: BlockStore
-  /** False saves a look into the index. */
+  /** False if no pin is incomplete, which saves an index read for each pin. */
   #mayHaveIncomplete = false
-  /** The CIDs, in base32, of the incomplete pins whose second key is not on disk yet. */
+  /** The CIDs, in base32, of the pins that are marked as incomplete in memory but not yet on disk. */
   readonly #unwritten = new Set<string>()
 
   constructor({ database, blocks }: PinStoreComponents) {
@@ -67,12 +71,12 @@ export class PinStore {
     )
   }
 
-  /** Whether the next start would know that the pin is incomplete. */
+  /** Whether the pin is marked as incomplete on disk, so that the mark survives a restart. */
   isMarkedOnDisk(cid: CID): boolean {
     return this.#mayHaveIncomplete && this.#database.getSync(INCOMPLETE + base32.encode(cid.bytes)) !== undefined
   }
 
-  /** The pins that are incomplete at this moment. The caller must dispose of the result. */
+  /** Returns a snapshot of the set of incomplete pins. The caller must dispose of it. */
   incompleteNow(): AsyncDisposable & { has(cid: CID): boolean } {
     const snapshot = this.#mayHaveIncomplete ? this.#database.snapshot() : undefined
     const unwritten = new Set(this.#unwritten)
@@ -86,7 +90,7 @@ export class PinStore {
     }
   }
 
-  /** Takes effect at once, and resolves when it is durable. */
+  /** Marks a pin as incomplete. The mark takes effect at once, and the promise resolves when it is durable. */
   async markIncomplete(cid: CID): Promise<void> {
     const name = base32.encode(cid.bytes)
     this.#mayHaveIncomplete = true
@@ -95,14 +99,15 @@ export class PinStore {
     this.#unwritten.delete(name)
   }
 
-  /** Undefined if the pin is absent or incomplete. */
+  /** Returns the mode of a pin. Undefined if the pin is absent or incomplete. */
   get(cid: CID): PinMode | undefined {
     const value = this.#database.getSync(keyOf(cid))
     return value === undefined || this.isIncomplete(cid) ? undefined : modeOf(value)
   }
 
   async getMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
-    // The text of a version 1 is base32 already. Encoding it again would take longer than the rest.
+    // A CID that starts with `b` is already in base32. Parsing and encoding it again would take longer than the rest of
+    // this method.
     const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes)))
     const values = await this.#database.getMany(keys)
     return values.map((value, at) =>
@@ -111,11 +116,11 @@ export class PinStore {
   }
 
   /**
-   * Resolves when the pin and all blocks stored before it are durable.
+   * Stores a pin. Resolves when the pin and all blocks stored before it are durable.
    *
-   * @param since - the `mark` of the block store, from before the first check for a block of this pin
-   * @param bytes - the size of the pin. Without it, the pin is measured after the next start
-   * @throws {IpfsRequestError} if a block could not be written since then
+   * @param since - the value of `BlockStore.mark` from before the caller first checked for a block of this pin
+   * @param bytes - the size of the pin. If it is omitted, the pin is measured after the next start.
+   * @throws {IpfsRequestError} if a write of blocks has failed since that mark
    */
   async put(cid: CID, mode: PinMode, since: number, bytes?: number): Promise<void> {
     const name = base32.encode(cid.bytes)
@@ -126,7 +131,7 @@ export class PinStore {
     await this.#commit(name, [{ type: 'put', key: PREFIX + name, value }, ...size], since)
   }
 
-  /** Resolves when the deletion is durable. */
+  /** Deletes a pin and its size. Resolves when the deletion is durable. */
   async delete(cid: CID): Promise<void> {
     const name = base32.encode(cid.bytes)
     const sizes = [deleteSize(sizeId(name, 'recursive')), deleteSize(sizeId(name, 'direct'))]
@@ -139,14 +144,18 @@ export class PinStore {
     this.#unwritten.delete(name)
   }
 
-  /** Lists the IDs of the sizes of all pins, in pages. @param after - one of these IDs */
+  /**
+   * Lists the size ID (see `size-table.ts`) of every pin, page by page.
+   *
+   * @param after - the list starts after this size ID
+   */
   async *sizeIds(after = ''): AsyncGenerator<string[]> {
     await using iterator = this.#database.iterator({ gt: PREFIX + after.slice(1), lt: PREFIX_END })
     for (let page = await iterator.nextv(PAGE_PINS); page.length > 0; page = await iterator.nextv(PAGE_PINS))
       yield page.map(([key, value]) => sizeId(key.slice(PREFIX.length), modeOf(value)))
   }
 
-  /** Lists the pins, also the incomplete ones, as of the moment of the call. */
+  /** Lists all pins, including the incomplete ones, from a snapshot of the index. */
   async *list(): AsyncGenerator<StoredPin> {
     for await (const value of this.#database.values({ gt: PREFIX, lt: PREFIX_END })) yield decode(value)
   }
@@ -158,7 +167,10 @@ function decode(value: Uint8Array): StoredPin {
   return { mode: modeOf(value), cid: CID.decode(value.slice(1)) }
 }
 
-/** Whether an entry of the index is a pin that cannot have been written like this. */
+/**
+ * Whether an index entry is a damaged pin: it has the key prefix of pins, but its mode is invalid or its key does not
+ * match its CID.
+ */
 export function isMalformedPin(key: string, value: Uint8Array): boolean {
   if (!key.startsWith(PREFIX)) return false
   return (value[0] !== RECURSIVE && value[0] !== DIRECT) || key !== PREFIX + base32.encode(value.subarray(1))

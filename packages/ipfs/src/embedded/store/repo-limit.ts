@@ -1,27 +1,31 @@
 /**
- * Limits the size of the repository by `storage_max` and by the space on the disk. The embedder's own data is usually on the
- * same disk. On a full disk the embedder stops working, and then even the pins that fill it cannot be removed. Used by `block-writer.ts`.
+ * Limits the size of the repository by `storage_max` and by the free disk space. The embedder (the program that embeds
+ * the node) usually keeps its own data on the same disk. If that disk filled up, the embedder would stop working, and
+ * could not even remove the pins that fill it. Used by `block-writer.ts`.
  */
 
 import type { DiskSpace } from '@quorate/base/disk'
 
 export { type DiskSpace, spaceOf } from '@quorate/base/disk'
 
-/** The repository leaves this much of the disk free. That is more than the embedder needs to accept writes (`disk-reserve.ts` of `@quorate/base`). */
+/**
+ * The repository leaves this much of the disk free. That is more than the embedder needs to keep accepting writes
+ * (`disk-reserve.ts` in `@quorate/base`).
+ */
 const FREE_BYTES = 256 * 1024 * 1024
-/** On a small disk it leaves this part free. */
+/** On a small disk, the repository leaves this fraction of the disk free instead of `FREE_BYTES`. */
 const FREE_PART = 0.25
-/** The space on the disk is read again after this time. */
+/** The free disk space is read at most this often. */
 const READ_INTERVAL_MS = 1_000
 
-/** How many more bytes the repository may put on a disk. Negative if the disk is too full. */
+/** Returns how many more bytes the repository may store on a disk. Negative if the disk is already too full. */
 export function spareBytes(space: DiskSpace | undefined): number {
   if (space === undefined) return Number.POSITIVE_INFINITY
   return Math.floor(space.freeBytes - Math.min(FREE_BYTES, space.totalBytes * FREE_PART))
 }
 
 interface ListedDisks {
-  /** Replaces the other limits, unless it is undefined. */
+  /** The limit that results from the configured disks. If it is defined, it replaces all other limits. */
   readonly limitBytes: number | undefined
 }
 
@@ -33,8 +37,9 @@ export class RepoLimit {
   #readAtMs = Number.NEGATIVE_INFINITY
 
   /**
-   * @param storageMaxBytes - 0: only the disk limits the repository
-   * @param readSpace - returns undefined if the space is not known: then only `storage_max` limits the repository
+   * @param storageMaxBytes - the configured `storage_max`. With 0, only the disk limits the repository.
+   * @param readSpace - returns the space on the disk. If it returns undefined, only `storage_max` limits the
+   *   repository.
    */
   constructor(storageMaxBytes: number, readSpace: () => DiskSpace | undefined, disks?: ListedDisks) {
     this.#disks = disks
@@ -42,18 +47,19 @@ export class RepoLimit {
     this.#readSpace = readSpace
   }
 
-  /** What has set the last result of `bytes`. */
+  /** Names the limit that determined the last result of `bytes`, for error messages. */
   get reason(): string {
     if (this.#disks?.limitBytes !== undefined) return 'the disks that are in use are full'
     return this.#bytes === this.#storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
   }
 
-  /** The number of bytes that the repository may have, if it has `usedBytes` now. */
+  /** Returns the maximum size of the repository, given that it currently uses `usedBytes`. */
   bytes(usedBytes: number): number {
     const listed = this.#disks?.limitBytes
     if (listed !== undefined) return listed
     const nowMs = performance.now()
-    // Blocks that are stored in the meantime do not change the result, because they use what was free.
+    // The limit can be cached, because storing blocks does not change it: the used space grows by as much as the free
+    // space shrinks.
     if (nowMs - this.#readAtMs >= READ_INTERVAL_MS) {
       this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, spareBytes(this.#readSpace())))
       this.#readAtMs = nowMs

@@ -1,4 +1,7 @@
-/** The memory and the temporary files of one pass of a collection. The files have no name, so the system frees them after a crash too. */
+/**
+ * Provides the memory and the temporary files for one pass of a garbage collection. The files are unlinked as soon as
+ * they are opened, so the operating system frees them even after a crash.
+ */
 
 import { close, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +9,7 @@ import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { isDiskFull, spaceOf } from '@quorate/base/disk'
 
-/** What the repository leaves free for its embedder (`repo-limit.ts`). */
+/** The disk space that the repository leaves free for the program that embeds the node (`repo-limit.ts`). */
 const FREE_BYTES = 256 * 1024 * 1024
 
 export class ScratchFile {
@@ -17,7 +20,7 @@ export class ScratchFile {
     rmSync(path)
   }
 
-  /** Returns false if the disk is full. */
+  /** Writes bytes at an offset. Returns false if the disk is full. */
   write(bytes: Uint8Array, offset: number): boolean {
     try {
       return writeSync(this.#file, bytes, 0, bytes.length, offset) === bytes.length
@@ -27,7 +30,12 @@ export class ScratchFile {
     }
   }
 
-  /** Fills `bytes`. @param checksum - their CRC-32, which the caller has kept in memory @throws if the disk returns other bytes */
+  /**
+   * Fills `bytes` with the data at an offset.
+   *
+   * @param checksum - the expected CRC-32 of the data, which the caller has kept in memory
+   * @throws if the data on disk is incomplete or does not match the checksum
+   */
   read(bytes: Uint8Array, offset: number, checksum: number): void {
     if (readSync(this.#file, bytes, 0, bytes.length, offset) !== bytes.length || crc32(bytes) !== checksum)
       throw new Error(
@@ -35,7 +43,7 @@ export class ScratchFile {
       )
   }
 
-  /** Never rejects. It is asynchronous, because freeing a large file takes time. */
+  /** Closes the file, and never rejects. It is asynchronous because freeing a large file takes time. */
   close(): Promise<void> {
     return promisify(close)(this.#file).catch(() => undefined)
   }
@@ -47,7 +55,10 @@ export class Scratch implements AsyncDisposable {
   readonly #files: ScratchFile[] = []
   readonly #memory: ArrayBuffer[] = []
 
-  /** @param freeBytes - how much of the disk may be used. @default half of what the repository could still use */
+  /**
+   * @param freeBytes - returns how many more bytes the temporary files may use. The default is half of the disk space
+   *   that the repository could still use.
+   */
   constructor(folder: string, freeBytes?: () => number) {
     this.#folder = folder
     this.#freeBytes = freeBytes ?? (() => ((spaceOf(folder)?.freeBytes ?? Number.POSITIVE_INFINITY) - FREE_BYTES) / 2)
@@ -62,7 +73,7 @@ export class Scratch implements AsyncDisposable {
     return this.#freeBytes() >= bytes
   }
 
-  /** Undefined if the disk has no room for a file of this size. */
+  /** Creates a temporary file. Returns undefined if the disk has no room for a file of this size. */
   create(bytes: number): ScratchFile | undefined {
     if (!this.hasRoom(bytes)) return undefined
     try {
@@ -75,7 +86,7 @@ export class Scratch implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // Frees the memory before the next pass takes its own.
+    // Free the memory now, before the next pass allocates its own.
     for (const buffer of this.#memory.splice(0)) buffer.transfer(0)
     await Promise.all(this.#files.splice(0).map((file) => file.close()))
   }

@@ -1,28 +1,34 @@
-/** The state of `scrubber.ts` in the index. It is stored, because a pass can take longer than a peer runs. */
+/**
+ * Stores the progress of the scrub (`scrubber.ts`, the periodic check of all blocks) in the index. A pass can take
+ * longer than a peer stays up, so it must be able to resume after a restart.
+ */
 
 import type { BlockIndex, Change } from './block-index.ts'
 
-/** When the last pass began, as a double. Earlier releases append a `blockKey` during a pass. */
+/**
+ * Key of the time when the last pass began, stored as a double. Earlier releases appended a `blockKey` to the value
+ * during a pass.
+ */
 const TIME_KEY = '/scrubbed'
 const TIME_BYTES = 8
-/** The other fields, as JSON. */
+/** Key of the other fields of `ScrubProgress`, stored as JSON. */
 const PASS_KEY = '/scrub-pass'
 
 export interface ScrubProgress {
   /** When the last complete pass began, or when the store was first used. Milliseconds since the Unix epoch. */
   readonly lastBeganAtMs: number
-  /** How long that pass took, without the time for which the node did not run. */
+  /** How long the last complete pass took, excluding time during which the node was stopped. */
   readonly lastTookMs?: number | undefined
-  /** Undefined between two passes. */
+  /** The pass that is in progress. Undefined between passes. */
   readonly pass?: ScrubPass | undefined
 }
 
 export interface ScrubPass {
   readonly beganAtMs: number
   tookMs: number
-  /** The packs up to this number are read. */
+  /** All packs up to this number have been checked. */
   pack: number
-  /** Packs whose list of blocks is incomplete. Their locations must be looked up in the index. */
+  /** Packs whose blocks could not all be listed because of damage. Their blocks must be found by scanning the index. */
   unlisted: number[]
 }
 
@@ -32,7 +38,7 @@ function timeChange(atMs: number): Change {
   return { type: 'put', key: TIME_KEY, value }
 }
 
-/** Makes a pass due. */
+/** Returns an index change that makes the next scrub pass due immediately. */
 export const scrubAtOnce = (): Change => timeChange(0)
 
 export function scrubChanges({ lastBeganAtMs, ...rest }: ScrubProgress): Change[] {

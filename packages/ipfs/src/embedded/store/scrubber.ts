@@ -1,6 +1,7 @@
 /**
- * Reads every block from time to time, so that the block store notices damage. Without this, damage is found only when the block is needed, and by then the
- * other copies may be damaged too. It reads pack by pack in the order of the bytes, which a hard disk does fastest. Started by `node.ts` after the check of the store.
+ * Periodically reads every block and checks its checksum, which is called a scrub. Without it, damage would only be
+ * found when a block is needed, and by then the other copies might be damaged too. The scrub reads each pack
+ * sequentially, which is fastest on a hard disk. `node.ts` starts it after the index has been compared with the packs.
  */
 
 import { errorMessage, type Logger, LoopWorker, pause, pauseOrThrow, type WorkerStatus } from '@quorate/base'
@@ -14,35 +15,40 @@ import { tableChange } from './pack-tables.ts'
 import { loadScrubProgress, type ScrubPass, type ScrubProgress, scrubChanges } from './scrub-progress.ts'
 
 const MIB = 1024 * 1024
-/** A small store is not read more slowly than this. */
+/** Minimum read rate, which applies to small stores. */
 const LEAST_BYTES_PER_SECOND = 8 * MIB
-/** About what one hard disk reads. */
+/** Maximum read rate. This is about the throughput of one hard disk. */
 const MOST_BYTES_PER_SECOND = 128 * MIB
-/** A pass is planned for this share of the interval. The rest is for the time that it yields to users. */
+/**
+ * The read rate is chosen so that a pass takes this fraction of the scrub interval. The rest allows for pauses in
+ * favour of uploads and reads.
+ */
 const INTERVAL_SHARE = 0.8
-/** Shorter pauses are added up. */
+/** The rate limiter only sleeps when it is at least this far ahead. Shorter delays accumulate. */
 const LEAST_PAUSE_MS = 10
-/** A process that is killed repeats this much of a pass, and one pack. */
+/** How often the progress is saved. After a crash, the scrub repeats at most this much work, plus one pack. */
 const SAVE_INTERVAL_MS = 5000
-/** One scan of the index serves this many damaged packs. */
+/** The blocks of damaged packs are found by scanning the index. One scan is made for up to this many packs. */
 const UNLISTED_PACKS = 1000
-/** A rebuild of the index can make a pass due at any time. */
+/**
+ * Longest sleep before checking again whether a pass is due. A rebuild of the index can make a pass due at any time.
+ */
 const LONGEST_WAIT_MS = 60_000
 
 export interface ScrubInit {
   readonly blocks: BlockStore
   readonly logger: Logger
-  /** From the start of a pass to the start of the next. 0: no scrub. */
+  /** Time from the start of one pass to the start of the next. 0 turns the scrub off. */
   readonly intervalMs: number
 }
 
-/** In bytes per second. */
+/** Returns the read rate, in bytes per second, for scrubbing a store of this size once per interval. */
 export const scrubRate = (bytes: number, intervalMs: number): number =>
   Math.min(MOST_BYTES_PER_SECOND, Math.max(LEAST_BYTES_PER_SECOND, (bytes * 1000) / (intervalMs * INTERVAL_SHARE)))
 
 export class Scrubber extends LoopWorker {
   readonly #init: ScrubInit
-  /** Describes the pass that runs. */
+  /** Returns a description of the running pass for the status. Undefined if no pass is running. */
   #describe: (() => string) | undefined
   #damaged = 0
 
@@ -62,7 +68,8 @@ export class Scrubber extends LoopWorker {
     while (intervalMs > 0 && !signal.aborted) {
       try {
         let progress = loadScrubProgress(blocks.index)
-        // The second case follows a clock that was set back.
+        // Start the interval now if nothing is stored, or if the stored time is in the future because the clock was set
+        // back.
         if (progress === undefined || progress.lastBeganAtMs > Date.now()) {
           progress = { ...progress, lastBeganAtMs: Date.now() }
           await blocks.commit(scrubChanges(progress))
@@ -100,7 +107,8 @@ export class Scrubber extends LoopWorker {
     const onRead = async (bytes: number): Promise<void> => {
       readBytes += bytes
       const nowMs = performance.now()
-      // Time that was lost to users is made up for, but no faster than the limit.
+      // After pauses for uploads and reads, the scrub catches up with its schedule, but never exceeds
+      // `MOST_BYTES_PER_SECOND`.
       const plannedAtMs = resumedAtMs + (readBytes * 1000) / rate
       allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + (bytes * 1000) / MOST_BYTES_PER_SECOND
       const waitMs = Math.max(plannedAtMs, allowedAtMs) - nowMs
@@ -142,20 +150,26 @@ export class Scrubber extends LoopWorker {
     logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
   }
 
-  /** @returns false if the pack may have further blocks */
+  /**
+   * Checks the blocks of one pack.
+   *
+   * @returns false if the pack is damaged and may contain blocks that could not be listed
+   */
   async #readPack(pack: number, turn: Turn, onRead: (bytes: number) => Promise<void>): Promise<boolean> {
     const { blocks } = this.#init
     blocks.lookAt(pack)
     if (!blocks.packs.sizes.has(pack)) return true
     const list = await listPack(blocks, pack, turn)
-    // Its table is damaged. `pack-sealer.ts` appends another one.
+    // The index records a table, but the table is damaged. Remove the entry, so that `pack-sealer.ts` appends a new
+    // table.
     if (!list.isTable && blocks.tables.rangeOf(pack) !== undefined && blocks.index.coveredBytes(pack) !== undefined)
       await blocks.commit([tableChange(pack)])
     let end = 0
     for await (const [{ key, place }, bytes] of readListed(blocks, list, turn)) {
       if (bytes === undefined) {
         if (isSamePlace(blocks.index.place(key), place)) this.#verify(key)
-        // A rebuild of the index would bring this garbage back.
+        // The damaged block is garbage. Invalidate the table, because a rebuild of the index would otherwise restore
+        // the block from it.
         else blocks.tables.revoke(pack)
       }
       this.activity.advance()

@@ -1,14 +1,15 @@
 /**
- * Lends memory to `pack-buffer.ts`, so that blocks wait for the disk in the same memory again and again.
+ * A pool of reusable memory segments, in which `pack-buffer.ts` buffers blocks until they are written.
  *
- * The segments are parts of large slabs. These are resizable buffers, whose pages V8 takes from the system and gives back whole. So a segment begins with
- * a page, and the unused part of a slab takes no memory.
+ * The segments are cut from large slabs. A slab is a resizable `ArrayBuffer`, because V8 allocates and frees such
+ * buffers as whole pages of the operating system. Each segment is therefore page-aligned, and the unused part of a slab
+ * takes no memory.
  */
 
 export const SEGMENT_BYTES = 1024 * 1024
-/** A little more than `BlockStore` usually keeps unwritten. */
+/** Number of segments in a slab. One slab is a little larger than the amount that `BlockStore` usually buffers. */
 const SLAB_SEGMENTS = 39
-/** The slab is given up after this time without a write. */
+/** The slab is released after this long without a write. */
 const IDLE_MS = 10_000
 
 export class SegmentPool {
@@ -16,7 +17,7 @@ export class SegmentPool {
   #spare: Uint8Array[] = []
   #idle: NodeJS.Timeout | undefined
 
-  /** The segment has any content. */
+  /** Takes a segment from the pool. The segment is not zeroed. */
   take(): Uint8Array {
     clearTimeout(this.#idle)
     if (this.#spare.length === 0) this.#addSlab()
@@ -26,12 +27,13 @@ export class SegmentPool {
   giveBack(segments: readonly Uint8Array[]): void {
     this.#spare.push(...segments.toReversed())
     if (segments.length === 0 || this.#spare.length < this.#slabCount * SLAB_SEGMENTS) return
-    // Further slabs are from a burst. They must not stay for as long as a few blocks keep arriving.
+    // Several slabs are only needed during a burst. Release them at once, because a trickle of blocks would keep the
+    // idle timer from ever firing.
     if (this.#slabCount > 1) this.clear()
     else this.#idle = setTimeout(() => this.clear(), IDLE_MS).unref()
   }
 
-  /** Leaves the memory to garbage collection, unless a segment is in use. */
+  /** Releases all slabs to V8's garbage collector. Does nothing if a segment is in use. */
   clear(): void {
     clearTimeout(this.#idle)
     if (this.#spare.length < this.#slabCount * SLAB_SEGMENTS) return

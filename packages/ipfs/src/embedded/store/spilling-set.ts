@@ -1,12 +1,15 @@
 /**
- * A set of fingerprints that uses a fixed amount of memory, and the disk beyond it. A collection has one for its marks and one for the visited nodes.
+ * A set of fingerprints (128-bit hashes) that uses a fixed amount of memory and spills to disk beyond that. A garbage
+ * collection uses one set for its marks and one for the visited DAG nodes.
  *
- * The set is a list of hash tables, called levels. The first two are in memory. Each further one is a file of four times the size of the level before.
- * A fingerprint selects one page in each level, and is appended to the first of them that is not full. So nothing is ever moved, and a lookup ends at
- * the first page that is not full.
+ * The set is a list of hash tables, called levels. The first two levels are in memory. Each further level is a file,
+ * four times as large as the level before. A fingerprint maps to one page in each level, and is appended to the first
+ * of these pages that is not full. Entries are therefore never moved, and a membership test can stop at the first page
+ * that is not full.
  *
- * The length and the CRC-32 of each page stay in memory, 5 bytes for 255 elements. A page that the disk has lost or changed therefore causes an error,
- * and never a wrong answer. All calls are synchronous, because a collection checks and deletes a block in one step.
+ * The length and the CRC-32 of each page stay in memory, which takes 5 bytes per 255 elements. If the disk loses or
+ * changes a page, the result is therefore an error and never a wrong answer. All methods are synchronous, because
+ * garbage collection must check and delete a block in one step.
  */
 
 import { hash } from 'node:crypto'
@@ -15,9 +18,12 @@ import type { Scratch, ScratchFile } from './scratch.ts'
 
 const WORDS = 4
 const SLOT_BYTES = WORDS * 4
-/** With one unused slot, a page on disk is a page of the file system. */
+/** Slots in a page on disk. With one extra unused slot, a page is 4,096 bytes, the page size of the file system. */
 const PAGE_SLOTS = 255
-/** Smaller pages are quicker to scan, but the first of them is full sooner. */
+/**
+ * Slots per page in the two in-memory levels. Smaller pages are faster to scan, but they begin to overflow into the
+ * next level sooner.
+ */
 const MEMORY_PAGE_SLOTS = [7, 127]
 const GROWTH = 4
 /** The first level is this many times smaller than the second, so that a small set needs little memory. */
@@ -28,9 +34,11 @@ const fingerprintBytes = Buffer.from(fingerprint.buffer)
 const pageRead = new Uint32Array(PAGE_SLOTS * WORDS)
 
 /**
- * The first half of a SHA-256. The result is valid until the next call.
+ * Computes the fingerprint of a text: the first half of its salted SHA-256. The returned array is overwritten by the
+ * next call.
  *
- * @param salt - random and of a fixed length, so that the author of a DAG cannot fill one page
+ * @param salt - a random string of fixed length. It prevents the author of a DAG from choosing blocks that all map to
+ *   one page.
  */
 export function fingerprintOf(salt: string, text: string): Uint32Array {
   fingerprintBytes.write(hash('sha256', salt + text, 'binary'), 'latin1')
@@ -51,7 +59,7 @@ export class SpillingSet {
   readonly #memoryBytes: number
   readonly #levels: Level[] = []
 
-  /** @param memoryBytes - the size of the larger level in memory */
+  /** @param memoryBytes - the size of the larger of the two in-memory levels */
   constructor(scratch: Scratch, memoryBytes: number) {
     this.#scratch = scratch
     this.#memoryBytes = memoryBytes
@@ -88,7 +96,10 @@ export class SpillingSet {
     }
   }
 
-  /** For an absent element, returns the first level that has room for it, if any. */
+  /**
+   * Returns `present` if the set contains the element. Otherwise returns the first level with room for it, or undefined
+   * if no level has room.
+   */
   #find(element: Uint32Array): 'present' | Level | undefined {
     const first = element[0]!
     for (const level of this.#levels) {

@@ -1,15 +1,20 @@
-/** The nodes that a collection has yet to read. The author of a DAG controls their number, so all but the newest go to disk. */
+/**
+ * A stack of strings that keeps its newest items in memory and spills the rest to disk. Garbage collection uses it for
+ * the DAG nodes that it still has to read, because the author of a DAG can make their number arbitrarily large.
+ */
 
 import { crc32 } from 'node:zlib'
 import { IpfsRequestError } from '../../errors.ts'
 import type { Scratch, ScratchFile } from './scratch.ts'
 
-/** What a string costs in memory besides its characters. */
+/** Estimated memory overhead of a string, in addition to its characters. */
 const ITEM_BYTES = 32
-/** Older items that may stay in memory while the disk is full: 400,000 nodes. */
+/**
+ * If the disk is full, up to this many bytes of older items stay in memory instead. That is about 400,000 DAG nodes.
+ */
 const MAX_HELD_BYTES = 16 * 1024 * 1024
 
-/** Older items: where they are in the file, or their bytes if the disk is full. */
+/** A batch of older items: either its position in the temporary file, or its bytes if the disk was full. */
 type Chunk = { readonly offset: number; readonly length: number; readonly checksum: number } | Buffer
 
 export class SpillingStack {
@@ -27,7 +32,10 @@ export class SpillingStack {
     this.#memoryBytes = memoryBytes
   }
 
-  /** @param item - latin1 @throws {IpfsRequestError} `no-space` if neither the disk nor the memory has room */
+  /**
+   * @param item - a latin1 string
+   * @throws {IpfsRequestError} `no-space` if there is no room on disk or in memory
+   */
   push(item: string): void {
     this.#items.push(item)
     this.#itemBytes += ITEM_BYTES + item.length
@@ -42,7 +50,10 @@ export class SpillingStack {
     return item
   }
 
-  /** Moves only the older half, so that the next `pop` does not load it again. */
+  /**
+   * Moves the older half of the in-memory items to disk. The newer half stays, so that the next `pop` does not have to
+   * read the disk.
+   */
   #spill(): void {
     const items = this.#items.splice(0, Math.ceil(this.#items.length / 2))
     const bytes = Buffer.alloc(items.reduce((sum, item) => sum + 4 + item.length, 0))

@@ -1,12 +1,15 @@
 /**
- * Compares the index with the packs after each start, and corrects the index. The packs are the truth. It runs while the node serves, but no garbage
- * collection runs before it has ended. Called by `upkeep.ts`.
+ * Compares the index with the packs after each start, and corrects the index wherever they differ. The node keeps
+ * serving requests during this check, but garbage collection waits until it has finished. Called by `upkeep.ts`.
  *
- * It reads the whole index a page at a time, and of the packs only their sizes, unless it finds one of these:
+ * The check reads the whole index page by page. Of the packs it normally reads only the sizes. It repairs these
+ * problems:
  *
- * - The entries do not agree with their sum: the index has lost or changed some. The blocks of all packs are added (`pack-adoption.ts`).
- * - A pack is longer than the index says, after a crash or because the index is an older copy. The blocks at its end are added.
- * - A pack is missing or too short for a location. The location is removed, and the store reports a loss.
+ * - The entries do not match their stored sum of checksums, so the index has lost or changed entries. The blocks of all
+ *   packs are indexed again (`pack-adoption.ts`).
+ * - A pack is longer than the index says, after a crash or because the index is an older copy. The blocks at the end of
+ *   the pack are indexed.
+ * - A block's pack is missing or too short. The block is removed from the index, and the store reports a loss.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -28,25 +31,27 @@ import { TABLE_PREFIX } from './pack-tables.ts'
 import { isMalformedPin } from './pin-store.ts'
 
 export interface CheckListener {
-  /** Gets the progress. */
+  /** Receives the progress of the check. */
   readonly rebuild?: IndexRebuild
-  /** The index has lost entries, which may include pins. Awaited before the index is corrected. */
+  /** Called if the index has lost entries, which may include pins. The check awaits it before correcting the index. */
   onIndexDamaged?(): Promise<void>
-  /** A block can be read again. */
+  /** Called for each block that was added to the index and can therefore be read again. */
   onFound?(cid: CID): void
 }
 
 export interface CheckResult {
-  /** Blocks that were in a pack and not in the index. They include garbage that was not compacted yet. */
+  /**
+   * Number of blocks that were in a pack but not in the index. This includes garbage that had not been compacted yet.
+   */
   readonly found: number
-  /** Blocks that were in the index and not in a pack. */
+  /** Number of blocks that were in the index but not in a pack. */
   readonly lost: number
 }
 
 /**
- * Call it at once after `open`.
+ * Compares the index with the packs, and corrects the index. Call it immediately after `BlockStore.open`.
  *
- * @throws an error for which `isDamage` is true if the index cannot be corrected, and must be made again
+ * @throws an error for which `isDamage` returns true, if the index cannot be corrected and must be recreated
  */
 export async function checkStore(
   store: BlockStore,
@@ -74,7 +79,7 @@ async function compare(
   const { index, packs } = store
   const { rebuild } = listener
   const turn = store.pace.turn(signal)
-  // Later packs have no entries in the view that is scanned.
+  // Only check the packs that exist now, because later packs have no entries in the snapshot that is scanned.
   const { last, count } = packs.catalog
   let isEmpty = true
   let lost = 0
@@ -117,16 +122,21 @@ async function compare(
     if (turn.isOver) await turn.pause()
   }
   if (isAltered) {
-    // A lost location is found again only if its block is intact.
+    // Report a possible loss, because a block whose index entry was lost has only been found again if the block is
+    // intact.
     if (scan.hasSum) await store.noteLoss()
-    // Last, so that the next start repeats a correction that was interrupted.
+    // Correct the sum last, so that the next start repeats the repair if it is interrupted.
     index.correctSum(scan)
   }
   if (isAltered || index.get(REBUILD_KEY) !== undefined) await store.commit([{ type: 'del', key: REBUILD_KEY }])
   return { found, lost }
 }
 
-/** Removes the entries that point beyond the packs. @returns the number of blocks that are lost with them */
+/**
+ * Removes the index entries that refer to a missing pack or point past the end of a pack.
+ *
+ * @returns the number of blocks that turned out to be lost
+ */
 async function removeStale(store: BlockStore, page: readonly IndexEntry[]): Promise<number> {
   const { packs } = store
   const stale: Change[] = []

@@ -1,5 +1,5 @@
 /**
- * Deletes the blocks that are not needed, and frees their space. Called by `block-store.ts`.
+ * The sweep phase of garbage collection: deletes the unneeded blocks and frees their space. Called by `block-store.ts`.
  */
 
 import { compactPacks, type SweptStore } from './compaction.ts'
@@ -7,12 +7,18 @@ import { HEADER_BYTES } from './pack-format.ts'
 import { WipeList } from './wipe-list.ts'
 import { wipePacks } from './wipe-packs.ts'
 
-/** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
+/**
+ * Deletions are committed in batches of this size. Such a batch is quick to write, and fits into the reserved space of
+ * a full disk.
+ */
 const DELETIONS_AT_A_TIME = 1024
 
 const PAGE_PACKS = 256
 
-/** A number for each pack, in 8 bytes. A `Map` needs several times as much, and there may be millions of packs. */
+/**
+ * Stores one running total per pack, in 8 bytes each. A `Map` would need several times as much memory, and there may be
+ * millions of packs.
+ */
 class PackSums {
   readonly #pages = new Map<number, Float64Array>()
 
@@ -28,20 +34,21 @@ class PackSums {
   }
 }
 
+/** The set of blocks to which a sweep is limited. */
 export type SweptBlocks = Pick<WipeList, 'has'>
 
-/** See `BlockStore.sweep`. */
+/** Deletes the blocks that the permit allows, and compacts the packs. See `BlockStore.sweep`. */
 export async function* sweep(store: SweptStore, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
   await store.commit()
-  // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
-  // locations in older packs.
+  // Blocks that are being written right now may still end up in an older pack. The second `commit` waits for them, so
+  // that the index snapshot read below includes every block in the packs before `firstNew`.
   store.beginPack()
   const firstNew = store.index.lastPack + 1
   await store.commit()
   const neededBytes = new PackSums()
   let deleted = 0
   for await (const page of store.index.places(signal)) {
-    // The wait for a page is not work that calls for a pause.
+    // Begin a new turn for each page, so that the time spent waiting for the page does not lengthen the next pause.
     const turn = store.pace.turn(signal)
     for (const [key, place] of page) {
       if (turn.isOver) await turn.pause()

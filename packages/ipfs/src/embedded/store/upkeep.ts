@@ -1,7 +1,12 @@
 /**
- * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs,
- * and after each loss of blocks the audit that finds the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
- * embedder reports them and fetches their blocks again. Started by `node.ts`.
+ * Background work that ensures the embedded node only reports pins whose blocks it really has. Started by `node.ts`. It
+ * has three jobs:
+ *
+ * - After a start, it compares the index with the packs (`store-check.ts`).
+ * - It regularly checks the sizes of the packs, to detect deleted or truncated files.
+ * - After blocks are lost, it runs an *audit* to find the pins that needed them (`pin-audit.ts`). These pins are
+ *   reported as absent from then on, so the embedder (the program that embeds the node) reports them and fetches their
+ *   blocks again.
  */
 
 import { errorMessage, type Logger, pause, pauseOrThrow, retry } from '@quorate/base'
@@ -12,11 +17,14 @@ import { isComplete } from './pin-audit.ts'
 import type { PinStore } from './pin-store.ts'
 import { type CheckListener, checkStore } from './store-check.ts'
 
-/** The sizes of this many packs, 64 GiB, are looked up in each interval. */
+/** Number of packs whose size is checked in each interval. That is about 64 GiB of content. */
 const WATCHED_PACKS = 1000
 const WATCH_INTERVAL_MS = 2000
 const RETRY_MS = 1000
-/** During a long audit, the embedder is told this often, because it then compares all pins. */
+/**
+ * During a long audit, the embedder is notified of lost pins at most this often, because each notification makes it
+ * compare all pins.
+ */
 const REPORT_INTERVAL_MS = 5000
 const MARKS_AT_A_TIME = 1024
 
@@ -24,30 +32,30 @@ export interface UpkeepComponents extends Required<CheckListener> {
   readonly blocks: BlockStore
   readonly pins: PinStore
   readonly logger: Logger
-  /** Resolves to true if the store must be checked again. */
+  /** Resolves conflicts between packs with the same number. Resolves to true if the store must be checked again. */
   readonly settleDuplicates: () => Promise<boolean>
-  /** A check has ended. Blocks that the index has always known may be back. */
+  /** Called after each check of the store. Blocks that never left the index may have become readable again. */
   readonly onChecked: () => Promise<void>
-  /** Some pins count as absent from now on. */
+  /** Called when pins have been marked as incomplete, and are therefore reported as absent. */
   readonly onPinsLost: () => void
-  /** The index cannot be corrected while it is open. */
+  /** Called when the index is so damaged that it cannot be corrected while it is open. */
   readonly onUnusable: (error: unknown) => void
 }
 
 const CHECKING = 'the IPFS node is still comparing its index with its packs'
 
 export class Upkeep {
-  /** Why the index may not agree with the packs. Undefined once it does. */
+  /** The reason why the index may not agree with the packs. Undefined once a check has confirmed that they agree. */
   doubt: string | undefined = CHECKING
   readonly #parts: UpkeepComponents
   readonly #signal: AbortSignal
   #checking: Promise<void> = Promise.resolve()
-  /** Packs have appeared that the running check may not have seen. */
+  /** True if packs have appeared that the running check may have missed. */
   #hasNewPacks = false
   #auditing: Promise<void> | undefined
   #loops: readonly Promise<void>[] = []
 
-  /** @param signal - ends all work */
+  /** @param signal - stops all background work */
   constructor(components: UpkeepComponents, signal: AbortSignal) {
     this.#parts = components
     this.#signal = signal
@@ -71,25 +79,25 @@ export class Upkeep {
     this.#checking = this.#persist('compare the index with the packs', () => this.#check())
   }
 
-  /** Resolves when the check has ended, and the pins that lack blocks are known, or when the work was ended. */
+  /** Resolves when the check of the store and any running audit have finished or have been aborted. */
   async settled(): Promise<void> {
     await this.#checking
     await this.#auditing
   }
 
-  /** Like `settled`, but resolves after this time at the latest. */
+  /** Like `settled`, but resolves after `limitMs` at the latest. */
   async settledWithin(limitMs: number, signal: AbortSignal): Promise<void> {
     const done = new AbortController()
     const limit = pauseOrThrow(limitMs, AbortSignal.any([signal, done.signal]))
     await Promise.race([this.settled(), limit]).finally(() => done.abort())
   }
 
-  /** Resolves after the signal has aborted. */
+  /** Resolves when all background work has stopped. Call it after the signal has aborted. */
   async ended(): Promise<void> {
     await Promise.all([this.settled(), ...this.#loops])
   }
 
-  /** Begins the audit for incomplete pins if the store has lost blocks. */
+  /** Starts an audit to find incomplete pins, if the store has lost blocks. */
   audit(): void {
     if (this.doubt !== undefined || this.#auditing !== undefined || !this.#parts.blocks.hasLoss) return
     if (this.#signal.aborted) return
@@ -120,7 +128,7 @@ export class Upkeep {
 
   async #audit(): Promise<void> {
     const { blocks, pins, logger, onPinsLost } = this.#parts
-    // The loss is reported in the middle of a read.
+    // The loss may have been reported in the middle of a read, so let that read finish first.
     await pause(0)
     const explained = blocks.beginExplainingLoss()
     let marks: Promise<void>[] = []
@@ -140,7 +148,7 @@ export class Upkeep {
         if (pins.isMarkedOnDisk(pin.cid) || (await isComplete(blocks, pin, this.#signal))) continue
         count++
         const mark = pins.markIncomplete(pin.cid)
-        // The error is thrown below.
+        // This only prevents an unhandled rejection. `Promise.all` throws the error below.
         mark.catch(() => undefined)
         if (marks.push(mark) === MARKS_AT_A_TIME) {
           await Promise.all(marks)

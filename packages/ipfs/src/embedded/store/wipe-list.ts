@@ -1,4 +1,8 @@
-/** The blocks that one wipe is to delete, and what has become of them. They may be millions, so they go to temporary files. Created by `garbage.ts`. */
+/**
+ * Tracks the blocks that one wipe must delete, and which of them remain afterwards. A wipe deletes blocks and also
+ * removes their bytes from the packs. There may be millions of blocks, so the lists spill to temporary files. Created
+ * by `garbage.ts`.
+ */
 
 import { randomBytes } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
@@ -10,12 +14,12 @@ import type { Scratch } from './scratch.ts'
 import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
 
-/** The result names this many pinned blocks, and as many busy ones. */
+/** The result lists the CIDs of at most this many pinned blocks, and of at most this many blocks that are in use. */
 const NAMED_BLOCKS = 1000
 
-/** Keys are those of `blockKey`. */
+/** The blocks of one wipe. Each `key` is the `blockKey` of a block. */
 export class WipeList {
-  /** See `WipeOptions`. */
+  /** False if the list may omit blocks that must be wiped. See `WipeOptions`. */
   readonly isComplete: boolean
   readonly #salt = randomBytes(8).toString('hex')
   readonly #listed: SpillingSet
@@ -32,7 +36,12 @@ export class WipeList {
     this.#keys = new SpillingStack(scratch, memoryBytes / 4)
   }
 
-  /** @throws {IpfsRequestError} `bad-request` if it is no multihash, or `no-space` */
+  /**
+   * Adds a block to the list.
+   *
+   * @throws {IpfsRequestError} `bad-request` if the key is not a multihash, or `no-space` if the disk has no room for
+   *   the list
+   */
   add(key: string): void {
     if (cidOfKey(key) === undefined) {
       const hex = Buffer.from(key.slice(0, 100), 'latin1').toString('hex')
@@ -45,13 +54,13 @@ export class WipeList {
     return this.#listed.has(fingerprintOf(this.#salt, key))
   }
 
-  /** The pin with this root needs the block, which need not be listed. */
+  /** Records that the pin with this root needs a block. Does nothing if the block is not in the list. */
   notePinned(key: string, root: CID): void {
     if (!this.has(key) || !this.#addTo(this.#pinned, key)) return
     if (this.#vias.size < NAMED_BLOCKS && this.#blocks.has(cidOfKey(key)!)) this.#vias.set(key, root)
   }
 
-  /** Looks which blocks the store still has. Call it once. */
+  /** Reports which of the listed blocks are still stored. It consumes the list, so call it only once. */
   async remaining(turn: Turn): Promise<Omit<WipeResult, 'wiped'>> {
     const kept: WipeResult['kept'][number][] = []
     let [pinned, busy] = [0, 0]

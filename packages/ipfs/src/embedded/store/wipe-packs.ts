@@ -1,8 +1,10 @@
 /**
- * Destroys the remains of deleted blocks: it compacts each pack that may have some, however little garbage that is. Called by `sweep.ts`.
+ * Removes the leftover bytes of deleted blocks, called remains, from the packs. Every pack that may contain remains is
+ * compacted, no matter how little garbage it has. Called by `sweep.ts`.
  *
- * The packs say which records they have, and not the index. So this also finds the records of an earlier collection or of an interrupted wipe, second
- * copies, and records that never had a location. Bytes that belong to no record may be the remains of any block.
+ * The records are listed from the packs themselves, not from the index. This also finds records left by an earlier
+ * collection or an interrupted wipe, duplicate copies, and records that were never indexed. Bytes that belong to no
+ * valid record are assumed to be remains, because they could come from any block.
  */
 
 import { readdir, rm, stat } from 'node:fs/promises'
@@ -25,9 +27,11 @@ const failure = (reason: string, cause?: unknown): IpfsRequestError => {
 }
 
 /**
- * The parameters are those of `compactPacks`. Resolves when the removal of the packs is durable.
+ * Rewrites every pack that may contain remains of the listed blocks. Resolves when the deletion of the old packs is
+ * durable. See `compactPacks` for `sizeOf` and `firstNew`.
  *
- * @throws {IpfsRequestError} if remains may be left. The packs that can be rewritten are rewritten before
+ * @throws {IpfsRequestError} if some remains may be left. All packs that can be rewritten are rewritten before the
+ *   error is thrown.
  */
 export async function wipePacks(
   store: SweptStore,
@@ -42,7 +46,7 @@ export async function wipePacks(
   await store.commit()
   let first: Error | undefined
   for (const pack of packs.sizes.keys()) {
-    // A change of the disks has ended the permit.
+    // Stop if a disk has disappeared or returned, because that invalidates the permit.
     if (pack >= firstNew || packs.diskChanges !== diskChanges) break
     if (turn.isOver) await turn.pause()
     try {
@@ -58,7 +62,8 @@ export async function wipePacks(
     }
   }
   await store.commit()
-  // A pack that is being moved has a copy, which the move deletes when it finds the original gone.
+  // Wait for any move of a pack to another disk. The move has made a copy, and deletes it when it finds that the
+  // original is gone.
   await packs.moving.run(async () => {
     for (const disk of new Set([packs.builtIn, ...packs.listed]))
       await despiteBusyDisks(() => settleFolder(packs, disk), signal)
@@ -67,7 +72,11 @@ export async function wipePacks(
   permit.assertValid()
 }
 
-/** @param neededBytes - the size of the records that a location points to */
+/**
+ * Whether a pack may contain remains that the wipe must remove.
+ *
+ * @param neededBytes - the total size of the pack's live records, which are the records that the index points to
+ */
 async function hasRemains(
   store: SweptStore,
   wiped: WipeList,
@@ -86,7 +95,10 @@ async function hasRemains(
   return false
 }
 
-/** Deletes what an interrupted move has left, and makes the removal of files durable, also that of an earlier collection. */
+/**
+ * Deletes the temporary file of an interrupted move, and syncs the folder. The sync makes all deletions of files
+ * durable, including deletions by earlier collections.
+ */
 async function settleFolder(packs: PackFiles, disk: Disk): Promise<void> {
   const { folder, io } = disk
   if (!packs.confirm(disk))
@@ -94,7 +106,8 @@ async function settleFolder(packs: PackFiles, disk: Disk): Promise<void> {
   for (const name of await io.run(() => readdir(folder))) {
     const [path, pack] = [join(folder, name), packNumber(name)]
     if (name === UNFINISHED_COPY) await io.run(() => rm(path, { force: true }))
-    // Such as the original of a moved pack, which a failing disk has kept.
+    // This is a pack file that the store does not use, such as the original of a moved pack that a failing disk could
+    // not delete.
     else if (pack !== undefined && packs.catalog.disk(pack) !== disk && (await io.run(() => stat(path))).size > 0)
       throw failure(`${path} is not in use, so its content is not known. Restart this peer`)
   }
