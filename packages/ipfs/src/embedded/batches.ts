@@ -1,14 +1,21 @@
-/** Collects questions about single blocks, so that one request asks about many. Used by `block-client.ts`, `block-relay.ts` and `pack-reader.ts`. */
+/**
+ * Collects queries about single blocks into batches, so that one request can cover many blocks. Used by
+ * `block-client.ts`, `block-relay.ts` and `pack-reader.ts`.
+ */
 
 export interface Question<Cid, Answer> {
   readonly cid: Cid
-  /** Only the first call has an effect. */
+  /** Delivers the answer for this block. Calls after the first one have no effect. */
   readonly resolve: (answer: Answer) => void
 }
 
 /**
- * @param answerAll - must resolve every question, and never reject. Only one call runs at a time
- * @returns asks one question
+ * Creates a function that takes one query at a time and passes the queries to `answerAll` in batches of at most
+ * `maxCount`.
+ *
+ * @param answerAll - answers one batch. It must resolve every query and must never reject. Only one batch is processed
+ *   at a time
+ * @returns a function that submits the query for one CID and resolves to its answer
  */
 export function inBatches<Cid, Answer>(
   maxCount: number,

@@ -1,6 +1,6 @@
 /**
- * Gets blocks for the requests to the embedded node. A block comes from the disk if it is there. Otherwise it is fetched
- * from other nodes and stored, without a pin.
+ * Loads the blocks that requests to the embedded node need. A block is read from disk if it is there. Otherwise it is
+ * fetched from other nodes and stored, without being pinned.
  */
 
 import type { Logger } from '@quorate/base'
@@ -19,7 +19,7 @@ import type { Place } from './store/pack-format.ts'
 
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
-/** The same while no other node is connected. */
+/** How long a garbage collection waits for such a block while no other node is connected. */
 const RESTORE_ALONE_TIMEOUT_MS = 1000
 
 export interface BlockLoaderComponents {
@@ -38,7 +38,7 @@ export class BlockLoader {
     this.#parts = components
   }
 
-  /** See `IpfsConnector.getBlock`. */
+  /** Implements `IpfsConnector.getBlock`. With `isLocal`, a missing block is an error instead of being fetched. */
   async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {
     const { blocks } = this.#parts
     const cid = parseCid(cidString)
@@ -50,9 +50,9 @@ export class BlockLoader {
   }
 
   /**
-   * Reads a block from disk, or fetches it from other nodes.
+   * Reads a block from disk. If the block is not there, fetches it from other nodes and stores it.
    *
-   * @param supply - asks strangers for the block, on behalf of a pin
+   * @param supply - requests the block from strangers (IPFS nodes that the cluster does not know) on behalf of a pin
    */
   readonly read = async (cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> => {
     const { blocks, garbage, served } = this.#parts
@@ -61,20 +61,23 @@ export class BlockLoader {
     assertHashKnown(cid)
     blocks.pace.noteUse()
     garbage.touchForRead(cid)
-    // On a listed disk each read waits for another thread, and in the pool several can wait at once.
+    // If the configuration lists disks, every read is handed to another thread. `served` uses the thread pool, where
+    // several such reads can be in progress at once.
     const [found] =
       blocks.packs.listed.length > 0 ? await served.readAll([cid], signal) : [await blocks.read(cid, signal)]
     if (found !== undefined) return found
     const fetched = await this.fetch(cid, signal, 'read', supply)
-    // The result may move to the main thread. It is copied if others have waited for it too, or if its memory has more blocks.
+    // The buffer of the result may be transferred to the main thread. The block is therefore copied if other requests
+    // have received the same buffer, or if the buffer also contains other blocks.
     return isOnlyUse(fetched) ? fetched : new Uint8Array(fetched)
   }
 
   /**
    * Fetches a block from other nodes and stores it.
    *
-   * @param purpose - `repair`: the block replaces a lost one. `storage_max` is then ignored, because the lost bytes may still
-   * count towards it, and a garbage collection may need the block
+   * @param purpose - why the block is needed. `repair` means that it replaces a lost block. A repair ignores
+   *   `storage_max`, because the lost bytes may still count towards that limit, and because a garbage collection may
+   *   need the block
    */
   async fetch(
     cid: CID,
@@ -110,10 +113,10 @@ export class BlockLoader {
   }
 
   /**
-   * Returns where blocks are in the packs, so that `thread/pack-reader.ts` can read them on the main thread. A running
-   * garbage collection keeps these blocks, like all blocks that are read.
+   * Returns the location of each block in the pack files, so that `thread/pack-reader.ts` can read the blocks on the
+   * main thread. This counts as a read, so a garbage collection that is running does not delete these blocks.
    *
-   * @param cids - as `packCid` makes them
+   * @param cids - the CIDs, encoded by `packCid`
    */
   locate(cids: readonly string[]): (Place | undefined)[] {
     const { blocks, garbage } = this.#parts
@@ -125,7 +128,10 @@ export class BlockLoader {
     })
   }
 
-  /** Returns the CIDs whose block this node or one of its sources has. */
+  /**
+   * Returns the CIDs whose block is available on this node or on one of its sources (the known nodes that it fetches
+   * blocks from).
+   */
   async findNear(cids: readonly CidString[]): Promise<readonly CidString[]> {
     const isNear = async (text: CidString): Promise<boolean> => {
       const cid = parseCid(text)
@@ -135,7 +141,10 @@ export class BlockLoader {
     return cids.filter((_cid, at) => near[at])
   }
 
-  /** See `EmbeddedFeatures.isOutOfReach`. */
+  /**
+   * Implements `EmbeddedFeatures.isOutOfReach`: true if this node is private, lacks the block, and knows that no
+   * connected node can supply it.
+   */
   async isOutOfReach(text: CidString): Promise<boolean> {
     const cid = parseCid(text)
     return (await this.#parts.network().isOutOfReach(cid)) && !this.#parts.blocks.has(cid)

@@ -1,6 +1,6 @@
 /**
- * Stores verified blocks on the embedded node, whether they were uploaded or fetched. It enforces the two conditions for a
- * new block: the block is not erased, and the repository has room for it.
+ * Stores verified blocks on the embedded node, whether they were uploaded or fetched. A new block must meet two
+ * conditions: the deny list does not mark it as erased, and the repository has room for it.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -22,7 +22,7 @@ export interface BlockWriterComponents {
   readonly onStored: (cid: CID, bytes: Uint8Array) => void
 }
 
-/** The error of a request that needs an erased block. */
+/** Creates the error for a request that needs a block that the deny list marks as erased. */
 export const erasedError = (cid: CID): Error =>
   new IpfsRequestError(`block ${cid} is erased, so this node does not store or fetch it`, 'denied')
 
@@ -47,10 +47,12 @@ export class BlockWriter {
   }
 
   /**
-   * Stores a verified block, after waiting for a garbage collection if that may make room for it.
+   * Stores a verified block. If the repository is too full and a garbage collection may free enough space, waits for
+   * that collection first.
    *
+   * @param isCold - true if nobody is expected to read the block soon
    * @returns false if the block already existed
-   * @throws {IpfsRequestError} `no-space`, or `denied` for an erased block
+   * @throws {IpfsRequestError} `no-space` if the repository is full, or `denied` if the block is erased
    */
   async store(cid: CID, data: Uint8Array, isCold = false): Promise<boolean> {
     const { blocks, collector, limit } = this.#parts
@@ -78,8 +80,8 @@ export class BlockWriter {
   /** Like `store`, but ignores the size limit of the repository. */
   async put(cid: CID, data: Uint8Array, isCold: boolean): Promise<boolean> {
     this.assertNotErased(cid)
-    // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
-    // parents.
+    // There must be no `await` between `touch` and `put`. A garbage collection that is already running keeps the block
+    // because it was touched. A collection that starts later finds the block through the blocks that link to it.
     this.#parts.garbage.touch(cid)
     const isNew = await this.#parts.blocks.put(cid, data, isCold)
     this.#parts.onStored(cid, data)

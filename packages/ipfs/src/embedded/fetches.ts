@@ -1,4 +1,8 @@
-/** The embedded node's side of `IpfsConnector.openFetch`. Created by `node.ts`. */
+/**
+ * Implements `IpfsConnector.openFetch` inside the embedded node. A fetch obtains blocks in the same way as a pin, but
+ * the caller requests each block itself. The blocks are protected from garbage collection until the fetch ends. Created
+ * by `node.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { parseCid } from '../dag/cids.ts'
@@ -12,7 +16,7 @@ import type { Uploads } from './uploads.ts'
 export interface FetchesComponents {
   readonly holds: Pick<Uploads, 'hold' | 'release'>
   readonly supplyOf: (init: PinSupplyInit, signal: AbortSignal) => PinSupply
-  /** Reads a block from disk, or fetches and stores it. */
+  /** Reads a block from disk. If the block is not there, fetches it from other nodes and stores it. */
   readonly read: (cid: CID, signal: AbortSignal, ask: AskStrangers) => Promise<Uint8Array>
 }
 

@@ -1,4 +1,7 @@
-/** The key pair of the embedded node, which determines its peer ID. It is created once and stored in the folder of the node. */
+/**
+ * The key pair of the embedded node, which determines its peer ID. It is created once and stored in the folder of the
+ * node.
+ */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +12,10 @@ import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const NAME = 'identity.key'
 
-/** Reads `identity.key` (libp2p's protobuf form of a private key). Creates an Ed25519 key if the file is missing or damaged. */
+/**
+ * Reads the private key from the file `identity.key`, which has libp2p's protobuf format. Creates a new Ed25519 key if
+ * the file is missing or damaged.
+ */
 export async function loadOrCreateIdentity(folder: string, logger: Logger): Promise<PrivateKey> {
   const path = join(folder, NAME)
   let bytes: Uint8Array | undefined
@@ -21,11 +27,13 @@ export async function loadOrCreateIdentity(folder: string, logger: Logger): Prom
   if (bytes !== undefined) {
     try {
       const key = privateKeyFromProtobuf(bytes)
-      // Most damaged keys can be decoded, but no other node accepts their signatures.
+      // Most damaged keys can still be decoded, but other nodes would reject their signatures. So the key is tested
+      // with a signature.
       if (await key.publicKey.verify(bytes, await key.sign(bytes))) return key
       throw new Error('its two parts do not match')
     } catch (error) {
-      // The embedder tells the other nodes the new ID. Without a key, the content of this node could not be read.
+      // Replacing the key is safe, because the embedder (the program that runs this node) tells the other nodes the new
+      // ID. Without a key the node could not start, and its content could not be read.
       logger.warn({ path, error: errorMessage(error) }, 'the key of the IPFS node is damaged: it gets a new ID')
     }
   }

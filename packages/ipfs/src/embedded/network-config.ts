@@ -1,9 +1,10 @@
 /**
- * Creates the libp2p configuration of the embedded node. A pure function, so that a test can check the configuration of a public node without
- * a public network. Called by `network.ts`.
+ * Creates the libp2p configuration of the embedded node. This is separate from starting the node, so that a test can
+ * check the configuration of a public node without a public network. Called by `network.ts`.
  *
- * Helia's defaults are not used, because they include WebRTC, UPnP, mDNS and bootstrap nodes. In a `private` network, the node may dial only
- * its sources (`swarm.ts`). `denyDialMultiaddr` enforces this for all libraries.
+ * Helia's defaults are not used, because they include WebRTC, UPnP, mDNS and bootstrap nodes. In a `private` network,
+ * the node may dial only its sources: the known nodes that it fetches blocks from (`swarm.ts`). `denyDialMultiaddr`
+ * enforces this for all libraries.
  */
 
 import { noise } from '@chainsafe/libp2p-noise'
@@ -27,9 +28,15 @@ import type { DialGuard } from './transport/dial-guard.ts'
 import type { CertificateFiles } from './transport/web-socket-listener.ts'
 import { webSockets } from './transport/web-sockets.ts'
 
-/** `ConnectionLimits` keeps the strangers far below this. */
+/**
+ * The value for libp2p's own connection limits, high enough that they are never reached. `ConnectionLimits` applies
+ * much lower limits to unknown nodes instead.
+ */
 const OUT_OF_REACH = 10_000
-/** The routing table keeps peers that are not connected, and has no addresses of its own. libp2p would forget them after an hour. */
+/**
+ * How long libp2p remembers a peer and its addresses. The default of one hour is too short: the DHT's routing table
+ * keeps peers that are not connected, and relies on libp2p for their addresses.
+ */
 const PEER_AGE_MS = 48 * 3_600_000
 
 export interface HostInit {
@@ -39,17 +46,26 @@ export interface HostInit {
   /** Addresses at which other nodes reach this one, in addition to its listen addresses. */
   readonly announceMultiaddrs?: readonly string[]
   readonly certificate?: CertificateFiles | undefined
-  /** Only a public node uses it. */
+  /** Checks each address before it is dialled. Only a public node uses the guard. */
   readonly guard: DialGuard
   readonly limits: ConnectionLimits
   readonly port?: SharedPort
-  /** The address that the node has learned from others, if it is confirmed. */
+  /**
+   * Returns this node's external address as other nodes have reported it, or undefined if that address is not confirmed
+   * to be reachable.
+   */
   readonly outerAddress: () => Multiaddr | undefined
-  /** True if this address belongs to a trusted node or a remote node. */
+  /**
+   * Whether this address belongs to a source, which is a trusted node of this cluster or a remote node in another
+   * datacenter.
+   */
   readonly isSource: (address: Multiaddr) => boolean
 }
 
-/** Options for a second host that only dials, under a new ID. It sees the DHT as a stranger does, and obeys the same guard and limits. */
+/**
+ * Returns the options for a second libp2p host that has a new ID and only dials out. That host sees the DHT as an
+ * unrelated node would. The same dial guard and connection limits apply to it as to the main host.
+ */
 export async function strangerOptions({ guard, limits, isSource }: HostInit): Promise<Libp2pOptions> {
   const privateKey = await generateKeyPair('Ed25519')
   const own = { network: 'public', privateKey, listenMultiaddrs: [], outerAddress: () => undefined } as const
@@ -85,7 +101,8 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
         })
       )
     ].map((transport) => limits.watch(transport)),
-    // TLS is faster for large transfers. Older releases and some other nodes have only Noise.
+    // TLS comes first because it is faster for large transfers. Noise is needed because older releases and some other
+    // nodes support nothing else.
     connectionEncrypters: [tls(), fastNoise(noise())],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
@@ -98,11 +115,13 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       inboundConnectionThreshold: 100,
       reconnectRetries: 0
     },
-    // A node under load may answer a ping late, which must not interrupt a transfer. Pings are rare, because each member pings all others.
+    // The timeout is long because a node under load may answer a ping late, and that must not interrupt a transfer. The
+    // interval is long because each member pings all the others.
     connectionMonitor: { pingInterval: 30_000, pingTimeout: { minTimeout: 30_000 } },
     connectionGater: { ...limits.gater, ...(!isPublic && { denyDialMultiaddr: (address) => !init.isSource(address) }) },
     peerStore: { maxAddressAge: PEER_AGE_MS, maxPeerAge: PEER_AGE_MS },
-    // Each service declares the libp2p components that it needs, which the type of the map cannot express.
+    // The cast is needed because each service declares the libp2p components that it needs, which the type of this map
+    // cannot express.
     services: (isPublic ? { ...basic, dht: await dhtService(guard) } : basic) as NonNullable<Libp2pOptions['services']>
   }
 }

@@ -1,5 +1,15 @@
 /**
- * The network of the embedded node: its libp2p host, its permanent connections, and the block exchange. Started by `node.ts`.
+ * The networking of the embedded node: its libp2p host, its permanent connections, and the exchange of blocks. Started
+ * by `node.ts`.
+ *
+ * The node treats other IPFS nodes according to their role:
+ *
+ * - A *trusted node* belongs to a member of this cluster.
+ * - A *remote node* belongs to another datacenter.
+ * - The *sources* are the trusted nodes and the remote nodes. They are asked first for every missing block.
+ * - A *reader* is not trusted, but may read blocks from this node. An *unfiltered reader* may also read denied blocks.
+ * - A *stranger* is a node that the cluster does not know.
+ * - An *origin* is a node that a pin names as having its content.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -47,17 +57,23 @@ import { ConnectionLimits } from './transport/connection-limits.ts'
 import { DialGuard } from './transport/dial-guard.ts'
 import { TrafficMeter } from './transport/traffic-meter.ts'
 
-/** The maximum number of origins of a pin to connect to. */
+/** Maximum number of a pin's origins that the node connects to. */
 const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
-/** How often a node without a DHT server dials those that it remembers. */
+/** How often a node that is not connected to any DHT server dials the servers that it remembers. */
 const REJOIN_MS = 30_000
-/** How often the sources are asked whether they all lack a denied block. */
+/** While a request is waiting for a denied block, how often the node checks whether all sources lack that block. */
 const DENIED_LOOK_MS = 1000
 
-/** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
+/**
+ * The block protocol, which transfers blocks between nodes that know each other. `block-frames.ts` defines its
+ * messages.
+ */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
-/** A trusted node can make this node buffer one message for each of its calls, and one window for each call of this node. */
+/**
+ * The limits of the block protocol. They bound the memory that a trusted node can make this node use: one message for
+ * each incoming call, and one flow-control window for each outgoing call.
+ */
 const BLOCKS_LIMITS = {
   // A message contains one block of the maximum size, or several smaller ones.
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
@@ -67,14 +83,14 @@ const BLOCKS_LIMITS = {
   maxQueuedBytes: 8 * 1024 * 1024
 }
 
-/** The calls that readers may make. */
+/** The calls of the block protocol that readers may make. All other calls are reserved for trusted nodes. */
 const READING_CALLS = ['get', 'has', ANNOUNCE]
 
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
   readonly uploads: BlockSink
-  /** Only trusted nodes and unfiltered readers get these blocks. */
+  /** Returns the deny list. Blocks on that list are served only to trusted nodes and unfiltered readers. */
   readonly denyList: () => DenyList
   readonly logger: Logger
 }
@@ -83,7 +99,7 @@ interface HostParts extends Pick<DirectLinksComponents, 'port' | 'identity'> {
   readonly limits: ConnectionLimits
 }
 
-/** What a public node has beside its host. */
+/** The components that only a public node has. */
 interface PublicParts {
   readonly routing: PublicRouting
   readonly addresses: AddressGuard
@@ -92,7 +108,7 @@ interface PublicParts {
   readonly hostInit: HostInit
 }
 
-/** How one pin gets the blocks that the sources lack. */
+/** Requests the blocks of one pin from strangers when the sources lack them. Dispose of it when the pin ends. */
 export interface PinSupply extends Disposable {
   readonly ask: AskStrangers
 }
@@ -100,11 +116,19 @@ export interface PinSupply extends Disposable {
 export interface PinSupplyInit {
   readonly root?: CID
   readonly origins: readonly string[]
-  /** @default 'origin' */
+  /**
+   * How far the addresses in `origins` are trusted. `stranger` applies the same restrictions as to an address from any
+   * unknown node.
+   *
+   * @default 'origin'
+   */
   readonly originTrust?: 'origin' | 'stranger'
-  /** A private node then does not reveal the CIDs to strangers that are not origins. */
+  /**
+   * True if the content was stored before, here or in another datacenter. A private node then asks no strangers except
+   * the origins, so that it does not reveal the CIDs.
+   */
   readonly isStoredBefore: boolean
-  /** Gets the providers that a public node has found, and what became of each. */
+  /** Receives a report that lists the providers that a public node has found, with the result of trying each one. */
   readonly onReport?: (text: string) => void
 }
 
@@ -188,7 +212,8 @@ export class Network {
     const needsBitswap = (peer: string): boolean => isSource(peer) && !this.#client.hasAnswered(peer)
     this.exchange = new Exchange({
       askSources: (cid, signal) => this.#client.ask(cid, signal),
-      // A public node asks these sources together with the strangers.
+      // A public node needs nothing here: it asks the sources that speak only bitswap at the same time as the
+      // strangers.
       onMissed: (cid, signal) => isPublic || bitswap.wantFrom(sourceAudience(needsBitswap), cid, signal),
       onStored: (cid) => this.#bitswapServer.onStored(cid)
     })
@@ -246,7 +271,11 @@ export class Network {
     return own
   }
 
-  /** Resolves when the node listens. @throws if the address is in use */
+  /**
+   * Creates the network, and resolves when the node is listening.
+   *
+   * @throws if a listen address is already in use
+   */
   static async start(components: NetworkComponents, init: EmbeddedNodeInit): Promise<Network> {
     const isPublic = init.network === 'public'
     let network: Network | undefined
@@ -280,7 +309,7 @@ export class Network {
     network = new Network(libp2p, components, host, publicParts)
     limits.start(libp2p)
     await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
-      // The message of libp2p has stack traces, and advice about its own options.
+      // libp2p's error message is replaced, because it contains stack traces and advice about libp2p's own options.
       const address = addressInUse(cause)
       if (address === undefined) throw cause
       const advice = 'If that is Kubo, stop it. Otherwise change listen_multiaddress in ipfs_connector.embedded'
@@ -313,7 +342,7 @@ export class Network {
     await this.#libp2p.stop()
   }
 
-  /** True for the trusted nodes and the remote nodes. */
+  /** Whether a node is a source: a trusted node or a remote node. */
   isSource(peer: string): boolean {
     return this.#swarm.isSource(peer)
   }
@@ -340,7 +369,7 @@ export class Network {
     await connecting
   }
 
-  /** Undefined on a private node. */
+  /** The provider and name lookups of the public network. Undefined on a private node. */
   get routing(): PublicRouting | undefined {
     return this.#public?.routing
   }
@@ -350,7 +379,7 @@ export class Network {
     return this.#own?.announced() ?? []
   }
 
-  /** Undefined on a private node. */
+  /** Reports whether this node is connected to the DHT and reachable from the internet. Undefined on a private node. */
   publicStatus(): PublicStatus | undefined {
     if (this.#public === undefined || this.#own === undefined) return undefined
     const status = this.#own.status()
@@ -363,7 +392,7 @@ export class Network {
     }
   }
 
-  /** Access to the DHT of the public network. */
+  /** A client for the DHT of the public network. */
   get dht(): DhtClient {
     return new DhtClient({
       libp2p: this.#libp2p,
@@ -372,31 +401,38 @@ export class Network {
     })
   }
 
-  /** Only for a public node. See `strangerOptions`. The caller stops the host. */
+  /**
+   * Starts a second libp2p host that sees the DHT as a stranger would (see `strangerOptions`). Call this only on a
+   * public node. The caller must stop the host.
+   */
   async startStranger(): Promise<Libp2p> {
     return await createLibp2p(await strangerOptions(this.#public!.hostInit))
   }
 
-  /** See `BlockClient.usefulWants`. */
+  /** How many blocks should be requested at a time to keep a high-latency link busy. See `BlockClient.usefulWants`. */
   get usefulWants(): number {
     return Math.max(this.#client.usefulWants, this.#public === undefined ? 0 : this.#bitswap.usefulWants)
   }
 
-  /** Whether a source says that it has the block. */
+  /** Whether at least one source reports that it has the block. */
   isNear(cid: CID): Promise<boolean> {
     return this.#client.isNear(cid)
   }
 
-  /** Whether all sources say that they lack the block. */
+  /** Whether all sources are known and have all reported that they lack the block. */
   async #isNowhere(cid: CID): Promise<boolean> {
     return this.#swarm.isComplete() && (await this.#client.isNowhere(cid)) && this.#swarm.isComplete()
   }
 
-  /** Members copy a denied block from each other, but it does not come in from strangers. The request for it fails if no source has it. */
+  /**
+   * Wraps `supply` so that a denied block is not fetched from strangers. Members still copy denied blocks from each
+   * other. If no source has the denied block, the request for it fails.
+   */
   unlessDenied(supply: AskStrangers | undefined): AskStrangers | undefined {
     const { denyList } = this.#components
     if (denyList().isEmpty) return supply
-    // A public node asks a source that runs Kubo together with the strangers.
+    // A public node reaches a source that runs Kubo through the same function as the strangers. So `supply` is still
+    // needed while such a source is connected.
     const needsSupply = async (): Promise<boolean> =>
       this.#public !== undefined &&
       (await Promise.all(this.#swarm.connectedSources().map((peer) => this.#client.answers(peer)))).includes(false)
@@ -408,19 +444,26 @@ export class Network {
     }
   }
 
-  /** See `EmbeddedFeatures.isOutOfReach`. */
+  /**
+   * Implements `EmbeddedFeatures.isOutOfReach`: true if this node is private and knows that no connected node can
+   * supply the block.
+   */
   async isOutOfReach(cid: CID): Promise<boolean> {
     const isAlone = (): boolean => this.#public === undefined && this.#swarm.isComplete() && !this.#client.hasOthers()
     return isAlone() && (await this.#client.isNowhere(cid)) && isAlone()
   }
 
-  /** See `EmbeddedFeatures.readFrom`. */
+  /**
+   * Implements `EmbeddedFeatures.readFrom`: reads blocks from one connected source, without verifying or storing them.
+   */
   readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<RemoteReader['read']> {
     if (!this.#swarm.connectedSources().includes(node)) throw new IpfsRequestError(`node ${node} is not connected`)
     return this.#reader.read(node, cids, signal)
   }
 
-  /** Sends the blocks of an upload to those of the given nodes that are connected sources. */
+  /**
+   * Creates the pusher that sends the blocks of an upload to `nodes`. Nodes that are not connected sources are skipped.
+   */
   pushTo(nodes: readonly string[], uploadId: number): BlockPusher {
     const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
     return new BlockPusher(
@@ -430,13 +473,17 @@ export class Network {
     )
   }
 
-  /** Also connects in the background to the origins. */
+  /**
+   * Creates the `PinSupply` through which one pin requests blocks from strangers. Also starts connecting to the pin's
+   * origins in the background.
+   */
   supplyOf(init: PinSupplyInit, signal: AbortSignal): PinSupply {
     const { root, origins: texts, originTrust = 'origin', isStoredBefore, onReport } = init
     const all = parseAll(texts)
     const origins = all.slice(0, MAX_ORIGINS)
     if (this.#public === undefined) {
-      // A private node has no guard for addresses, and a stranger can put the ID of a member behind any address.
+      // Origins that a stranger has named are not dialled. A private node has no address guard, and a stranger could
+      // append a member's ID to any address to make it pass as a source.
       for (const origin of originTrust === 'origin' ? origins : [])
         this.#libp2p
           .dial(origin, { signal: AbortSignal.any([signal, AbortSignal.timeout(ORIGIN_TIMEOUT_MS)]) })
@@ -463,7 +510,10 @@ export class Network {
     return { ...trusted, ask: (cid, asking) => fetch.ask(cid, asking) }
   }
 
-  /** For a block that is not fetched for a pin. Undefined on a private node, which asks only its sources for it. */
+  /**
+   * The function that requests a block from strangers for a read, as opposed to a pin. Undefined on a private node,
+   * where a read asks only the sources.
+   */
   get supplyOfReads(): AskStrangers | undefined {
     const routing = this.#public?.routing
     const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
@@ -474,7 +524,7 @@ export class Network {
   }
 }
 
-/** Leaves out the texts that are not addresses. */
+/** Parses multiaddresses, and skips the strings that are not valid. */
 const parseAll = (texts: readonly string[]): Multiaddr[] =>
   texts.flatMap((text) => orUndefined(() => multiaddr(text)) ?? [])
 

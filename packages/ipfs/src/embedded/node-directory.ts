@@ -1,4 +1,7 @@
-/** Describes the nodes that the embedded node knows, and dials one on request. Created by `network.ts`. */
+/**
+ * Describes the IPFS nodes that the embedded node knows, lists its connections, and dials a node on request. Created by
+ * `network.ts`.
+ */
 
 import { publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { Libp2p, PeerId } from '@libp2p/interface'
@@ -11,7 +14,10 @@ import type { NodeAddresses, NodeConnection, NodeDescription } from '../network-
 import type { DialGuard } from './transport/dial-guard.ts'
 
 const DIAL_TIMEOUT_MS = 15_000
-/** A stranger chooses the texts and the lists of its description. */
+/**
+ * Limits on the strings and lists in the description of another node. They are needed because that node supplies the
+ * values and may be untrusted.
+ */
 const MAX_TEXT_CHARACTERS = 128
 const MAX_ITEMS = 64
 
@@ -22,7 +28,7 @@ const cleaned = (text: string): string => text.slice(0, MAX_TEXT_CHARACTERS).rep
 
 export interface NodeDirectoryComponents {
   readonly libp2p: Libp2p
-  /** Undefined on a private node. */
+  /** The guard that checks addresses before they are dialled. Undefined on a private node. */
   readonly dials: DialGuard | undefined
   readonly isSource: (peer: string) => boolean
 }
@@ -63,7 +69,8 @@ export class NodeDirectory {
     try {
       const peer = peerIdFromString(id)
       if (libp2p.getConnections(peer).some(({ status }) => status === 'open')) return
-      // A private node has no guard for addresses, and the ID of a member can be put behind any address.
+      // A private node never dials on request. It has no address guard, and a caller could append a member's ID to any
+      // address to make it pass as trusted.
       if (dials === undefined) throw new Error(`the network is private, ${isSource(id) ? UNREACHED : UNKNOWN}`)
       const targets = addresses.map((address) => multiaddr(`${address}/p2p/${id}`))
       using _trusted = dials.trustOrigins(targets)

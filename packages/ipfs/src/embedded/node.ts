@@ -1,6 +1,7 @@
 /**
- * Assembles the embedded IPFS node from its parts, and starts and stops them in the right order. The node runs in a worker
- * thread (`thread/worker.ts`), where `thread/calls.ts` routes each call of the connector to the part that does the work:
+ * Assembles the embedded IPFS node from its parts, and starts and stops them in the right order. The node runs in a
+ * worker thread (`thread/worker.ts`), where `thread/calls.ts` routes each call of the connector to the part that does
+ * the work:
  *
  * - `pinner.ts` for pins, and `uploads.ts` for uploads
  * - `block-loader.ts` and `block-writer.ts` for reading, fetching and storing blocks
@@ -46,23 +47,37 @@ import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
 import { Uploads } from './uploads.ts'
 
-/** How long the start waits for the check of the store. The check of a large store continues in the background. */
+/**
+ * How long `start` waits for the startup check of the block store. If the check takes longer, it continues in the
+ * background.
+ */
 const CHECK_AT_START_MS = 3000
-/** The check of more packs, 640 GiB, cannot end in that time, so the start does not wait for it. */
+/**
+ * With more pack files than this (about 640 GiB), the startup check cannot finish within `CHECK_AT_START_MS`, so
+ * `start` does not wait for it at all.
+ */
 const CHECK_AT_START_PACKS = 10_000
 
-/** What the node needs from the program that uses it. */
+/** What the node needs from its embedder, the program that runs it. */
 export interface NodeEmbedder {
-  /** The pins that the embedder wants, and for which `lacks` is true. @throws if the embedder does not know all of its pins */
+  /**
+   * Yields the pins that the embedder expects this node to have, but that the node lacks.
+   *
+   * @throws if the embedder does not know all of its pins
+   */
   missingPins(signal: AbortSignal): AsyncIterable<PinRoot>
-  /** Some pins count as absent from now on, because they have lost blocks. */
+  /** Called when some pins have lost blocks. The node reports those pins as absent from then on. */
   onPinsLost(): void
-  /** A block was deleted, lost or moved. */
+  /** Called when a block was deleted, lost or moved. */
   onRemoval?(): void
-  /** The node cannot continue. A new one on the same folder can. */
+  /**
+   * Called when this instance of the node cannot continue. The embedder can recover by starting a new node on the same
+   * folder.
+   */
   onStuck(error: unknown): void
 }
 
+/** The embedded IPFS node. It owns the block store, the pins, the background work and the network. */
 export class EmbeddedNode {
   readonly pinner: Pinner
   readonly loader: BlockLoader
@@ -238,9 +253,13 @@ export class EmbeddedNode {
     await this.#upkeep.settledWithin(CHECK_AT_START_MS, this.#stopped.signal)
   }
 
-  /** Restarts the node with a new index if a damaged index has caused this error. Some damage shows only when a record is read. */
+  /**
+   * Checks whether an error was caused by a damaged index, and if so has the node restarted with a new index. This is
+   * needed because some damage is detected only when a record is read.
+   */
   noteFailure(error: unknown): void {
-    // The message of a request error may begin with text of a client, which must not pass for one of LevelDB.
+    // For a request error only the cause is examined. Its own message may begin with text from a caller, which must not
+    // be mistaken for a LevelDB error.
     if (error instanceof IpfsRequestError) this.noteFailure(error.cause)
     else if (isDamage(error) && !this.#isIndexUnusable) this.#replaceIndex(error)
   }
@@ -269,7 +288,7 @@ export class EmbeddedNode {
     return this.#rebuild.hasLostIndex
   }
 
-  /** The status of each kind of background work. */
+  /** Returns the status of each kind of background work. */
   workers(): WorkerStatus[] {
     return [
       this.#scrubber.status(),
@@ -298,7 +317,11 @@ export class EmbeddedNode {
     await this.#reserve?.[Symbol.asyncDispose]()
   }
 
-  /** @throws before the node has started */
+  /**
+   * The networking of the node.
+   *
+   * @throws if the node has not started yet
+   */
   get network(): Network {
     if (this.#network === undefined) throw new Error('the node has not been started')
     return this.#network
@@ -308,7 +331,10 @@ export class EmbeddedNode {
     return { id: this.network.peerId, addresses: this.network.addresses(), error: '' }
   }
 
-  /** A pin or a read may be waiting for a block of a disk that has come back. */
+  /**
+   * Completes the pending requests for blocks that are on disk by now. A pin or a read may be waiting for a block on a
+   * disk that was missing and is available again.
+   */
   async #endWaitsForStored(): Promise<void> {
     const exchange = this.#network?.exchange
     for (const cid of exchange?.wanted() ?? []) {

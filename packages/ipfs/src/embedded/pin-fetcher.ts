@@ -1,4 +1,7 @@
-/** Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `pinner.ts`, which then writes the pin. */
+/**
+ * Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `pinner.ts`, which then writes the
+ * pin.
+ */
 
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -15,7 +18,10 @@ import type { Garbage } from './store/garbage.ts'
 import { SizeCount } from './store/pin-sizes.ts'
 import type { StoredPin } from './store/pin-store.ts'
 
-/** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
+/**
+ * Maximum number of blocks that all pins together request at a time. The running pins divide this number among
+ * themselves, so many pins need no more memory than a few.
+ */
 const MAX_FETCHES = 320
 /** How often the progress of a pin is reported. */
 const PROGRESS_INTERVAL_MS = 50
@@ -23,9 +29,12 @@ const PROGRESS_INTERVAL_MS = 50
 export interface PinFetcherComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
-  /** Reads a block from disk, or fetches it. */
+  /** Reads a block from disk, or fetches it from other nodes if it is not there. */
   readonly read: ReadBlock
-  /** How many blocks the network can fetch at a time, if that is more than usual. */
+  /**
+   * Returns how many blocks should be requested at a time to keep the network busy. A value below `CONCURRENT_VISITS`
+   * has no effect.
+   */
   readonly usefulWants: () => number
   readonly assertNotErased: (cid: CID) => void
   readonly bandwidth: Bandwidth
@@ -34,14 +43,20 @@ export interface PinFetcherComponents {
 
 export class PinFetcher {
   readonly #components: PinFetcherComponents
-  /** Pins that are being fetched. */
+  /** The number of pins that are being fetched. */
   #fetching = 0
 
   constructor(components: PinFetcherComponents) {
     this.#components = components
   }
 
-  /** Resolves to the size of the pin when the block store has every block. They need not be durable yet. @param fetch - gets a missing block and stores it */
+  /**
+   * Fetches all missing blocks of a pin. Resolves when the block store has every block, although the blocks may not be
+   * durable yet.
+   *
+   * @param fetch - fetches one missing block and stores it
+   * @returns the size of the pin in bytes
+   */
   async fetchAll(
     { cid: root, mode }: StoredPin,
     fetch: ReadBlock,
@@ -53,7 +68,8 @@ export class PinFetcher {
     let blocks = 0
     let bytes = 0
     let unreadBlocks = 0
-    // Progress is not reported for each block, because a message to the other thread costs more than a small block.
+    // Progress is reported on a timer instead of for each block, because a message to the main thread costs more than
+    // processing a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {
       reporting = undefined

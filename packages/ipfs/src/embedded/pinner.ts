@@ -1,8 +1,9 @@
 /**
  * Adds, removes, lists and verifies the pins of the embedded node.
  *
- * When `pin` resolves, every block of the DAG and the pin itself survive a loss of power, and no garbage collection removes
- * them until `unpin`. The block store writes a pin together with its last blocks, or after them (`store/block-store.ts`).
+ * When `pin` resolves, the pin and every block of its DAG are durable: they survive a power failure, and garbage
+ * collection does not delete them until `unpin` is called. To guarantee this, the block store writes a pin together
+ * with its last blocks, or after them (`store/block-store.ts`).
  */
 
 import type { CID } from 'multiformats/cid'
@@ -23,7 +24,7 @@ import type { IndexRebuild } from './store/index-rebuild.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 
-/** The part of `IpfsPinOptions` that can be sent to the thread of the node. */
+/** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
 export interface NodePinOptions {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
@@ -40,7 +41,7 @@ export interface PinnerComponents {
   readonly fetcher: PinFetcher
   readonly rebuild: IndexRebuild
   readonly network: () => Network
-  /** Called when all blocks of a pin are here, just before the pin is written. */
+  /** Called when all blocks of a pin are stored, just before the pin is written. */
   readonly onFetched: (pin: StoredPin) => void
   readonly onPinsLost: () => void
   /** Aborts when the node stops. */
@@ -54,7 +55,10 @@ export class Pinner {
     this.#parts = components
   }
 
-  /** Fetches the missing blocks of a DAG, and then writes its pin. Waits for the blocks until the signal aborts. */
+  /**
+   * Fetches the missing blocks of a DAG, and then writes its pin. There is no timeout: it waits for the blocks until
+   * the signal aborts.
+   */
   async pin(
     cidString: CidString,
     options: NodePinOptions,
@@ -65,9 +69,11 @@ export class Pinner {
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
-    // After a loss, any pin may be incomplete.
+    // An existing pin is accepted without a check only if the store has not lost blocks. After a loss, any pin may be
+    // incomplete.
     if (!blocks.hasLoss && pins.get(cid) === options.mode) {
-      // An interrupted unpin may not be on disk yet. After this, it is there, or has failed.
+      // An interrupted `unpin` may still have a pending write. After the commit, that write has either succeeded or
+      // failed, so the pin is checked again.
       await blocks.commit().catch(() => undefined)
       if (pins.get(cid) === options.mode) return
     }
@@ -101,7 +107,8 @@ export class Pinner {
       this.#parts.onFetched(pin)
       await pins.put(cid, options.mode, since, bytes)
     })
-    // The audit that follows a loss has not seen this pin.
+    // If the store lost blocks while this pin was being fetched, the pin is checked here. The audit of all pins that
+    // follows a loss did not include this pin, because it was not written yet.
     if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
       await pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
@@ -113,20 +120,24 @@ export class Pinner {
     this.#parts.collector.noteGarbage()
   }
 
-  /** Lists the complete pins. */
+  /** Lists the pins, except those that have lost blocks. */
   async *list(): AsyncGenerator<PinLine> {
     const { pins } = this.#parts
     for await (const pin of pins.list()) if (!pins.isIncomplete(pin.cid)) yield pinLine(pin)
   }
 
-  /** See `IpfsConnector.verifyPin`. A pin that fails the check counts as absent from then on. */
+  /**
+   * Implements `IpfsConnector.verifyPin`: checks that all blocks of a pin are present and intact. A pin that fails the
+   * check is reported as absent from then on.
+   */
   async verify({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
     const { blocks, pins, onPinsLost } = this.#parts
     const root = parseCid(cid)
     const readIntact = (block: CID): Promise<Uint8Array | undefined> =>
       despiteBusyDisks(() => blocks.readIntact(block), signal)
     const check = await checkDag({ root, mode, readIntact, signal })
-    // The audit that follows a loss takes a while, and the caller may pin again at once.
+    // The pin is marked immediately, because the caller may pin it again at once, before the audit that follows a lost
+    // block has finished.
     if (!check.isWhole && [mode, 'recursive'].includes(pins.get(root) ?? '')) {
       await pins.markIncomplete(root).finally(onPinsLost)
     }

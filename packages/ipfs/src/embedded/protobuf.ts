@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 const VARINT = 0
 const FIXED64 = 1
 const BYTES = 2
-/** Enough for a tag and a number or length. */
+/** Enough bytes for a field's tag followed by an integer value or a length. */
 const HEAD_BYTES = 16
 
 const tagged = (number: number, type: number, bytes = 0): ByteWriter =>
@@ -20,13 +20,21 @@ export const varintField = (number: number, value: number): Uint8Array => tagged
 export const fixed64Field = (number: number, bytes: Uint8Array): Uint8Array =>
   tagged(number, FIXED64).raw(bytes).finish()
 
-/** @param parts - the bytes of the field, such as the fields of an inner message */
+/**
+ * Encodes a length-delimited field.
+ *
+ * @param parts - the content of the field, such as the fields of a nested message. The parts are concatenated
+ */
 export function bytesField(number: number, ...parts: readonly Uint8Array[]): Uint8Array {
   const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts)
   return tagged(number, BYTES, bytes.length).bytes(bytes).finish()
 }
 
-/** All fields with their numbers. Bytes share memory with the message. @throws {MalformedError} also for an integer above 2^53 - 1 */
+/**
+ * Yields the number and the value of each field of a message. Byte values share memory with the message.
+ *
+ * @throws {MalformedError} if the message is malformed or contains an integer above 2^53 - 1
+ */
 export function* fieldsOf(
   message: Uint8Array,
   { hasFixed64 = false } = {}
@@ -40,7 +48,12 @@ export function* fieldsOf(
   }
 }
 
-/** The bytes of each field with this number, which share memory with the message. Other fields cost no memory. @throws {MalformedError} */
+/**
+ * Yields the bytes of each field that has this field number. The bytes share memory with the message. Other fields are
+ * skipped without allocating memory.
+ *
+ * @throws {MalformedError} if the message is malformed
+ */
 export function* valuesOf(message: Uint8Array, number: number): Generator<Uint8Array, undefined> {
   for (const reader = new ByteReader(message); reader.remaining > 0; ) {
     const tag = reader.varint()

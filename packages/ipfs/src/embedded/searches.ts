@@ -1,4 +1,7 @@
-/** The embedded node's side of `EmbeddedFeatures.openSearch`. Created by `node.ts`. */
+/**
+ * Implements `EmbeddedFeatures.openSearch` inside the embedded node. A search finds the pins that contain a given
+ * block. Created by `node.ts`.
+ */
 
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import { DagSearch } from '../search/dag-search.ts'
@@ -6,7 +9,7 @@ import type { CidString, PinRoot } from '../types.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Upkeep } from './store/upkeep.ts'
 
-/** How long a search waits for the check of the store. */
+/** How long a search waits for a running check of the block store to finish. */
 const CHECK_MS = 60_000
 
 export interface SearchesComponents {
@@ -19,7 +22,7 @@ export class Searches {
   readonly #folder: string
   readonly #open = new Map<string, DagSearch>()
 
-  /** @param folder - of the node */
+  /** @param folder - the node's folder, in which a search keeps its temporary files */
   constructor(components: SearchesComponents, folder: string) {
     this.#parts = components
     this.#folder = folder
@@ -40,7 +43,8 @@ export class Searches {
     const search = this.#open.get(id)
     if (search === undefined) throw new IpfsUnavailableError('the IPFS node has restarted')
     if (upkeep.doubt !== undefined) await upkeep.settledWithin(CHECK_MS, signal)
-    // Blocks that the index lacks would pass for missing ones.
+    // The search must not run while the index may be incomplete, because it would treat blocks that are not in the
+    // index as missing.
     if (upkeep.doubt !== undefined) throw new IpfsRequestError(upkeep.doubt, 'failed')
     return await search.among(roots, { signal })
   }

@@ -1,7 +1,9 @@
 /**
- * Keeps the embedded node connected to its sources, and in a public network also to the bootstrap nodes. libp2p does not
- * do this, because it gives up after five attempts. For each peer, a loop dials, waits until the connection closes, and dials again. The
- * pause between failed attempts grows.
+ * Keeps the embedded node connected to its sources (the known nodes that it fetches blocks from), and in a public
+ * network also to the bootstrap nodes. It also records the role of each node. `network.ts` explains the roles.
+ *
+ * libp2p's own reconnection is not used, because it gives up after five attempts. For each node, a loop dials, waits
+ * until the connection closes, and dials again. The pause between failed attempts grows.
  */
 
 import type { Libp2p, PeerId } from '@libp2p/interface'
@@ -14,7 +16,10 @@ import type { SwarmRoles } from '../connector.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 30_000
-/** A relay that has restarted cannot connect to a node behind a router, so that node must not wait long. */
+/**
+ * The longest pause between attempts to dial a relay. It is short because a relay that has restarted cannot reconnect
+ * to a node behind a NAT router. That node has to dial the relay itself.
+ */
 const LONGEST_RELAY_PAUSE_MS = 2000
 const DIAL_TIMEOUT_MS = 10_000
 
@@ -26,18 +31,18 @@ interface Link {
   readonly id: PeerId
   addresses: readonly Multiaddr[]
   readonly stop: AbortController
-  /** Ends the pause in the loop. */
+  /** Interrupts the pause of the reconnection loop. */
   readonly wakeup: Wakeup
   /** Whether the last dial has failed. */
   isSilent: boolean
-  /** Resolves after the first attempt, even if it failed. */
+  /** Resolves after the first attempt to connect, even if that attempt failed. */
   readonly firstAttempt: PromiseWithResolvers<void>
 }
 
 export class Swarm {
   readonly #libp2p: Libp2p
   readonly #logger: Logger
-  /** All nodes that are kept connected. */
+  /** The nodes to stay connected to, by peer ID. */
   readonly #links = new Map<string, Link>()
   #sources: ReadonlySet<string> = new Set()
   #remotes: ReadonlySet<string> = new Set()
@@ -50,17 +55,27 @@ export class Swarm {
     libp2p.addEventListener('peer:disconnect', (event) => this.#links.get(event.detail.toString())?.wakeup.wake())
   }
 
-  /** True for the nodes that are asked for blocks: the trusted nodes and the remote nodes. */
+  /**
+   * Whether a node is a source, which means that it is asked for blocks. The sources are the trusted nodes and the
+   * remote nodes.
+   */
   isSource(peer: string): boolean {
     return this.#sources.has(peer)
   }
 
-  /** True for the sources that may also send uploads and use this node as a relay. */
+  /**
+   * Whether a node is trusted. A trusted node is a source that may also push the blocks of uploads to this node and use
+   * this node as a relay.
+   */
   isTrusted(peer: string): boolean {
     return this.#sources.has(peer) && !this.#remotes.has(peer)
   }
 
-  /** Where a connected node accepts TCP: at the address that this node has dialled, or at a known one with the host from which it has connected. */
+  /**
+   * Returns the host and port at which a connected node accepts plain TCP connections, or undefined if none is known.
+   * For an outbound connection, this is the address that was dialled. For an inbound connection, it is a known address
+   * of that node with the same host as the connection.
+   */
   tcpAddressOf(peer: string): { readonly host: string; readonly port: number } | undefined {
     const link = this.#links.get(peer)
     const addresses = (link === undefined ? [] : this.#libp2p.getConnections(link.id)).flatMap(
@@ -71,22 +86,25 @@ export class Swarm {
     return host === undefined ? undefined : { host, port: Number(port) }
   }
 
-  /** True for the trusted nodes and the readers. */
+  /** Whether a node may read blocks from this node. That is true for the trusted nodes and the readers. */
   mayRead(peer: string): boolean {
     return this.isTrusted(peer) || this.#readers.has(peer)
   }
 
-  /** True for the nodes that get denied blocks: the trusted nodes and the unfiltered readers. */
+  /**
+   * Whether a node may also read blocks that are on the deny list. That is true for the trusted nodes and the
+   * unfiltered readers.
+   */
   getsDeniedBlocks(peer: string): boolean {
     return this.isTrusted(peer) || this.#roles.unfilteredReaders?.includes(peer) === true
   }
 
-  /** True for the sources, the readers and the bootstrap nodes. */
+  /** Whether a node is a source, a reader or a bootstrap node. */
   isKnown(peer: string): boolean {
     return this.#links.has(peer) || this.#readers.has(peer)
   }
 
-  /** An address of each bootstrap node that does not answer. */
+  /** Returns one address for each bootstrap node that does not answer. */
   silentBootstrapNodes(): string[] {
     return [...this.#links]
       .filter(([peer, { isSilent }]) => isSilent && !this.isSource(peer) && !this.isConnected(peer))
@@ -106,7 +124,7 @@ export class Swarm {
     return this.#roles.relays.filter((peer) => this.isConnected(peer))
   }
 
-  /** The trusted nodes that are not connected. */
+  /** Returns the trusted nodes that are not connected. */
   unreachedTrusted(): string[] {
     return [...this.#sources].filter((peer) => !this.#remotes.has(peer) && !this.isConnected(peer))
   }
@@ -117,8 +135,8 @@ export class Swarm {
   }
 
   /**
-   * Replaces the set of peers to stay connected to. Resolves after one attempt to dial each new peer, and continues in the background. The new
-   * roles apply as soon as this returns its promise.
+   * Replaces the set of nodes to stay connected to. Resolves after one attempt to dial each new node, and keeps
+   * retrying in the background. The new roles take effect immediately, before the promise resolves.
    *
    * @param sources - addresses of the trusted nodes and the remote nodes
    * @param others - addresses of further nodes, such as bootstrap nodes
@@ -179,7 +197,8 @@ export class Swarm {
       if (!isConnected()) await this.#dial(name, link)
       link.firstAttempt.resolve()
       let pauseMs = LONGEST_PAUSE_MS
-      // While connected, the loop waits for `peer:disconnect`. The long pause covers a missed event.
+      // While the node is connected, the loop sleeps until `peer:disconnect` wakes it. The long pause is a fallback in
+      // case that event is missed.
       if (isConnected()) failures = 0
       else {
         const longestMs = this.#roles.relays.includes(name) ? LONGEST_RELAY_PAUSE_MS : LONGEST_PAUSE_MS
@@ -189,7 +208,7 @@ export class Swarm {
     }
   }
 
-  /** Never rejects. */
+  /** Makes one attempt to connect, and logs only the first of consecutive failures. Never rejects. */
   async #dial(name: string, link: Link): Promise<void> {
     try {
       const signal = AbortSignal.any([link.stop.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
@@ -206,7 +225,7 @@ export class Swarm {
   }
 }
 
-/** The last peer ID in an address. Undefined if there is none. */
+/** Returns the last peer ID in an address, or undefined if the address has none. */
 export function peerOf(address: Multiaddr): string | undefined {
   return address.getComponents().findLast((component) => component.name === 'p2p')?.value
 }

@@ -1,6 +1,6 @@
 /**
- * Verifies and stores the blocks of uploads, and protects them from garbage collection until the upload ends. The uploads come from the connector, and
- * from trusted nodes (`exchange/pushed-blocks.ts`).
+ * Verifies and stores the blocks of uploads, and protects them from garbage collection until the upload ends. An upload
+ * comes either from this peer's connector or from another member's IPFS node (`exchange/pushed-blocks.ts`).
  */
 
 import type { CID } from 'multiformats/cid'
@@ -20,10 +20,13 @@ const CONCURRENT_PUTS = 16
 export interface UploadsComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
-  /** Stores a copy of a verified block within the size limit. Resolves to false if it already existed. */
+  /**
+   * Stores a copy of a verified block, subject to the size limit of the repository. Resolves to false if the block
+   * already existed.
+   */
   readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
   readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
-  /** Some blocks may have become garbage. */
+  /** Called when blocks have lost their protection, so that some of them may be garbage. */
   readonly onReleased: () => void
 }
 
@@ -40,8 +43,9 @@ export class Uploads implements BlockSink {
   }
 
   /**
-   * Stores blocks, and protects them from garbage collection until `end` is called with the same ID. Resolves when they are durable
-   * here and were copied to the nodes of `copyTo` that keep up.
+   * Stores the blocks of an upload, and protects them from garbage collection until `end` is called with the same ID.
+   * Also pushes the blocks to the nodes in `copyTo`. Resolves when the blocks are durable on this node and the push has
+   * finished. Nodes that are too slow are not waited for.
    */
   async put(
     source: AsyncIterable<IpfsBlock>,
@@ -99,7 +103,8 @@ export class Uploads implements BlockSink {
     }
     hold.blocks.add(cid)
     const { blocks, store } = this.#components
-    // An existing copy is read, so that adding content again repairs a damaged one.
+    // If the block already exists, the stored copy is verified and replaced if necessary. Uploading content again thus
+    // repairs damaged blocks.
     if (!(await store(cid, bytes)) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact')
       await store(cid, bytes)
   }

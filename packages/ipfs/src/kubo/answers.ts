@@ -1,11 +1,13 @@
-/** Reads the answers of Kubo's RPC API: lines of JSON, and error messages. Used by `rpc.ts`. */
+/** Parses the responses of Kubo's RPC API: newline-delimited JSON, and error messages. Used by `rpc.ts`. */
 
 import type { IncomingMessage } from 'node:http'
 import { StringDecoder } from 'node:string_decoder'
 import { IpfsRequestError } from '../errors.ts'
 
 const MAX_ERROR_BYTES = 64 * 1024
-/** Maximum size of one line of a response. Most have about 100 bytes, but `swarm/peers` returns all peers in one line. */
+/**
+ * Maximum size of one line of a response. Most have about 100 bytes, but `swarm/peers` returns all peers in one line.
+ */
 const MAX_LINE_BYTES = 4 * 1024 * 1024
 
 export class LineParser {
@@ -17,7 +19,11 @@ export class LineParser {
     this.#command = command
   }
 
-  /** Yields the values of the lines that this part completes. @param part - undefined at the end of the response */
+  /**
+   * Takes the next chunk of a response, and yields the JSON value of each line that the chunk completes.
+   *
+   * @param part - the chunk, or undefined at the end of the response
+   */
   *parse(part: Uint8Array | undefined): Generator<unknown> {
     const lines = (this.#rest + (part === undefined ? '\n' : this.#decoder.write(part))).split('\n')
     this.#rest = lines.pop() ?? ''
@@ -34,16 +40,17 @@ function parseLine(command: string, line: string): unknown {
   } catch (cause) {
     throw new IpfsRequestError(`Kubo answered ${command} with a line that is not JSON`, 'failed', { cause })
   }
-  // Older versions of Kubo report an error after the first line as a separate line.
+  // If an error occurs after the response has begun, older versions of Kubo report it as a line of its own.
   const { Type, Message } = (value ?? {}) as { Type?: unknown; Message?: unknown }
   if (Type === 'error' && typeof Message === 'string') throw new IpfsRequestError(Message)
   return value
 }
 
 /**
- * Reads a response through its events, which costs much less than its iterator.
+ * Reads the body of a response through its `data` events, which is much cheaper than using its async iterator.
  *
- * @param onPart - returns whether to read on. Its error rejects the result
+ * @param onPart - called for each chunk. It returns false to stop reading. If it throws, the returned promise rejects
+ *   with that error
  */
 export function readParts(response: IncomingMessage, onPart: (part: Uint8Array) => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -60,7 +67,7 @@ export function readParts(response: IncomingMessage, onPart: (part: Uint8Array) 
   })
 }
 
-/** The message of a response whose status is not 200. */
+/** Extracts the error message from a response whose status is not 200. */
 export async function refusalOf(response: IncomingMessage, command: string): Promise<string> {
   const parts: Uint8Array[] = []
   let bytes = 0

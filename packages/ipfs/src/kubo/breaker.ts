@@ -1,7 +1,8 @@
 /**
- * A circuit breaker for Kubo. After a failed connection, all calls fail at once during a pause. Then a single call tries again. The pause
- * doubles from 0.25 s to 5 s. The log reports once that the daemon is unreachable, and once that it answers again.
- * Used by `rpc.ts` for every call.
+ * A circuit breaker for Kubo, used by `rpc.ts` for every call. After a connection has failed, all calls fail
+ * immediately for the length of a pause. After the pause, a single call is allowed to try again. The pause starts at
+ * 0.25 s and doubles up to 5 s. An outage is logged only twice: when the daemon becomes unreachable, and when it
+ * answers again.
  */
 
 import type { Logger } from '@quorate/base'
@@ -10,16 +11,19 @@ import { IpfsDeniedError, IpfsUnavailableError } from '../errors.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 5000
-/** Only errors of the whole daemon open the breaker. A reset or a timeout may concern a single call. */
+/**
+ * The error codes that do not open the breaker. A reset connection, like a timeout, may affect only a single call, and
+ * the breaker is for failures of the whole daemon.
+ */
 const CODES_OF_ONE_CALL: ReadonlySet<string> = new Set(['ECONNRESET', 'EPIPE'])
 
 export class Breaker {
   readonly #address: string
   readonly #logger: Logger | undefined
-  /** The commands whose refusal is in the log. */
+  /** The commands for which a denial of access has already been logged. */
   readonly #denied = new Set<string>()
   readonly #backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
-  /** Undefined while the daemon answers. */
+  /** The state of the current outage. Undefined while the daemon answers. */
   #down: { pauseMs: number; untilMs: number; readonly reason: string } | undefined
 
   constructor(address: string, logger?: Logger) {
@@ -27,17 +31,22 @@ export class Breaker {
     this.#logger = logger
   }
 
-  /** Must be called before each call. @throws {IpfsUnavailableError} during a pause */
+  /**
+   * Must be called before each call.
+   *
+   * @throws {IpfsUnavailableError} while the breaker is open
+   */
   check(): void {
     const down = this.#down
     if (down === undefined) return
     const nowMs = performance.now()
     if (nowMs < down.untilMs) throw new IpfsUnavailableError(`cannot reach Kubo at ${this.#address}: ${down.reason}`)
-    // This call tries to connect. Calls that start meanwhile fail at once.
+    // This call is allowed to try the daemon. The pause is extended, so that other calls still fail immediately in the
+    // meantime.
     down.untilMs = nowMs + down.pauseMs
   }
 
-  /** Must be called after each response, also after an error response. */
+  /** Closes the breaker. Must be called after every response, including an error response. */
   reached(): void {
     if (this.#down === undefined) return
     this.#down = undefined
@@ -45,7 +54,10 @@ export class Breaker {
     this.#logger?.info({ address: this.#address }, 'Kubo answers again')
   }
 
-  /** Returns the error for a response with status 401 or 403. There is no pause, because other commands may be allowed. */
+  /**
+   * Returns the error for a response with status 401 or 403. The breaker stays closed, because other commands may be
+   * allowed.
+   */
   denied(command: string, reason: string): IpfsDeniedError {
     const error = new IpfsDeniedError(`Kubo at ${this.#address} denies access to ${command}: ${reason}`)
     if (!this.#denied.has(command)) this.#logger?.error({ error: error.message }, 'Kubo denies access')
@@ -53,7 +65,10 @@ export class Breaker {
     return error
   }
 
-  /** Must be called after a call without a response. Returns the error to throw. */
+  /**
+   * Must be called when a call has failed without any response. Opens the breaker if the error concerns the whole
+   * daemon, and returns the error to throw.
+   */
   unreachable(command: string, error: NodeJS.ErrnoException): IpfsUnavailableError {
     const { code } = error
     const reason = messageOf(error)
@@ -66,7 +81,10 @@ export class Breaker {
   }
 }
 
-/** When all addresses of a host fail, the error of Node has a code and no message. */
+/**
+ * Returns the message of an error, or its code if the message is empty. Node.js leaves the message empty when
+ * connecting has failed for all addresses of a host.
+ */
 function messageOf({ message, code }: NodeJS.ErrnoException): string {
   return message === '' ? (code ?? 'unknown reason') : message
 }

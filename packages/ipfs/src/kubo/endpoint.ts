@@ -11,11 +11,14 @@ export type Endpoint = { readonly secure: boolean } & (
 )
 
 /**
- * `/ip4/…/tcp/…`, `/dns4/…/tcp/…`, optionally with `/https` or `/tls`; or `/unix/<path>`.
- * @throws {IpfsRequestError} `bad-request` for anything else
+ * Parses the multiaddress of Kubo's RPC API. It accepts a TCP address such as `/ip4/…/tcp/…` or `/dns4/…/tcp/…`,
+ * optionally followed by `/https` or `/tls`. It also accepts `/unix/<path>`.
+ *
+ * @throws {IpfsRequestError} `bad-request` for any other kind of multiaddress
  */
 export function parseEndpoint(address: string): Endpoint {
-  // Parsed here, because the JavaScript library requires escaped slashes in the path, and IPFS Cluster does not escape them.
+  // Unix addresses are parsed by hand. The JavaScript multiaddr library requires the slashes in the path to be escaped,
+  // but IPFS Cluster does not escape them.
   if (address.startsWith('/unix/')) {
     const path = decodeURIComponent(address.slice('/unix/'.length))
     return { secure: false, socketPath: path.startsWith('/') ? path : `/${path}` }

@@ -1,6 +1,6 @@
 /**
- * `IpfsConnector` on a Kubo daemon, through its RPC API. Created if `ipfs_connector.ipfshttp` is configured. It passes the
- * same conformance tests as the embedded node.
+ * Implements `IpfsConnector` for a Kubo daemon, through Kubo's RPC API. It is used if `ipfs_connector.ipfshttp` is
+ * configured, and passes the same conformance tests as the embedded node.
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
@@ -40,12 +40,18 @@ import { SharedPins } from './shared-pins.ts'
 import { updatePin } from './update-pin.ts'
 import { UploadPins } from './upload-pins.ts'
 
-/** The maximum number of origins of a pin to connect to. */
+/** Maximum number of a pin's origins that Kubo is told to connect to. */
 const MAX_ORIGINS = 10
 const CONNECT_TIMEOUT_MS = 10_000
-/** Most pins are complete by then. */
+/**
+ * How long a pin runs before the connector stores the empty block in Kubo, in case the pin is waiting for it. Most pins
+ * are complete by then.
+ */
 const EMPTY_BLOCK_DELAY_MS = 200
-/** A garbage collection may delete the empty block again. */
+/**
+ * Minimum interval between two imports of the empty block. The import is repeated because a garbage collection may
+ * delete the block.
+ */
 const EMPTY_BLOCK_INTERVAL_MS = 5_000
 /** How often the connections to the nodes given to `connectSwarm` are checked. */
 const SWARM_INTERVAL_MS = 30_000
@@ -62,15 +68,23 @@ export interface KuboConnectorInit {
   readonly logger: Logger
   /** A call fails if nothing is received for this time. 0: never. @default 300000 */
   readonly ipfsRequestTimeoutMs?: number
-  /** @default 10800000 */
+  /** The timeout for removing pins. @default 10800000 (3 hours) */
   readonly unpinTimeoutMs?: number
-  /** @default 86400000 */
+  /**
+   * The timeout for a garbage collection, and for imports that may have to wait for one.
+   *
+   * @default 86400000 (24 hours)
+   */
   readonly repogcTimeoutMs?: number
-  /** Reject unpin requests. */
+  /** If true, `unpin` rejects every request. */
   readonly unpinDisable?: boolean
 }
 
-/** Creates a connector. The daemon need not run yet. @throws {IpfsRequestError} if the address is invalid */
+/**
+ * Creates a connector for Kubo. The daemon does not have to be running yet.
+ *
+ * @throws {IpfsRequestError} if the address is invalid
+ */
 export function createKuboConnector(init: KuboConnectorInit): IpfsConnector {
   return new KuboConnector(init)
 }
@@ -84,11 +98,15 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly #requestTimeoutMs: number
   readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
-  /** The running call of each pin. */
+  /** For each CID that is being pinned, the controller that aborts its current call to Kubo. */
   readonly #attempts = new Map<CidString, AbortController>()
   readonly #uploads: UploadPins
   readonly #shared: SharedPins
-  /** Tells whether a CID has a recursive pin. The result is undefined if a CID of its group has none, because it may be another one. */
+  /**
+   * Checks whether CIDs are pinned recursively, combining concurrent checks into one call. The result is true if all
+   * CIDs in the call are pinned. If a call with several CIDs fails, the result is undefined, because it is unknown
+   * which of them is not pinned.
+   */
   readonly #recursivePins = new CallGroups<CidString, boolean | undefined>(
     async (waiting, signal) => {
       const cids = waiting()
@@ -97,7 +115,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     },
     { maxItems: MAX_ARGUMENTS, maxBytes: MAX_ARGUMENT_BYTES, bytesOf: ({ length }) => length }
   )
-  /** When the empty block was stored, by `performance.now()`, for the code of each hash function. */
+  /** When the empty block was last stored (`performance.now()`), keyed by the code of its hash function. */
   readonly #emptyStoredMs = new Map<number, number>()
   #swarm: readonly MultiaddrString[] = []
   #swarmTimer: NodeJS.Timeout | undefined
@@ -121,7 +139,10 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     })
   }
 
-  /** Resolves even if the daemon is not running. The peer can start without it. */
+  /**
+   * Starts the periodic check of Kubo's connections. It succeeds even if the daemon is not running, so that the peer
+   * can start without Kubo.
+   */
   async start(): Promise<void> {
     this.#swarmTimer = setInterval(() => {
       this.#connectMissing(this.#stopped.signal).catch(() => undefined)
@@ -131,7 +152,8 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   async stop(): Promise<void> {
     clearInterval(this.#swarmTimer)
     this.#stopped.abort()
-    // Closing ends the removal too. The pins that remain count as those of interrupted uploads.
+    // Closing the RPC client also aborts the removal of upload pins. Any pins that remain are cleaned up later, like
+    // the pins of interrupted uploads.
     const timer = setTimeout(() => this.#rpc.close(), STOP_TIMEOUT_MS)
     await this.#uploads.flush()
     clearTimeout(timer)
@@ -143,7 +165,8 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return { id: String(ID), addresses: Array.isArray(Addresses) ? Addresses.map(String) : [], error: '' }
   }
 
-  // --- pins -----------------------------------------------------------------------------------------------------------------
+  // ---
+  // pins -----------------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     await this.#pin(cid, options)
@@ -162,11 +185,13 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       if (await this.#hasPin(cid, options)) return
     }
     if (isUploaded && mode === 'recursive' && options.updateFrom === undefined) {
-      // A shared call that fails may have made some of its pins.
+      // The pin is checked after a failure, because a call that was shared with other pins may have created some of its
+      // pins before it failed.
       if ((await this.#shared.pinLeaf(cid, signal)) || (await this.#hasPin(cid, options))) return
     }
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
-    // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
+    // Kubo cannot fetch an empty block from another node, so a pin of a directory with an empty file would wait
+    // forever. The connector stores that block itself.
     const timer = setInterval(() => void this.#storeEmptyBlock(root, options), EMPTY_BLOCK_DELAY_MS)
     try {
       for (;;) {
@@ -187,22 +212,30 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     }
   }
 
-  /** A pin in Kubo that waits for a block does not notice its import, so the pin begins again. */
+  /**
+   * Restarts the running pin of a CID. This is needed because a pin in Kubo that is waiting for a block does not notice
+   * when that block is imported.
+   */
   wakePin(cid: CidString): void {
     this.#attempts.get(cid)?.abort()
   }
 
-  /** A pin must not be made twice, because Kubo first removes the existing one with its name, and does not restore it if the call is interrupted. */
+  /**
+   * Whether Kubo already has a pin that satisfies the request. An existing pin must not be added again: Kubo would
+   * first remove the existing pin, including its name, and would not restore it if the call were interrupted.
+   */
   async #hasPin(cid: CidString, options: IpfsPinOptions): Promise<boolean> {
-    // A recursive pin may have been made by another user of the daemon, and its blocks would then be lost with it. It includes the direct one.
+    // A recursive pin also satisfies a request for a direct pin. It must not be replaced, because another user of the
+    // daemon may have created it and would lose its blocks.
     if (await this.#arePinned([cid], 'recursive', options)) return true
     return options.mode === 'direct' && (await this.#arePinned([cid], 'direct', options))
   }
 
   /**
-   * Does nothing if another pin has just stored the block. Never rejects.
+   * Stores the empty block in Kubo, unless it was stored within the last few seconds. Never rejects.
    *
-   * @param root - gives the hash function, because the blocks below it usually have the same
+   * @param root - the root of the pin. Its hash function is used for the empty block, because the blocks of a DAG
+   *   usually share one hash function
    */
   async #storeEmptyBlock(root: CID, { signal }: AbortOptions): Promise<void> {
     const { code, digest } = hashFunctionOf(root.multihash.code) ?? hashFunctionOf(SHA2_256)!
@@ -258,7 +291,10 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     await this.#rpc.run('pin/rm', { args: cids, signal, timeoutMs })
   }
 
-  /** Also removes the pins of uploads that were interrupted, for example because this peer was killed. */
+  /**
+   * Lists Kubo's pins. As a side effect, it removes the temporary pins of uploads that were interrupted, for example
+   * because this peer was killed.
+   */
   async *pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }> {
     const interrupted: CidString[] = []
     for (const mode of pinModes) {
@@ -279,13 +315,14 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
 
   async pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined> {
     parseCid(cid)
-    // Most callers expect a recursive pin, and one question can confirm that for all of them.
+    // Most CIDs are expected to be pinned recursively, and one call to Kubo can confirm that for all concurrent
+    // callers.
     const isRecursive = await this.#recursivePins.add(cid, options?.signal)
     if (isRecursive ?? (await this.#arePinned([cid], 'recursive', options))) return 'recursive'
     return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
   }
 
-  /** Undefined if Kubo lacks the block, or refuses to read it. */
+  /** Reads a block from Kubo's own store. Returns undefined if Kubo lacks the block or refuses to read it. */
   #readStored(block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.getBlock(block.toString(), { isLocal: true, signal }).catch((error: unknown): undefined => {
       if (!(error instanceof IpfsRequestError)) throw error
@@ -300,7 +337,10 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     )
   }
 
-  /** Kubo does not hash a block when it reads it, unless it is configured to. */
+  /**
+   * Checks that all blocks of a pin are present and intact. The blocks are hashed here, because by default Kubo does
+   * not verify a block when it reads it.
+   */
   async verifyPin({ cid, mode }: PinRoot, options?: AbortOptions): Promise<PinCheck> {
     const readIntact = async (block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
       const bytes = await this.#readStored(block, signal)
@@ -325,19 +365,24 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return true
   }
 
-  /** Kubo stops at the first CID that is not pinned in this mode. `type=all` would be slow, because Kubo would scan the DAGs of all pins. */
+  /**
+   * Whether all of these CIDs are pinned in this mode. Kubo stops at the first CID that is not, so the result says
+   * nothing about single CIDs. `type=all` is avoided, because it would make Kubo scan the DAGs of all pins.
+   */
   async #arePinned(cids: readonly CidString[], mode: PinMode, options: AbortOptions | undefined): Promise<boolean> {
     try {
       await this.#rpc.run('pin/ls', { ...this.#limited(options), args: cids, params: { type: mode } })
       return true
     } catch (error) {
-      // An error may concern only one of several CIDs, so it must not fail the callers of the others.
+      // With several CIDs, any refusal by Kubo returns false instead of throwing. The error may concern only one CID,
+      // and must not fail the callers that asked about the others.
       if (isKuboRefusal(error, 'not-pinned') || (cids.length > 1 && error instanceof IpfsRequestError)) return false
       throw error
     }
   }
 
-  // --- blocks ---------------------------------------------------------------------------------------------------------------
+  // ---
+  // blocks ---------------------------------------------------------------------------------------------------------------
 
   async getNameRecords(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]> {
     const args = [`/ipns/${parseName(name)}`]
@@ -369,7 +414,12 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return await this.#uploads.put(verified(blocks), options?.signal)
   }
 
-  /** @param root - is pinned, before a garbage collection can delete the blocks */
+  /**
+   * Imports blocks into Kubo.
+   *
+   * @param root - a root to pin as part of the import, before a garbage collection can delete the blocks. Undefined to
+   *   pin nothing
+   */
   async #import(
     blocks: readonly IpfsBlock[],
     root: CidString | undefined,
@@ -377,13 +427,13 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   ): Promise<void> {
     const call = {
       signal,
-      // A call that pins waits for a running garbage collection.
+      // An import that pins gets the longer timeout, because it has to wait for any running garbage collection.
       timeoutMs: root === undefined ? this.#requestTimeoutMs : this.#gcTimeoutMs,
       params: { 'pin-roots': String(root !== undefined) },
       file: archiveOf(blocks, root)
     }
     await this.#rpc.run('dag/import', call, (line) => {
-      // The call succeeds even if the pin fails.
+      // Kubo reports a failed pin only in this field. The call itself still succeeds.
       const reason = (line as { Root?: { PinErrorMsg?: string } } | null)?.Root?.PinErrorMsg
       if (reason) throw new IpfsRequestError(`Kubo cannot protect the upload from its garbage collection: ${reason}`)
     })
@@ -411,7 +461,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return {
       getBlock: async (cid, call) => {
         if (!matchesCid(parseCid(cid), empty)) return await this.getBlock(cid, call)
-        // Kubo cannot get an empty block from another node.
+        // The empty block is imported instead of fetched, because Kubo cannot fetch it from another node.
         await this.#import([{ cid, bytes: empty }], undefined, call?.signal)
         return empty
       },
@@ -440,17 +490,18 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   async repoStat(options?: AbortOptions): Promise<RepoStat> {
-    // To count the blocks, Kubo would read the whole repository.
+    // Only the size is requested, because Kubo would read the whole repository to count the blocks.
     const params = { 'size-only': 'true' }
     const { RepoSize, StorageMax } = await this.#rpc.object('repo/stat', { ...this.#limited(options), params })
     return { repoSizeBytes: Number(RepoSize), storageMaxBytes: Number(StorageMax) }
   }
 
-  // --- peers ----------------------------------------------------------------------------------------------------------------
+  // ---
+  // peers ----------------------------------------------------------------------------------------------------------------
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {
     const { Peers } = await this.#rpc.object('swarm/peers', this.#limited(options))
-    // Kubo answers null when there are none.
+    // Kubo returns null instead of an empty list when it has no peers.
     return [...new Set(((Peers ?? []) as { Peer: string }[]).map(({ Peer }) => Peer))]
   }
 
@@ -483,7 +534,9 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     await this.#rpc.run('swarm/connect', { args: [address], signal, timeoutMs: CONNECT_TIMEOUT_MS })
   }
 
-  /** Options for calls with a single response, limited by `ipfs_request_timeout`. */
+  /**
+   * Returns the options for a call with a single response, whose total duration is limited by `ipfs_request_timeout`.
+   */
   #limited(options: AbortOptions | undefined): KuboCall {
     return { signal: options?.signal, timeoutMs: this.#requestTimeoutMs }
   }

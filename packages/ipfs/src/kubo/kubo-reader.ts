@@ -1,4 +1,7 @@
-/** Reads the pins of a Kubo daemon and their content, for `quorate-service migrate`. No call changes the daemon, or makes it fetch a block. */
+/**
+ * Reads the pins of a Kubo daemon and their content, for `quorate-service migrate`. No call changes the daemon, or
+ * makes it fetch a block.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../types.ts'
@@ -9,7 +12,10 @@ import { type KuboCall, type KuboCredentials, KuboRpc } from './rpc.ts'
 
 const IDLE_TIMEOUT_MS = 5 * 60_000
 
-/** All methods throw the errors of `KuboRpc.stream`. Whoever creates the reader must call `close`. */
+/**
+ * A read-only client for Kubo. All methods throw the same errors as `KuboRpc.stream`. Whoever creates the reader must
+ * call `close`.
+ */
 export class KuboReader {
   readonly #rpc: KuboRpc
 
@@ -22,7 +28,7 @@ export class KuboReader {
     this.#rpc.close()
   }
 
-  /** Kubo answers this for all valid credentials, whatever their `AllowedPaths` are. */
+  /** Returns Kubo's version. Kubo allows this call for any valid credentials, regardless of their `AllowedPaths`. */
   async version(options: AbortOptions): Promise<string> {
     return String((await this.#rpc.object('version', limited(options))).Version)
   }
@@ -31,12 +37,18 @@ export class KuboReader {
     return String((await this.#rpc.object('id', limited(options))).ID)
   }
 
-  /** The first object of the answer. The command must change nothing. */
+  /**
+   * Runs a command and returns the first JSON object of the response. The caller must pass only commands that change
+   * nothing in Kubo.
+   */
   ask(command: string, call: Pick<KuboCall, 'args' | 'params' | 'signal'>): Promise<Readonly<Record<string, unknown>>> {
     return this.#rpc.object(command, { ...limited(call), args: call.args, params: call.params })
   }
 
-  /** The recursive and the direct pins, except those that protect the uploads of a peer. Kubo has names since version 0.26. */
+  /**
+   * Lists the recursive and direct pins, except the temporary pins with which a peer protects its uploads. The name is
+   * empty before Kubo 0.26, which introduced pin names.
+   */
   async *pins(options: AbortOptions): AsyncGenerator<PinRoot & { readonly name: string }> {
     for (const mode of ['recursive', 'direct'] as const) {
       const params = { type: mode, stream: 'true', names: 'true' }
@@ -47,7 +59,7 @@ export class KuboReader {
     }
   }
 
-  /** The blocks that a pin keeps, as a CAR archive. */
+  /** Streams the blocks of a pin as a CAR archive. */
   async *archive({ cid, mode }: PinRoot, options: AbortOptions): AsyncGenerator<Uint8Array> {
     const call = { ...limited(options), args: [cid], params: { offline: 'true' } }
     if (mode === 'recursive') return yield* this.#rpc.stream('dag/export', call)

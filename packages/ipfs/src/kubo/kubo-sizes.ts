@@ -1,6 +1,7 @@
 /**
- * The sizes of the pins in a Kubo daemon. Kubo keeps none, and reads every block of a pin to measure it. So each pin is measured once, after it is made,
- * and the result stays in a LevelDB. That is only a cache: it is not synced, and is made again if it cannot be used.
+ * Measures and caches the sizes of the pins in a Kubo daemon. Kubo does not store these sizes, and has to read every
+ * block of a pin to measure it. Each pin is therefore measured once, after it is created, and the result is saved in a
+ * LevelDB database. That database is only a cache: writes are not synced to disk, and it is rebuilt if it is damaged.
  */
 
 import { rm } from 'node:fs/promises'
@@ -14,12 +15,15 @@ import { SizeWorker } from '../sizes/size-worker.ts'
 import type { CidString, PinRoot } from '../types.ts'
 import type { KuboRpc } from './rpc.ts'
 
-/** While pins are being made, measuring rests this many times as long as it has worked, up to a limit. */
+/**
+ * While new pins are being added, the worker pauses after each measurement for this many times the duration of that
+ * measurement, up to `MAX_REST_MS`. A measurement of 1 second is followed by a pause of 9 seconds.
+ */
 const REST_FACTOR = 9
 const MAX_REST_MS = 60_000
-/** Pins count as being made for so long after the last one. */
+/** Kubo is considered busy with new pins for this long after a pin was added. */
 const BUSY_MS = 400
-/** Kubo sends nothing until it has read the whole DAG. */
+/** The timeout for measuring one pin. It is long because Kubo sends nothing until it has read the whole DAG. */
 const MEASURE_TIMEOUT_MS = 24 * 3_600_000
 
 export interface KuboSizesComponents {
@@ -38,10 +42,13 @@ export class KuboSizes implements PinSizes {
     this.#parts = components
   }
 
-  /** See `KuboFeatures.measurePins`. */
+  /** Creates the background worker that measures the pins. See `KuboFeatures.measurePins`. */
   worker(folder: string, held: HeldPins): PinMeasuring {
     const open = async () => (this.#open ??= await openCache(folder))
-    /** After a failure the worker tries again, and opens the cache again. A damaged one is deleted first. */
+    /**
+     * Runs an operation on the cache. If the operation fails, the cache is closed, so that the worker's retry opens it
+     * again. A damaged cache is also deleted.
+     */
     const withCache = async <T>(use: (cache: Awaited<ReturnType<typeof open>>) => Promise<T>): Promise<T> => {
       try {
         return await use(await open())
@@ -80,7 +87,7 @@ export class KuboSizes implements PinSizes {
     this.#worker?.add(sizeIdOf(pin))
   }
 
-  /** Never rejects, because a size without its pin does no harm. */
+  /** Removes the cached size of a pin. Errors are ignored, because a leftover size does no harm. */
   async onUnpinned(cid: CidString): Promise<void> {
     const changes = (['recursive', 'direct'] as const).map((mode) => deleteSize(sizeIdOf({ cid, mode })))
     await this.#open?.database.db.batch(changes).catch(() => undefined)
@@ -119,7 +126,7 @@ export class KuboSizes implements PinSizes {
         ? await this.#parts.rpc.object('block/stat', { ...call, params: { offline: 'true' } })
         : await this.#parts.rpc.object('dag/stat', { ...call, params: { offline: 'true', progress: 'false' } })
     this.#workedMs = performance.now() - beganMs
-    // Kubo omits a total of 0.
+    // Kubo omits `TotalSize` from its response if the value is 0.
     const bytes = TotalSize ?? Size ?? (Array.isArray(DagStats) ? 0 : undefined)
     if (Number.isSafeInteger(bytes) && (bytes as number) >= 0) return bytes as number
     throw new IpfsRequestError(`Kubo answered without a valid size of ${cid}: ${String(bytes).slice(0, 80)}`)

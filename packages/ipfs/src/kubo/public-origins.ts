@@ -1,4 +1,7 @@
-/** Filters the addresses that a stranger has named, before Kubo connects to them. */
+/**
+ * Filters origin addresses that came from an untrusted party before Kubo connects to them, so that Kubo cannot be
+ * directed into a private network.
+ */
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { orUndefined } from '@quorate/base'
@@ -7,7 +10,10 @@ import type { MultiaddrString } from '../types.ts'
 
 const guard = new AddressGuard([])
 
-/** Keeps those whose hosts are all public IP addresses. Names are left out, because Kubo would resolve them after the check. */
+/**
+ * Returns the origins in which every host is a public IP address. Origins with DNS names are dropped, because Kubo
+ * would resolve a name only after this check.
+ */
 export function publicOrigins(origins: readonly MultiaddrString[]): MultiaddrString[] {
   return origins.filter((origin) => {
     const parts = orUndefined(() => multiaddr(origin).getComponents()) ?? []

@@ -1,9 +1,10 @@
 /**
- * Calls to the RPC API of Kubo (https://docs.ipfs.tech/reference/kubo/rpc/), made by `kubo-connector.ts`.
+ * The HTTP client for Kubo's RPC API (https://docs.ipfs.tech/reference/kubo/rpc/). Used by `kubo-connector.ts`.
  *
- * They use `node:http`, because `fetch` has no trailers, and Kubo reports an error that comes after the first byte in the trailer `X-Stream-Error`.
- * Without it, `cat` of a file with a missing block looks like a shorter file. `fetch` also gives up when no header comes for five
- * minutes, has no Unix sockets, and costs memory of its own.
+ * It uses `node:http`, because `fetch` does not expose trailers. If an error occurs after the response has begun, Kubo
+ * reports it in the trailer `X-Stream-Error`. Without that trailer, `cat` of a file with a missing block would look
+ * like a shorter file. In addition, `fetch` gives up if no header arrives for five minutes, does not support Unix
+ * sockets, and uses extra memory.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -15,12 +16,18 @@ import { LineParser, readParts, refusalOf } from './answers.ts'
 import type { Breaker } from './breaker.ts'
 import type { Endpoint } from './endpoint.ts'
 
-/** The limits of the arguments of one call. They are part of the URL, and many proxies accept only 8 KiB. */
+/**
+ * Limits on the number and the total size of the arguments of one call. The arguments are part of the URL, and many
+ * proxies accept only URLs of up to 8 KiB.
+ */
 export const MAX_ARGUMENTS = 100
 export const MAX_ARGUMENT_BYTES = 7000
-/** Must exceed `concurrent_pins` plus all other concurrent calls, because each pin uses a connection until it is complete. */
+/**
+ * Maximum number of connections to Kubo. It must exceed `concurrent_pins` plus all other concurrent calls, because each
+ * pin occupies a connection until it is complete.
+ */
 const MAX_SOCKETS = 256
-/** Long and random, so that it occurs in no file. */
+/** The multipart boundary. It is long and random, so that it does not occur in any uploaded file. */
 const BOUNDARY = `quorate-${randomUUID()}`
 const FILE_HEADERS = { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}` }
 const PART_HEADER = Buffer.from(
@@ -29,9 +36,9 @@ const PART_HEADER = Buffer.from(
 const PART_END = Buffer.from(`\r\n--${BOUNDARY}--\r\n`)
 
 export interface KuboCredentials {
-  /** The value of the header `Authorization`. Undefined for none. */
+  /** The value of the `Authorization` header, or undefined to send no credentials. */
   readonly authorization: string | undefined
-  /** Where the user sets the secret, for error messages. */
+  /** The name of the setting in which the user configures the secret. It appears in error messages. */
   readonly setting: string
 }
 
@@ -39,7 +46,7 @@ export interface KuboCall {
   readonly args?: readonly string[] | undefined
   readonly params?: Readonly<Record<string, string>> | undefined
   readonly signal?: AbortSignal | undefined
-  /** The content of the only file in the request. */
+  /** The content of a file to send as the multipart body of the request. */
   readonly file?: Uint8Array | undefined
   /** The call fails if nothing is received for this time. 0 or absent: no limit. */
   readonly idleTimeoutMs?: number | undefined
@@ -47,12 +54,12 @@ export interface KuboCall {
   readonly timeoutMs?: number | undefined
 }
 
-/** A call that has begun. The caller must dispose of it. */
+/** A call that has been started. The caller must dispose of it. */
 interface RunningCall extends Disposable {
   readonly answered: Promise<IncomingMessage>
-  /** Set when the headers have arrived. */
+  /** The response. Undefined until its headers have arrived. */
   response: IncomingMessage | undefined
-  /** Set if this side has ended the call. */
+  /** Set, with the reason, if this client has aborted the call. */
   ended: { readonly reason: unknown } | undefined
   end(reason: unknown): void
 }
@@ -62,7 +69,7 @@ export class KuboRpc {
   readonly #breaker: Breaker
   readonly #credentials: KuboCredentials
   readonly #agent: Agent
-  /** The calls and their commands, including those that wait for a connection. */
+  /** All unfinished calls with their commands, including calls that are still waiting for a connection. */
   readonly #running = new Map<RunningCall, string>()
   #isClosed = false
 
@@ -81,7 +88,7 @@ export class KuboRpc {
     this.#agent.destroy()
   }
 
-  /** Returns the only object of a response, or the first one. */
+  /** Makes a call and returns the first JSON object of its response. */
   async object(command: string, call: KuboCall = {}): Promise<Readonly<Record<string, unknown>>> {
     let first: object | undefined
     await this.run(command, call, (value) => {
@@ -92,10 +99,11 @@ export class KuboRpc {
   }
 
   /**
-   * Makes a call and waits for its end. It costs less than `lines`, but the caller cannot slow the response down.
+   * Makes a call and waits until it has finished. This is cheaper than `lines`, but the caller cannot apply
+   * backpressure to the response.
    *
-   * @param onLine - receives the objects of the response, and may throw an {@link IpfsRequestError}
-   * @throws the errors of `stream`
+   * @param onLine - receives each JSON value of the response, and may throw an {@link IpfsRequestError}
+   * @throws the same errors as `stream`
    */
   async run(command: string, call: KuboCall = {}, onLine?: (value: unknown) => void): Promise<void> {
     using running = this.#begin(command, call)
@@ -115,7 +123,7 @@ export class KuboRpc {
     onPart(undefined)
   }
 
-  /** Streams the objects of a response. */
+  /** Makes a call and yields each JSON value of its response. */
   async *lines(command: string, call: KuboCall = {}): AsyncGenerator<unknown> {
     const parser = new LineParser(command)
     for await (const part of this.stream(command, call)) yield* parser.parse(part)
@@ -123,9 +131,10 @@ export class KuboRpc {
   }
 
   /**
-   * Streams the bytes of a response. Stopping the iteration also cancels the call in the daemon.
-   * @throws {IpfsRequestError} with Kubo's message
-   * @throws {IpfsUnavailableError}
+   * Makes a call and yields the bytes of its response. Stopping the iteration also cancels the call in the daemon.
+   *
+   * @throws {IpfsRequestError} with Kubo's message, if Kubo reports an error
+   * @throws {IpfsUnavailableError} if Kubo is unreachable or the response breaks off
    */
   async *stream(command: string, call: KuboCall = {}): AsyncGenerator<Uint8Array> {
     using running = this.#begin(command, call)
@@ -139,11 +148,11 @@ export class KuboRpc {
     throwIfIncomplete(running)
   }
 
-  /** The error for a response whose status is not 200. */
+  /** Creates the error for a response whose status is not 200. */
   async #refusal(command: string, response: IncomingMessage): Promise<Error> {
     const { statusCode } = response
     if (statusCode !== 401 && statusCode !== 403) return new IpfsRequestError(await refusalOf(response, command))
-    // The text of the response is left out, because a proxy may quote the credentials.
+    // The response body is left out of the message, because a proxy may repeat the credentials in it.
     const { authorization, setting } = this.#credentials
     const advice =
       authorization === undefined
@@ -152,7 +161,7 @@ export class KuboRpc {
     return this.#breaker.denied(command, `status ${statusCode}. ${advice}`)
   }
 
-  /** Returns the error for the caller. */
+  /** Converts an error that occurred during a call into the error to throw to the caller. */
   #failure(command: string, { ended, response }: RunningCall, error: unknown): unknown {
     if (ended !== undefined) return ended.reason
     if (error instanceof IpfsRequestError || error instanceof IpfsDeniedError) return error
@@ -166,7 +175,8 @@ export class KuboRpc {
     signal?.throwIfAborted()
     this.#breaker.check()
     if (this.#isClosed) throw stopError(command)
-    // `URLSearchParams` would replace the bytes of a name that are not UTF-8.
+    // The arguments are escaped separately, because `URLSearchParams` would replace any bytes in a file name that are
+    // not valid UTF-8.
     const query = [String(new URLSearchParams(params)), ...args.map((arg) => `arg=${escapeName(arg)}`)]
       .filter(Boolean)
       .join('&')
@@ -189,7 +199,8 @@ export class KuboRpc {
       ended: undefined,
       end: (reason) => {
         running.ended ??= { reason }
-        // A request that waits for a connection reports its end only when it gets one.
+        // The promise is rejected explicitly, because a request that is still waiting for a connection does not report
+        // its destruction until it gets a connection.
         reject(reason)
         outgoing.destroy()
       },
@@ -197,12 +208,12 @@ export class KuboRpc {
         clearTimeout(timer)
         signal?.removeEventListener('abort', onAbort)
         this.#running.delete(running)
-        // The connection stays open if the whole response was read.
+        // Only a partly read response is destroyed. After a complete response, the connection stays open for reuse.
         if (running.response?.readableEnded === false) running.response.destroy()
       }
     }
     this.#running.set(running, command)
-    // The option `signal` of Node costs more, because it also watches for the end of the request.
+    // This listener is cheaper than the `signal` option of Node.js, which also watches for the end of the request.
     signal?.addEventListener('abort', onAbort)
     if (idleTimeoutMs > 0) outgoing.setTimeout(idleTimeoutMs, () => onTimeout(idleTimeoutMs))
     outgoing.on('error', reject)
@@ -221,7 +232,10 @@ function stopError(command: string): IpfsUnavailableError {
   return new IpfsUnavailableError(`the connector stops; ${command} was not finished`)
 }
 
-/** A response also ends normally if Kubo has failed after its first byte, or if Node has dropped its rest because the call was ended. */
+/**
+ * Throws if a response that ended normally is in fact incomplete. That happens if Kubo failed after the response had
+ * begun, or if this client aborted the call and Node.js discarded the rest of the response.
+ */
 function throwIfIncomplete({ ended, response }: RunningCall): void {
   if (ended !== undefined) throw ended.reason
   const late = response?.trailers['x-stream-error']

@@ -1,6 +1,7 @@
 /**
- * Calls to Kubo that concurrent pins share. None of them fetches a block, so a pin without a provider cannot delay another. Each is only a shortcut: if it
- * fails, `kubo-connector.ts` makes the calls for each pin alone.
+ * Combines the Kubo calls of concurrent pins into shared calls. No shared call fetches a block from the network, so a
+ * pin without a provider cannot delay another pin. Sharing is only an optimization: if a shared call fails,
+ * `kubo-connector.ts` makes separate calls for each pin.
  */
 
 import { CallGroups } from '@quorate/base'
@@ -28,31 +29,37 @@ export class SharedPins {
     bytesOf: ({ cid }) => cid.length
   })
 
-  /** @param timeoutMs - of a look-up. 0: no limit */
+  /** @param timeoutMs - the timeout for checking which blocks Kubo lacks, or 0 for no timeout */
   constructor(rpc: Pick<KuboRpc, 'run'>, timeoutMs: number) {
     this.#rpc = rpc
     this.#timeoutMs = timeoutMs
   }
 
-  /** True if Kubo lacks this block, and therefore has no pin of it. False if it has the block, or if that is unknown. */
+  /**
+   * Returns true if Kubo lacks this block, and therefore cannot have pinned it. Returns false if Kubo has the block, or
+   * if the check was inconclusive.
+   */
   async lacks(cid: CidString, signal: AbortSignal | undefined): Promise<boolean> {
     return (await this.#lookups.add(cid, signal)).has(cid)
   }
 
   /**
-   * Makes a recursive pin.
+   * Pins a single block recursively, in a call that is shared with other such pins.
    *
-   * @param cid - of a block without links that Kubo has
-   * @returns false if it is unknown whether the pin was made
+   * @param cid - a block that has no links and that Kubo already has
+   * @returns true if the pin was created, or false if that is unknown
    */
   pinLeaf(cid: CidString, signal: AbortSignal | undefined): Promise<boolean> {
     return this.#leaves.add({ cid, signal }, signal)
   }
 
-  /** `pin/ls` and `block/stat` stop at the first CID that is missing, but `refs` reports each of them. */
+  /**
+   * Returns the CIDs whose blocks Kubo lacks. It uses the command `refs`, which reports every missing CID, whereas
+   * `pin/ls` and `block/stat` stop at the first.
+   */
   async #findMissing(cids: readonly CidString[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const missing = new Set<string>()
-    // The depth of 0 keeps Kubo from waiting for the blocks below those that it has.
+    // A maximum depth of 0 prevents Kubo from waiting for the children of the blocks that it has.
     const params = { offline: 'true', recursive: 'true', 'max-depth': '0' }
     try {
       await this.#rpc.run('refs', { args: cids, params, signal, timeoutMs: this.#timeoutMs }, (line) => {
@@ -66,7 +73,8 @@ export class SharedPins {
   }
 
   async #pinLeaves(leaves: readonly Leaf[]): Promise<boolean> {
-    // Any caller ends the call. Otherwise Kubo could make a cancelled pin after the unpin that follows it.
+    // The shared call is aborted as soon as any one of its callers cancels. Otherwise Kubo could create the cancelled
+    // pin after the unpin that follows the cancellation.
     const signal = AbortSignal.any(leaves.flatMap((leaf) => leaf.signal ?? []))
     const args = [...new Set(leaves.map(({ cid }) => cid))]
     let isPinned = false

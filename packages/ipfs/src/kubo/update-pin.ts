@@ -1,6 +1,9 @@
 /**
- * Runs Kubo's `pin update`, which reports no progress. The embedder cancels a pin without progress, so the blocks that the whole daemon receives
- * meanwhile count as that. An update without a provider therefore ends only when the daemon has no other downloads. Called by `kubo-connector.ts`.
+ * Runs Kubo's `pin update`. Called by `kubo-connector.ts`.
+ *
+ * That command reports no progress, but the peer cancels a pin that makes no progress. All blocks that the daemon
+ * receives during the update are therefore reported as its progress, even if they belong to other downloads. As a
+ * result, an update without a provider is cancelled only when the daemon has no other downloads.
  */
 
 import { pause } from '@quorate/base'
@@ -31,7 +34,10 @@ export async function updatePin(
   }
 }
 
-/** Never rejects. A daemon that is offline has no such counters. */
+/**
+ * Polls Kubo's bitswap counters and reports their increase as progress. Errors are ignored, because a daemon in offline
+ * mode has no such counters.
+ */
 async function watch(
   rpc: Pick<KuboRpc, 'run'>,
   onProgress: NonNullable<IpfsPinOptions['onProgress']>,

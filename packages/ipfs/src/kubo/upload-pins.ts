@@ -1,6 +1,7 @@
 /**
- * Stores the blocks of uploads in Kubo, and protects them from its garbage collection with pins of their own (`car-batch.ts`). Small uploads at the same
- * time share one call and one pin, because Kubo syncs its disk several times to make a pin and to remove it. Used by `kubo-connector.ts`.
+ * Stores the blocks of uploads in Kubo, and protects them from Kubo's garbage collection with temporary pins
+ * (`car-batch.ts`). Concurrent small uploads share one call and one pin, because Kubo syncs its disk several times to
+ * create a pin and to remove it. Used by `kubo-connector.ts`.
  */
 
 import type { Logger } from '@quorate/base'
@@ -12,16 +13,26 @@ import { IpfsRequestError } from '../errors.ts'
 import type { CidString, PinRoot } from '../types.ts'
 import { inBatches, uploadTime, withRoot } from './car-batch.ts'
 
-/** A shared pin lasts until its last upload ends. This is less than a full batch, so an upload shares a pin only when it is nearly complete. */
+/**
+ * Maximum total size of the batches that share one pin. A shared pin is kept until the last of its uploads ends. The
+ * limit is smaller than a full batch, so only the final batch of an upload can be shared, when that upload is nearly
+ * complete.
+ */
 const SHARED_BYTES = 1024 * 1024
 const SHARED_UPLOADS = 64
-/** Each block counts as this much larger, which limits the links of a shared root to those of a full batch. */
+/**
+ * The size that is added to each block when it is counted against `SHARED_BYTES`. This limits a shared root to 4,096
+ * links, the same as a full batch.
+ */
 const BLOCK_OVERHEAD_BYTES = 256
 /** How many pins are removed in one call. */
 const RELEASED_AT_ONCE = 100
-/** Pins are gathered for this time before they are removed, because no caller waits for that. */
+/** How long released pins are collected before they are removed together. No caller waits for the removal. */
 const REMOVAL_DELAY_MS = 250
-/** Other peers may use the same Kubo, so a pin of an upload that this peer does not know is removed only after this time. */
+/**
+ * The age at which a temporary upload pin that this peer does not know is considered abandoned and is removed. It is
+ * long because the pin may belong to another peer that uses the same Kubo.
+ */
 const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
 
 export interface UploadPinsComponents {
@@ -33,24 +44,31 @@ export interface UploadPinsComponents {
 
 interface Batch {
   readonly blocks: readonly IpfsBlock[]
-  /** The pins that its upload must release. */
+  /** The list of temporary pins that the batch's upload must release when it ends. */
   readonly pins: CidString[]
 }
 
 export class UploadPins {
   readonly #components: UploadPinsComponents
-  /** For each pin, the number of uploads that need it. */
+  /** For each temporary pin, the number of uploads that still need it. */
   readonly #uploadCounts = new Map<CidString, number>()
-  /** The pins that no upload needs, and that Kubo may still have. */
+  /** The temporary pins that no upload needs any more, and that have yet to be removed from Kubo. */
   readonly #unneeded = new Set<CidString>()
-  /** The uploads that are stored and not released. `leaf` is the only block of an upload, if it has no links. */
+  /**
+   * The uploads that are stored and not released yet. If an upload consists of a single block without links, `leaf` is
+   * the CID of that block.
+   */
   readonly #stored = new Set<{ readonly leaf: CidString | undefined }>()
   #removalTimer: NodeJS.Timeout | undefined
   readonly #removing = new Lock()
-  /** Whether a removal waits for the running one. More would pile up while Kubo does not answer. */
+  /**
+   * Whether a removal is already queued behind the running one. At most one is queued, because removals would otherwise
+   * pile up while Kubo does not answer.
+   */
   #isRemovalQueued = false
   readonly #groups = new CallGroups<Batch, boolean>((batches, signal) => this.#store(batches(), signal), {
-    // Uploads that are stored together are also committed and pinned together.
+    // Stored uploads that are not released yet count as concurrent callers. Uploads that share a call here also go
+    // through their commit and their pin together.
     busyCount: () => this.#stored.size,
     maxItems: SHARED_UPLOADS,
     maxBytes: SHARED_BYTES,
@@ -61,7 +79,10 @@ export class UploadPins {
     this.#components = components
   }
 
-  /** Resolves when Kubo has all blocks. It keeps them at least until `release` is called. */
+  /**
+   * Stores the blocks of an upload, and resolves when Kubo has all of them. They are protected from garbage collection
+   * at least until `release` is called.
+   */
   async put(source: AsyncIterable<IpfsBlock>, signal: AbortSignal | undefined): Promise<{ release(): void }> {
     const pins: CidString[] = []
     let leaf: CidString | undefined
@@ -85,7 +106,11 @@ export class UploadPins {
     }
   }
 
-  /** Keeps a DAG that Kubo has. @param pins - gets the pin that the caller must release, also if this fails */
+  /**
+   * Protects a DAG that Kubo already has from garbage collection, with a temporary pin.
+   *
+   * @param pins - the temporary pin is appended to this list. The caller must release it, even if this call fails
+   */
   async keep({ cid, mode }: PinRoot, pins: CidString[], signal: AbortSignal | undefined): Promise<void> {
     const link = mode === 'direct' ? rawCidOf(parseCid(cid).multihash.bytes) : parseCid(cid)
     const { root, blocks } = withRoot([], [link])
@@ -94,19 +119,24 @@ export class UploadPins {
     await this.#components.store(blocks, root, signal)
   }
 
-  /** Whether this block has no links, and is the whole content of an upload that is not released yet. */
+  /** Whether an upload that is not released yet consists of just this block, and the block has no links. */
   hasLeaf(cid: CidString): boolean {
     for (const { leaf } of this.#stored) if (leaf === cid) return true
     return false
   }
 
-  /** Whether this is the pin of an upload that was never released, for example because this peer was killed. */
+  /**
+   * Whether a pin is the temporary pin of an upload that was never released, for example because this peer was killed.
+   */
   isInterrupted(pin: CidString): boolean {
     const ageMs = Date.now() - (uploadTime(pin) ?? Number.POSITIVE_INFINITY)
     return ageMs > INTERRUPTED_UPLOAD_MS && !this.#uploadCounts.has(pin)
   }
 
-  /** Removes the pins soon, unless another upload needs them. Those that cannot be removed count as interrupted. */
+  /**
+   * Releases temporary pins. Each pin is removed from Kubo shortly afterwards, unless another upload still needs it. If
+   * the removal fails, the pin is cleaned up later, like the pin of an interrupted upload.
+   */
   release(pins: readonly CidString[]): void {
     for (const pin of pins) {
       const count = this.#uploadCounts.get(pin) ?? 0
@@ -133,10 +163,15 @@ export class UploadPins {
     return this.#removing.idle()
   }
 
-  /** @returns false if Kubo has refused several batches. Each must then be stored alone, so that an invalid block fails only its own upload */
+  /**
+   * Stores batches in one call to Kubo, under one shared pin.
+   *
+   * @returns false if there were several batches and Kubo refused the call. Each batch must then be stored separately,
+   *   so that an invalid block fails only its own upload
+   */
   async #store(batches: readonly Batch[], signal: AbortSignal | undefined): Promise<boolean> {
     const { root, blocks } = withRoot(batches.flatMap((batch) => batch.blocks))
-    // Before the call, because Kubo may make the pin although the call fails.
+    // The pin is recorded before the call, because Kubo may create the pin even if the call fails.
     this.#uploadCounts.set(root, batches.length)
     for (const { pins } of batches) pins.push(root)
     try {
@@ -148,14 +183,15 @@ export class UploadPins {
     }
   }
 
-  /** Never rejects. */
+  /** Removes the pins that are no longer needed from Kubo. Failures are only logged. */
   async #removeUnneeded(): Promise<void> {
     const { unpin, logger } = this.#components
     const report = (error: unknown): void =>
       logger.debug({ error: errorMessage(error) }, 'cannot release the blocks of an upload in Kubo yet')
     while (this.#unneeded.size > 0) {
       const some = [...this.#unneeded].slice(0, RELEASED_AT_ONCE)
-      // If another peer has removed one of them, Kubo keeps those after it.
+      // If the call fails, the pins are removed one by one. Kubo stops at the first pin that does not exist, for
+      // example because another peer has removed it, and keeps the remaining pins.
       await unpin(some).catch(async () => {
         for (const pin of some) await unpin([pin]).catch(report)
       })

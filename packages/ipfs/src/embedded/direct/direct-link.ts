@@ -1,7 +1,9 @@
 /**
- * Calls in both directions over one direct connection (`direct-links.ts`). Large frames go only to the end that has dialled.
+ * Multiplexes calls in both directions over one direct connection (`direct-links.ts`). Large frames are only sent
+ * towards the end that dialled. The response to a call is a sequence of messages, called *items*.
  *
- * TCP is the flow control: this end stops reading while too much waits for its callers, and each answer waits until its last item was written.
+ * Flow control relies on TCP. This end stops reading from the socket while too much received data is waiting for its
+ * callers. When it serves a call, it produces the next item only after the previous item was written.
  */
 
 import type { Socket } from 'node:net'
@@ -9,24 +11,33 @@ import { asError, errorMessage, Wakeup } from '@quorate/base'
 import { IpfsRequestError } from '../../errors.ts'
 import { encodeHeader, FRAME, type Frame, FrameReader } from './frame-reader.ts'
 
-/** In each direction. */
+/** Maximum number of concurrent calls in each direction. */
 const MAX_CALLS = 16
 const MAX_UNREAD_BYTES = 4 * 1024 * 1024
-/** What an item takes besides its bytes. */
+/** The memory overhead that is counted for each buffered item, in addition to its bytes. */
 const ITEM_BYTES = 512
 const MAX_ERROR_LENGTH = 1000
-/** An optional call fails when this much waits for its caller, or when the link brings nothing for this time. */
+/**
+ * Limits for an optional call, which is a call whose caller can fall back to libp2p. Such a call fails if more than
+ * `MAX_OPTIONAL_BYTES` are waiting for its caller, or if the link receives nothing for `OPTIONAL_SILENCE_MS`.
+ */
 const MAX_OPTIONAL_BYTES = 12 * 1024 * 1024
 const OPTIONAL_SILENCE_MS = 1000
 
 export type Parts = readonly Uint8Array[]
-/** The parts of an item are written when the next one is asked for, so their memory can then be used again. */
+/**
+ * Serves one incoming call. If it yields items, the parts of each item have been written to the socket by the time the
+ * next item is requested, so their buffers can then be reused.
+ */
 export type Answer = (request: Buffer, signal: AbortSignal) => AsyncIterable<Parts> | Promise<void>
 
 interface Call {
-  /** Undefined when the caller has left. */
+  /** The received items that the caller has not consumed yet. Undefined after the caller has stopped reading. */
   items: Buffer[] | undefined
-  /** Counts the bytes of `items`: for the whole link, or for an optional call alone. */
+  /**
+   * The counter for the bytes in `items`. Normal calls share the counter of the link, and each optional call has its
+   * own counter.
+   */
   readonly unread: { bytes: number }
   readonly news: Wakeup
   end: { readonly error?: Error } | undefined
@@ -41,11 +52,11 @@ export class DirectLink {
   readonly #unread = { bytes: 0 }
   #lastId = 0
   #answering = 0
-  /** The answers whose last frame is not written yet. */
+  /** The number of served calls whose final frame has not been written yet. */
   #ending = 0
   #readCount = 0
 
-  /** @param maxBytes - of a frame from the other end */
+  /** @param maxBytes - the maximum size of a frame from the other end */
   constructor(socket: Socket, maxBytes: number, answer: Answer) {
     this.#socket = socket
     this.#answer = answer
@@ -58,12 +69,17 @@ export class DirectLink {
     return this.#calls.size < MAX_CALLS && !this.#closed.signal.aborted
   }
 
-  /** Whether it was closed in the middle of a call. */
+  /** Whether the link was closed while one of its own calls was still running. */
   get hasFailed(): boolean {
     return this.#closed.signal.aborted && this.#calls.size > 0
   }
 
-  /** @returns false if the socket should pause. This resumes it */
+  /**
+   * Processes bytes that were received on the socket.
+   *
+   * @returns false if the caller should pause the socket. The link resumes the socket itself when enough data has been
+   *   consumed
+   */
   read(chunk: Buffer, length?: number): boolean {
     this.#readCount++
     try {
@@ -77,15 +93,17 @@ export class DirectLink {
   close(error: Error): void {
     if (this.#closed.signal.aborted) return
     this.#closed.abort(error)
-    // Closing a TLS socket from inside its read can crash the process.
+    // The socket is destroyed later, because closing a TLS socket from inside its read callback can crash the process.
     setImmediate(() => this.#socket.destroy())
     for (const call of this.#calls.values()) finish(call, error)
   }
 
   /**
-   * Sends the request at once, which needs `hasRoom`. Its parts must not change before the answer has ended.
+   * Sends a request immediately, and yields the items of the response. The caller must check `hasRoom` first, and must
+   * not change the request's buffers until the response has ended.
    *
-   * @param optional - the signal of a caller that can also ask over libp2p. Such a call never pauses the link. It fails if the caller is slow or the link is silent
+   * @param optional - makes the call optional, and aborts it. Pass this signal if the caller can fall back to libp2p.
+   *   An optional call never pauses the link. Instead, it fails if the caller reads too slowly or the link is silent
    */
   call(request: Parts, optional?: AbortSignal): AsyncGenerator<Buffer> {
     const call: Call = { items: [], unread: optional ? { bytes: 0 } : this.#unread, news: new Wakeup(), end: undefined }
@@ -103,7 +121,7 @@ export class DirectLink {
           this.#noteRead(call, item)
           yield item
         } else if (call.end === undefined) await (optional ? this.#briefly(call.news, optional) : call.news.wait())
-        // The other end may have answered without reading the request.
+        // Wait until the request is written, because the other end may have responded without reading all of it.
         else if (call.end.error === undefined) return await written
         else throw call.end.error
       }
@@ -147,7 +165,7 @@ export class DirectLink {
     }
   }
 
-  /** Never rejects. */
+  /** Serves one incoming call, and ends it with an `end` or `failure` frame. Never rejects. */
   async #serve(id: number, request: Buffer): Promise<void> {
     const { signal } = this.#closed
     let failure: Parts | undefined
@@ -157,7 +175,8 @@ export class DirectLink {
       else
         for await (const item of answer) {
           await this.#write(FRAME.item, id, item)
-          // The socket may still have the parts then.
+          // If the link has closed, the socket may still reference the item's buffers. Requesting the next item would
+          // let them be reused.
           signal.throwIfAborted()
         }
     } catch (error) {
@@ -169,7 +188,7 @@ export class DirectLink {
     this.#ending--
   }
 
-  /** Never rejects. */
+  /** Writes one frame. Resolves when the frame is written or the link has closed. Never rejects. */
   #write(type: number, id: number, parts: Parts): Promise<void> {
     const socket = this.#socket
     const length = parts.reduce((sum, part) => sum + part.length, 0)

@@ -1,8 +1,10 @@
 /**
- * Connections of their own for the blocks between known nodes: TLS directly on a TCP socket, at the port of libp2p (decision 0070).
+ * Manages direct connections, which transfer blocks between known nodes without going through libp2p. A direct
+ * connection is plain TLS on a TCP socket, and uses the same port as libp2p (decision 0070).
  *
- * The node that receives the blocks dials, because only that end can read into its own memory. It does so in the background when blocks begin to flow.
- * Until then, and wherever it fails, they travel over libp2p.
+ * The node that receives the blocks dials, because only the dialling end can read into a buffer of its own. It dials in
+ * the background when a bulk transfer begins. Until the connection is open, and whenever it fails, the blocks are sent
+ * over libp2p.
  */
 
 import { once } from 'node:events'
@@ -17,18 +19,24 @@ import { type Answer, DirectLink, type Parts } from './direct-link.ts'
 import type { SharedPort } from './shared-port.ts'
 
 const ALPN = 'quorate-blocks/1'
-/** The call of the block protocol that announces a connection. Older releases refuse it. */
+/**
+ * The call of the block protocol with which a node announces that it is about to open a direct connection. Older
+ * releases refuse this call.
+ */
 export const ANNOUNCE = 'direct'
 const MAX_MESSAGE_BYTES = MAX_BLOCK_BYTES + 2048
-/** 256 CIDs of up to 255 bytes. */
+/** Maximum size of a request, which is enough for 256 CIDs of up to 255 bytes each. */
 const MAX_REQUEST_BYTES = 64 * 1024
 const READ_BYTES = 64 * 1024
 const CONNECT_MS = 5000
-/** The end that has dialled closes a connection after this time without a byte, and the other end after twice as long. */
+/**
+ * The idle timeout. The end that dialled closes the connection after this long without any traffic, and the other end
+ * after twice as long.
+ */
 const SILENCE_MS = 20_000
-/** How long a node is not dialled after a failure. */
+/** After a failure, how long to wait before dialling the same node again. */
 const PAUSE_MS = 60_000
-/** In each direction. */
+/** Maximum number of dialled connections, and also the maximum number of accepted connections. */
 const MAX_LINKS = 64
 const MAX_HANDSHAKES = 16
 
@@ -36,10 +44,13 @@ export interface DirectLinksComponents {
   readonly rpc: RpcEndpoint
   readonly port: SharedPort
   readonly identity: TlsIdentity
-  /** Where a source listens, if this node can expect to reach it there. */
+  /** Returns the host and port at which a node listens, or undefined if this node cannot expect to reach it there. */
   readonly addressOf: (node: string) => { readonly host: string; readonly port: number } | undefined
   readonly mayRead: (node: string) => boolean
-  /** Both check the rights of the node at each call. */
+  /**
+   * `answerGet` and `answerPut` return the handlers for the calls from one node. Both handlers must check that node's
+   * rights on every call.
+   */
   readonly answerGet: (node: string) => Answer
   readonly answerPut: (node: string) => Answer
   readonly logger: Logger
@@ -49,9 +60,15 @@ export class DirectLinks {
   readonly #parts: DirectLinksComponents
   readonly #dialled = new Map<string, DirectLink>()
   readonly #accepted = new Map<string, DirectLink>()
-  /** By `performance.now()`. Also for the nodes that are being dialled. */
+  /**
+   * The time (`performance.now()`) until which each node must not be dialled. A node also has an entry while a dial to
+   * it is in progress.
+   */
   readonly #pausedUntilMs = new BoundedMap<string, number>(4096)
-  /** The nodes that have announced a connection. */
+  /**
+   * The nodes that have announced a connection but not opened it yet, each with the timer that expires the
+   * announcement.
+   */
   readonly #expected = new Map<string, NodeJS.Timeout>()
   readonly #handshakes = new Set<AbortController>()
   #isStopped = false
@@ -68,19 +85,30 @@ export class DirectLinks {
     })
   }
 
-  /** The answer of a source to a list of CIDs. Undefined if it must be asked over libp2p. @param optional - see `DirectLink.call` */
+  /**
+   * Requests a list of CIDs from a node over its direct connection, and returns the messages of the response. Returns
+   * undefined if no direct connection is available, in which case the caller must use libp2p.
+   *
+   * @param optional - see `DirectLink.call`
+   */
   get(node: string, request: Uint8Array, optional?: AbortSignal): AsyncIterable<Uint8Array> | undefined {
     const link = this.#dialled.get(node)
     return link?.hasRoom === true ? link.call([request], optional) : undefined
   }
 
-  /** Sends blocks of an upload. Undefined if they must go over libp2p. */
+  /**
+   * Sends blocks of an upload to a node over its direct connection. Returns undefined if no direct connection is
+   * available, in which case the caller must use libp2p.
+   */
   put(node: string, message: Parts): Promise<unknown> | undefined {
     const link = this.#accepted.get(node)
     return link?.hasRoom === true ? drain(link.call(message)) : undefined
   }
 
-  /** To be called when many bytes come from a source over libp2p. */
+  /**
+   * Starts opening a direct connection to a node in the background, unless there is one already. Call this when the
+   * node sends a lot of data over libp2p.
+   */
   prepare(node: string): void {
     if (this.#dialled.has(node) || (this.#pausedUntilMs.get(node) ?? 0) > performance.now()) return
     if (this.#isStopped || this.#dialled.size + this.#handshakes.size >= MAX_LINKS) return
@@ -90,7 +118,7 @@ export class DirectLinks {
     )
   }
 
-  /** To be called when libp2p has lost a node. */
+  /** Closes the direct connections to a node. Call this when the node's libp2p connection has closed. */
   onDisconnected(node: string): void {
     for (const links of [this.#dialled, this.#accepted]) links.get(node)?.close(new IpfsRequestError('it is gone'))
     this.#pausedUntilMs.delete(node)
@@ -113,7 +141,12 @@ export class DirectLinks {
     if (this.#expected.size === 0) this.#parts.port.take = undefined
   }
 
-  /** @param work - its signal aborts at the time limit, and if it fails. It must destroy the socket then */
+  /**
+   * Runs a handshake with a timeout.
+   *
+   * @param work - performs the handshake. Its signal aborts on timeout and also if `work` fails. `work` must destroy
+   *   its socket when the signal aborts
+   */
   async #handshake(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const failing = new AbortController()
     const timer = setTimeout(() => failing.abort(), CONNECT_MS)
@@ -141,14 +174,18 @@ export class DirectLinks {
     if ((await this.#peerOf(socket)) !== node) throw new Error('another node listens at its address')
     signal.throwIfAborted()
     link = new DirectLink(socket, MAX_MESSAGE_BYTES, answerPut(node))
-    // The other end sends nothing before this first call, and answers it if it accepts this node.
+    // This empty call confirms the connection. The other end sends nothing before it, and answers it only if it accepts
+    // this node.
     await drain(link.call([]))
     this.#keep(this.#dialled, node, link, socket, SILENCE_MS)
     this.#pausedUntilMs.delete(node)
     socket.once('close', () => link?.hasFailed === true && this.#pause(node))
   }
 
-  /** Never rejects. */
+  /**
+   * Performs the handshake on an incoming socket, and keeps the connection if its node has announced it and may read.
+   * Never rejects.
+   */
   async #accept(raw: Socket): Promise<void> {
     const { identity, mayRead, answerGet, logger } = this.#parts
     if (this.#isStopped || this.#handshakes.size >= MAX_HANDSHAKES) return void raw.destroy()
@@ -172,7 +209,7 @@ export class DirectLinks {
     return String(await this.#parts.identity.peerOf(socket))
   }
 
-  /** A node has one link in each direction. */
+  /** Registers a new link. A node has at most one link in each direction, so an earlier link is closed. */
   #keep(links: Map<string, DirectLink>, node: string, link: DirectLink, socket: TLSSocket, silenceMs: number): void {
     if (socket.destroyed) throw new Error('it has closed the connection')
     links.get(node)?.close(new IpfsRequestError('it has connected again'))

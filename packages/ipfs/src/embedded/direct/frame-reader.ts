@@ -1,12 +1,13 @@
 /**
- * The frames of a direct connection: the type (1 byte), the number of the call and the length (4 bytes each, little endian), and that many bytes.
- * The reader copies each frame into memory that is used again and again.
+ * Encodes and parses the frames of a direct connection. A frame consists of its type (1 byte), the call ID (4 bytes,
+ * little endian), the payload length (4 bytes, little endian), and the payload. The reader copies each payload into a
+ * buffer from a pool of reusable buffers.
  */
 
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { IpfsRequestError } from '../../errors.ts'
 
-/** A call is answered by any number of items, and then `end` or `failure`. */
+/** The frame types. The response to a `call` is any number of `item` frames, followed by `end` or `failure`. */
 export const FRAME = { call: 1, item: 2, end: 3, failure: 4 } as const
 const HEADER_BYTES = 9
 
@@ -34,7 +35,12 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** Keeps nothing of `chunk`. @throws {IpfsRequestError} if a frame is too long */
+  /**
+   * Parses received bytes, and calls `onFrame` for each complete frame. No reference to `chunk` is kept, so the caller
+   * may reuse it.
+   *
+   * @throws {IpfsRequestError} if a frame is too long
+   */
   read(chunk: Buffer, length = chunk.length): void {
     const header = this.#header
     for (let at = 0; at < length; ) {

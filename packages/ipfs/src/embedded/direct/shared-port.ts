@@ -1,6 +1,7 @@
 /**
- * Takes the sockets of direct connections from the TCP port of libp2p. They begin with a record of TLS, and those of libp2p with its own greeting.
- * First bytes are looked at only while a member has announced a connection, so the port is otherwise as libp2p has made it.
+ * Lets direct connections share the TCP port of libp2p. The first byte of an incoming socket tells the two apart: a
+ * direct connection begins with a TLS record, and a libp2p connection begins with libp2p's own greeting. Sockets are
+ * inspected only while a node has announced a direct connection. At all other times, libp2p handles the port as usual.
  */
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
@@ -8,18 +9,23 @@ import type { Socket } from 'node:net'
 import type { Transport, Upgrader } from '@libp2p/interface'
 
 const TLS_HANDSHAKE = 0x16
-/** Node publishes each socket here, right after it has given it to its server. */
+/** The diagnostics channel on which Node.js publishes each accepted socket, right after passing it to its server. */
 const ACCEPTED = 'net.server.socket'
-/** A socket that is silent for longer, or one too many, goes to libp2p and its limits. */
+/**
+ * A socket is handed to libp2p, and is subject to libp2p's limits, if it sends nothing for `SILENCE_MS` or if
+ * `MAX_WATCHED` sockets are already being inspected.
+ */
 const SILENCE_MS = 3000
 const MAX_WATCHED = 64
 
 export class SharedPort {
-  /** Undefined while no connection is announced. */
+  /**
+   * The handler that takes over the socket of a direct connection. Undefined while no direct connection is announced.
+   */
   take: ((socket: Socket) => void) | undefined
   #watched = 0
 
-  /** Wraps the TCP transport. */
+  /** Wraps libp2p's TCP transport so that its incoming sockets can be inspected. */
   watch<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
     return (components) => {
       const transport = make(components)
@@ -29,14 +35,18 @@ export class SharedPort {
           if (this.take !== undefined && this.#watched < MAX_WATCHED && (await this.#isTaken())) return
           await upgrader.upgradeInbound(...call)
         }
-        // The listener calls nothing else of it.
+        // The cast is safe, because the listener calls no other method of the upgrader.
         return transport.createListener({ ...options, upgrader: { upgradeInbound } as Upgrader })
       }
       return Object.create(transport, { createListener: { value: createListener } }) as Transport
     }
   }
 
-  /** For the socket that is being accepted. The connection of libp2p gets its first bytes too, and keeps them until they are read. */
+  /**
+   * Waits for the first bytes of the socket that is being accepted, and passes the socket to `take` if it is a direct
+   * connection. Resolves to true in that case. Otherwise nothing is lost: libp2p's connection receives the same bytes,
+   * and buffers them until they are read.
+   */
   async #isTaken(): Promise<boolean> {
     const socket = await acceptedSocket()
     if (socket === undefined) return false

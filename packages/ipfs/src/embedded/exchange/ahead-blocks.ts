@@ -1,12 +1,18 @@
-/** Keeps the blocks that a source has sent before they were requested (`block-server.ts`). Used by `block-client.ts`. */
+/**
+ * Caches the blocks that another node has sent ahead of time, before they were requested (see `block-server.ts`). Used
+ * by `block-client.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 
-/** The maximum size of all blocks. */
+/** Maximum total size of the cached blocks. */
 const AHEAD_BYTES = 4 * 1024 * 1024
 
-/** The blocks are verified when they are used. New ones replace the oldest. */
+/**
+ * A cache of blocks that were received without being requested. A block is verified when it is taken out. When the
+ * cache is full, the oldest blocks are evicted.
+ */
 export class AheadBlocks {
   readonly #blocks = new Map<string, Uint8Array>()
   #bytes = 0
@@ -14,7 +20,7 @@ export class AheadBlocks {
   add(cid: CID, bytes: Uint8Array): void {
     if (bytes.length > AHEAD_BYTES / 4) return
     this.#remove(blockKey(cid))
-    // Copied, because the bytes are part of a larger message that would stay in memory.
+    // The bytes are copied, because they are part of a larger message that would otherwise stay in memory.
     this.#blocks.set(blockKey(cid), new Uint8Array(bytes))
     this.#bytes += bytes.length + 200
     for (const key of this.#blocks.keys()) {

@@ -1,14 +1,17 @@
 /**
  * The bitswap client: the only code that requests blocks from other nodes by bitswap. `@helia/bitswap` is not used for
  * that, because it sends each request to every connected node, on a new stream. `bitswap-server.ts` reads the incoming
- * streams and passes the answers in. There are two ways to request a block:
+ * streams and passes the responses to this client.
+ *
+ * A *session* tracks the nodes that are useful for one DAG. Its *suppliers* are the nodes that are known to have had a
+ * block of that DAG. There are two ways to request a block:
  *
  * - `want` is for a public node, where `routing/provider-fetch.ts` finds the providers. The block is requested from the
- *   supplier of its session that has the fewest pending requests. If all suppliers lack it, the providers of the session
- *   and a few likely nodes are asked whether they have it, and a node that says so becomes a supplier. An overdue block is
- *   also requested from a supplier that is not behind.
- * - `wantFrom` is for a private node, which must control who learns a CID. The block is requested from all nodes that an
- *   audience (`private-audiences.ts`) selects, and from no other node.
+ *   supplier with the fewest pending requests. If all suppliers lack the block, the session's providers and a few other
+ *   likely nodes are asked whether they have it. A node that has it becomes a supplier. If a block is overdue, it is
+ *   also requested from a second supplier that has no overdue requests.
+ * - `wantFrom` is for a private node, which must control who learns a CID. The block is requested from all nodes that
+ *   an `Audience` (`private-audiences.ts`) selects, and from no other node.
  *
  * @see docs/decisions/0066-fetch-from-suppliers.md
  */
@@ -22,22 +25,40 @@ import { WantSender } from './want-sender.ts'
 
 const TICK_MS = 250
 const OVERDUE_MS = 1500
-/** A node has stopped sending after this time without a part of a block. */
+/** A node is considered to have stopped sending if no block data has arrived from it for this long. */
 const SILENCE_MS = 2000
-/** How long a supplier is the last choice, after it lacked a block or another node was faster. */
+/**
+ * How long a supplier is used only as a last resort after it lacked a block, or after another node delivered its
+ * overdue block first.
+ */
 const AVOID_MS = 15_000
-/** When a request to a silent node is repeated. The first time is longer than the time for which a node refuses to send the same block twice. */
+/**
+ * The first and the longest delay before an unanswered request is repeated. The first delay is longer than the period
+ * in which a node refuses to send the same block twice.
+ */
 const FIRST_REPEAT_MS = 6000
 const LONGEST_REPEAT_MS = 60_000
-/** The strangers that are asked although they are not known as providers. */
+/**
+ * Maximum number of unknown nodes that are asked for a block on the chance that they have it, although they were not
+ * found as providers.
+ */
 const LIKELY_NODES = 16
-/** The bytes that are requested at a time. Kubo sends less than this in one round trip. */
+/** The total size of the blocks to request at a time. Kubo sends less than this in one round trip. */
 const FLIGHT_BYTES = 8 * 1024 * 1024
-/** Bitswap has no flow control, and large blocks may follow small ones. */
+/**
+ * Maximum number of blocks to request at a time, however small they are. Bitswap has no flow control, and large blocks
+ * may follow small ones.
+ */
 const MAX_WANTS = 128
-/** More than the blocks that can be pending at a node. */
+/**
+ * The penalty that is added to the load of a supplier to make it the last choice. It exceeds any possible number of
+ * pending requests.
+ */
 const LAST_CHOICE = 1e6
-/** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
+/**
+ * The initial estimate of the block size. Each block that arrives moves the estimate towards its own size by
+ * `ESTIMATE_WEIGHT` of the difference.
+ */
 const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 8
 
@@ -46,15 +67,18 @@ interface Node {
   readonly id: string
   readonly isInbound: boolean
   readonly sender: WantSender
-  /** The blocks that it was asked to send, with the time of the request, the oldest first. */
+  /** The blocks that this node was asked to send, each with the time of the request. The oldest request is first. */
   readonly pending: Map<Wanted, number>
-  /** When a requested block, or a part of one, last arrived. -Infinity if none has. */
+  /** When a requested block, or a part of one, last arrived from this node. -Infinity if nothing has arrived yet. */
   heardAtMs: number
   isConnected: boolean
 }
 
 interface Question {
-  /** `asked`: whether it has the block. `pending`: the want is in `Node.pending`. */
+  /**
+   * The state of the request to one node for one block. `asked`: the node was asked whether it has the block. `has` and
+   * `lacks`: its answer. `pending`: the block itself was requested, and is listed in `Node.pending`.
+   */
   state: 'asked' | 'has' | 'lacks' | 'pending'
   readonly sinceMs: number
   readonly repeatMs: number
@@ -63,9 +87,9 @@ interface Question {
 interface Wanted {
   readonly cid: CID
   readonly key: string
-  /** One entry for each running `want`. */
+  /** The session of each running `want` call for this block. */
   readonly sessions: Session[]
-  /** One entry for each running `wantFrom`. */
+  /** The audience of each running `wantFrom` call for this block. */
   readonly audiences: Set<Audience>
   readonly questions: Map<Node, Question>
 }
@@ -73,53 +97,70 @@ interface Wanted {
 /** Decides which nodes `wantFrom` asks for one block. */
 export interface Audience {
   /**
-   * Returns the nodes to ask now. It is called four times a second, also while an earlier call is pending, and must not reject.
+   * Returns the nodes to ask now. This method is called four times a second, even while an earlier call is pending, and
+   * must not reject.
    *
-   * @param due - the IDs of the connected nodes that were not asked yet, or whose request is due to be repeated
+   * @param due - the IDs of the connected nodes that have not been asked yet, or whose request is due to be repeated
    */
   select(due: readonly string[]): readonly string[] | Promise<readonly string[]>
-  /** Whether the block is expected from this node. Its messages may then use the memory that is reserved for such nodes. */
+  /**
+   * Whether the block is expected to come from this node. If so, the node's messages may use the part of the receive
+   * memory that `bitswap-reader.ts` reserves for such nodes.
+   */
   reliesOn(peer: string): boolean
   /** Called when a node that was asked has sent the block. */
   onBlock?(peer: string): void
 }
 
-/** The nodes of one DAG. Only `BitswapClient` reads and changes it. */
+/**
+ * Tracks the nodes from which the blocks of one DAG are fetched. Only `BitswapClient` reads and changes its sets of
+ * nodes.
+ */
 export class Session {
-  /** They were found for this DAG. */
+  /** The connected nodes that a lookup has found for this DAG, or that the pin names as origins. */
   readonly providers = new Set<Node>()
-  /** They had a block of it. The value is the time until which the node is the last choice. */
+  /**
+   * The nodes that are known to have had a block of this DAG. The value is the time until which the node is used only
+   * as a last resort.
+   */
   readonly suppliers = new Map<Node, number>()
-  /** The size of all blocks that have arrived. */
+  /** The total size of the blocks that have arrived. */
   bytes = 0
 }
 
 /**
- * `coming`: a supplier was asked a moment ago. `slow`: it is overdue, but its node keeps sending. `unanswered`: another node was asked a moment ago.
- * `missing`: no node is expected to send it.
+ * How likely a wanted block is to arrive:
+ *
+ * - `coming`: it was just requested from a supplier, or from a node that is sending blocks.
+ * - `slow`: it is overdue, but the node that was asked is still sending data.
+ * - `unanswered`: it was just requested from some other node, which has not responded yet.
+ * - `missing`: no node is expected to send it.
  */
 export type Outlook = 'coming' | 'slow' | 'unanswered' | 'missing'
 
 export interface BitswapClientComponents {
   readonly libp2p: Pick<Libp2p, 'getConnections' | 'addEventListener'>
   readonly isSource: (peer: string) => boolean
-  /** True for the sources that answer the block protocol. */
+  /**
+   * Resolves to true for a known node that answers the block protocol (`block-client.ts`), and therefore need not be
+   * asked by bitswap.
+   */
   readonly isAskedOtherwise: (peer: string) => Promise<boolean>
-  /** The bytes match the CID. */
+  /** Called for each wanted block that arrives. The bytes are verified against the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
 }
 
 export class BitswapClient {
   readonly #components: BitswapClientComponents
-  /** In the order in which they have connected. */
+  /** The connected nodes by peer ID, in the order in which they connected. */
   readonly #nodes = new Map<string, Node>()
   readonly #wants = new Map<string, Wanted>()
-  /** Undefined if it must be computed again. */
+  /** The cached result of `#likelyNodes`. Undefined if it must be computed again. */
   #likely: readonly Node[] | undefined
-  /** It has sent the latest block. */
+  /** The node that sent the most recent block. */
   #latest: Node | undefined
   #blockBytes = USUAL_BLOCK_BYTES
-  /** Runs while blocks are wanted. */
+  /** The timer for `#tick`. It runs only while blocks are wanted. */
   #timer: NodeJS.Timeout | undefined
 
   constructor(components: BitswapClientComponents) {
@@ -132,7 +173,10 @@ export class BitswapClient {
     libp2p.addEventListener('peer:disconnect', ({ detail }) => this.#onDisconnected(detail))
   }
 
-  /** How many blocks should be wanted at a time, to keep a long link busy. 0 unless a node is sending. */
+  /**
+   * How many blocks should be requested at a time to keep a high-latency link busy. 0 if no node is sending blocks at
+   * the moment.
+   */
   get usefulWants(): number {
     return this.#latest !== undefined && isSending(this.#latest)
       ? Math.min(MAX_WANTS, Math.ceil(FLIGHT_BYTES / this.#blockBytes))
@@ -147,7 +191,10 @@ export class BitswapClient {
     this.#plan(wanted)
   }
 
-  /** Requests a block from the nodes that the audience selects, until the signal aborts. Each call needs its own audience. */
+  /**
+   * Requests a block from the nodes that the audience selects, until the signal aborts. Each call needs its own
+   * audience.
+   */
   wantFrom(audience: Audience, cid: CID, signal: AbortSignal): void {
     if (signal.aborted) return
     const wanted = this.#track(cid, signal, () => wanted.audiences.delete(audience))
@@ -155,7 +202,10 @@ export class BitswapClient {
     void this.#askAudience(audience, wanted)
   }
 
-  /** Returns the entry of a block. When the signal aborts, `leave` is called, and the last caller to leave cancels the requests. */
+  /**
+   * Returns the entry of a wanted block, and creates it if necessary. When the signal aborts, `leave` is called. If no
+   * other caller wants the block then, its requests are cancelled.
+   */
   #track(cid: CID, signal: AbortSignal, leave: () => void): Wanted {
     const key = blockKey(cid)
     const wanted: Wanted = this.#wants.get(key) ?? {
@@ -176,7 +226,10 @@ export class BitswapClient {
     return wanted
   }
 
-  /** Asks a provider or an origin for the blocks that no supplier has, and whether it has the newest one. */
+  /**
+   * Adds a provider or an origin to a session. The node is asked for the session's wanted blocks that no supplier has.
+   * It is also asked whether it has the most recently wanted block, so that it can become a supplier.
+   */
   addProvider(session: Session, connection: Connection): void {
     const node = this.#nodeOf(connection)
     if (node === undefined) return
@@ -199,7 +252,7 @@ export class BitswapClient {
     return wanted === undefined ? 'missing' : outlookOf(wanted)
   }
 
-  /** How much the messages of a node matter, given the blocks that it was asked to send. */
+  /** Rates how important the messages of a node are, based on the blocks that it was asked to send. */
   interestIn(peer: string): Interest {
     const pending = this.#nodes.get(peer)?.pending
     if (pending === undefined || pending.size === 0) return 'none'
@@ -214,7 +267,11 @@ export class BitswapClient {
     if (node !== undefined && node.pending.size > 0) node.heardAtMs = performance.now()
   }
 
-  /** Takes the answers from a message. @throws if it is malformed */
+  /**
+   * Processes the blocks in a message, and its statements about which blocks the sender has.
+   *
+   * @throws if the message is malformed
+   */
   onMessage(peer: string, message: Uint8Array): void {
     const node = this.#nodes.get(peer)
     if (node === undefined || this.#wants.size === 0) return
@@ -252,10 +309,14 @@ export class BitswapClient {
     if (has || wasPending) this.#plan(wanted)
   }
 
-  /** Asks for the block itself, without an answer if it is missing. The node then sends the block whenever it gets it. */
+  /**
+   * Requests the block from the nodes that the audience selects. The request tells a node not to respond if it lacks
+   * the block. Such a node sends the block later if it ever gets it.
+   */
   async #askAudience(audience: Audience, wanted: Wanted): Promise<void> {
     const { libp2p, isSource } = this.#components
-    // A stranger is asked even if it has not identified itself.
+    // Unknown nodes are registered here so that they can be asked even if they have not completed libp2p's identify
+    // exchange.
     for (const each of libp2p.getConnections()) if (!isSource(each.remotePeer.toString())) this.#nodeOf(each)
     const isDue = (node: Node): boolean => {
       const question = wanted.questions.get(node)
@@ -269,7 +330,7 @@ export class BitswapClient {
     }
   }
 
-  /** Sends the requests that the sessions of a block need now. */
+  /** Decides which nodes to ask next for a block that sessions want, and sends those requests. */
   #plan(wanted: Wanted): void {
     if (wanted.sessions.length === 0) return
     const outlook = outlookOf(wanted)
@@ -277,7 +338,8 @@ export class BitswapClient {
     const supplier = bestSupplier(wanted, outlook === 'slow')
     if (supplier !== undefined) this.#ask(supplier, wanted, 'block')
     if (supplier !== undefined || outlook === 'slow') return
-    // The first guess is asked for the block itself, which saves a round trip.
+    // The most promising node is asked for the block itself, which saves a round trip. The other nodes are only asked
+    // whether they have it.
     let isGuessed = outlook === 'unanswered'
     const providers = wanted.sessions.flatMap((session) => [...session.providers])
     for (const node of [...providers, ...this.#likelyNodes()]) {
@@ -298,7 +360,10 @@ export class BitswapClient {
     node.sender.send(wanted.key, wanted.cid, request)
   }
 
-  /** Also for the node that has sent the block, because `@helia/bitswap` would ignore the next request for it. */
+  /**
+   * Cancels the request for a block. This is also done for the node that sent the block, because a node that runs
+   * `@helia/bitswap` would otherwise ignore the next request for the same block.
+   */
   #cancel(node: Node, wanted: Wanted): void {
     node.pending.delete(wanted)
     node.sender.send(wanted.key, wanted.cid, 'cancel')
@@ -314,7 +379,8 @@ export class BitswapClient {
     for (const wanted of this.#wants.values()) {
       for (const audience of wanted.audiences) void this.#askAudience(audience, wanted)
       if (wanted.sessions.length === 0) continue
-      // A node drops requests if its list is full, and an answer is lost if its stream fails.
+      // Old requests are repeated, because a node drops requests when its want list is full, and a response is lost if
+      // its stream fails.
       for (const [node, { state, sinceMs, repeatMs }] of wanted.questions) {
         const waitMs = state === 'pending' && isSending(node) ? LONGEST_REPEAT_MS : repeatMs
         if (nowMs - sinceMs < waitMs || !this.#isCandidate(node, wanted)) continue
@@ -331,7 +397,11 @@ export class BitswapClient {
     )
   }
 
-  /** The sources, the latest suppliers, and the nodes that have connected to this one last. Nodes that this one has dialled are mostly servers of the DHT. */
+  /**
+   * Returns the nodes that are worth asking even though they are not known to have the block: the cluster's known
+   * sources, the nodes that sent blocks most recently, and the nodes that most recently connected to this node. Nodes
+   * that this node dialled are mostly DHT servers, so they are added only if there are few connections.
+   */
   #likelyNodes(): readonly Node[] {
     if (this.#likely !== undefined) return this.#likely
     const all = [...this.#nodes.values()].reverse()
@@ -342,14 +412,18 @@ export class BitswapClient {
     return this.#likely
   }
 
-  /** Undefined if the connection has closed. */
+  /**
+   * Returns the entry for the node at the other end of a connection, and creates it if necessary. Undefined if the node
+   * has no entry and the connection has closed.
+   */
   #nodeOf({ remotePeer, direction, status }: Connection): Node | undefined {
     const id = remotePeer.toString()
     const known = this.#nodes.get(id)
     if (known !== undefined || status !== 'open') return known
     const sender = new WantSender({
       connection: () => this.#components.libp2p.getConnections(remotePeer).find((each) => each.status === 'open'),
-      // An audience may be all strangers, and open streams would keep their connections from being closed as idle.
+      // Only the requests of a session keep the stream open. An audience may include every unknown node, and open
+      // streams would prevent all those connections from being closed as idle.
       isStreamNeeded: () => node.pending.keys().some(({ sessions }) => sessions.length > 0),
       onFailed: () => {
         for (const wanted of [...node.pending.keys()]) this.#onPresence(node, wanted, false)
@@ -403,7 +477,12 @@ function outlookOf(wanted: Wanted): Outlook {
   return outlook
 }
 
-/** The supplier that should be asked next. @param isSecond - leaves out the suppliers that are behind, because the cause may be the link of this node */
+/**
+ * Returns the supplier that should be asked next for a block.
+ *
+ * @param isSecond - true if the block is overdue at another node that is still sending. Suppliers that are slow
+ *   themselves are then skipped, because the bottleneck may be this node's own link
+ */
 function bestSupplier(wanted: Wanted, isSecond: boolean): Node | undefined {
   const nowMs = performance.now()
   let best: Node | undefined

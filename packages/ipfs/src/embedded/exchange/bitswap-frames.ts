@@ -1,6 +1,7 @@
 /**
- * Encodes the parts of a bitswap 1.2.0 message that a node needs to fetch blocks: requests, and their answers. `@helia/bitswap` does not export its
- * codec. A message is a Protocol Buffers message with its length before it.
+ * Encodes and decodes the parts of a bitswap 1.2.0 message that a node needs to fetch blocks: requests and their
+ * responses. This is needed because `@helia/bitswap` does not export its codec. On the wire, each message is a
+ * length-prefixed Protocol Buffers message.
  *
  * @see https://specs.ipfs.tech/bitswap-protocol/
  */
@@ -13,7 +14,10 @@ import { bytesField, fieldsOf, valuesOf, varintField } from '../protobuf.ts'
 
 export const BITSWAP_PROTOCOL = '/ipfs/bitswap/1.2.0'
 
-/** Field numbers of the message, of its want list, of an entry there, of a block, and of a presence. */
+/**
+ * Protobuf field numbers, in this order: of the message, its want list, a want list entry, a block, and a presence (a
+ * statement that the sender has or lacks a block).
+ */
 const WANTLIST = 1
 const PAYLOAD = 3
 const PRESENCE = 4
@@ -27,17 +31,17 @@ const PREFIX = 1
 const DATA = 2
 const PRESENCE_CID = 1
 const PRESENCE_TYPE = 2
-/** A shorter digest could be found by trial. */
+/** Blocks with a shorter digest are ignored, because matching bytes could be forged by brute force. */
 const MIN_DIGEST_BYTES = 20
 
-/** Fields with the value 1. */
+/** Encodes the given fields, each with the value 1. */
 const flags = (...numbers: number[]): Uint8Array => Buffer.concat(numbers.map((number) => varintField(number, 1)))
 
 const REQUESTS = {
-  /** A node that lacks the block does not answer. */
+  /** Requests the block. A node that lacks the block does not respond. */
   silent: flags(),
   block: flags(PRIORITY, SEND_DONT_HAVE),
-  /** Asks whether the node has the block. It may send a small one instead. */
+  /** Asks whether the node has the block. If the block is small, the node may respond with the block itself. */
   have: flags(PRIORITY, WANT_TYPE, SEND_DONT_HAVE),
   cancel: flags(CANCEL)
 }
@@ -46,18 +50,26 @@ export type Request = keyof typeof REQUESTS
 
 const frameOf = (wantlist: Uint8Array): Uint8Array => new ByteWriter().bytes(bytesField(WANTLIST, wantlist)).finish()
 
-/** A message with one request for each block, with its length before it. */
+/** Encodes a length-prefixed message that contains one request for each CID. */
 export function encodeWants(cids: readonly CID[], request: Request = 'silent'): Uint8Array {
   const entries = cids.map((cid) => bytesField(ENTRY, bytesField(ENTRY_CID, cid.bytes), REQUESTS[request]))
   return frameOf(Buffer.concat(entries))
 }
 
-/** The requests of a message, as messages of their own with their lengths before them. @throws {MalformedError} */
+/**
+ * Extracts the want lists from a message, and yields each one as a separate length-prefixed message.
+ *
+ * @throws {MalformedError} if the message is malformed
+ */
 export function* requestsOf(message: Uint8Array): Generator<Uint8Array> {
   for (const wantlist of valuesOf(message, WANTLIST)) if (wantlist.length > 0) yield frameOf(wantlist)
 }
 
-/** What the sender of a message says about the blocks that it has or lacks. @throws if the message or a CID is malformed */
+/**
+ * Yields the presences in a message. Each one states that the sender has or lacks a block.
+ *
+ * @throws if the message or a CID is malformed
+ */
 export function* decodePresences(message: Uint8Array): Generator<{ readonly cid: CID; readonly has: boolean }> {
   for (const presence of valuesOf(message, PRESENCE)) {
     let cid: CID | undefined
@@ -72,7 +84,8 @@ export function* decodePresences(message: Uint8Array): Generator<{ readonly cid:
 }
 
 /**
- * The blocks of a message, each with the CID that its bytes hash to. They share memory with the message. Skips blocks that this node cannot verify or store.
+ * Yields the blocks in a message, each with a CID that is computed by hashing its bytes. The bytes share memory with
+ * the message. Blocks that this node cannot verify or store are skipped.
  *
  * @throws {MalformedError} if the message is malformed
  */
@@ -88,9 +101,10 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
 }
 
 /**
- * Replaces the blocks and offers for which `isWithheld` is true by the answer that this node lacks them.
+ * Filters an outgoing message. Each block or presence for which `isWithheld` is true is replaced by a statement that
+ * this node lacks the block.
  *
- * @param frame - a message of this node, with its length before it
+ * @param frame - the outgoing message, with its length prefix
  */
 export function withholding(frame: Uint8Array, isWithheld: (cid: CID) => boolean): Uint8Array {
   const fields: Uint8Array[] = []
@@ -107,7 +121,10 @@ export function withholding(frame: Uint8Array, isWithheld: (cid: CID) => boolean
   return isChanged ? new ByteWriter().bytes(Buffer.concat(fields)).finish() : frame
 }
 
-/** The CID of a field that is a block or a presence, in the version that was asked for. */
+/**
+ * Returns the CID of the block or presence in a field, in the CID version that the other node requested. Undefined for
+ * any other field.
+ */
 function offeredIn(field: Uint8Array): CID | undefined {
   const [block] = valuesOf(field, PAYLOAD)
   const [{ cid } = { cid: undefined }] = block === undefined ? decodePresences(field) : decodeBlocks(field)

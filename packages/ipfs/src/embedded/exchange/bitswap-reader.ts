@@ -1,37 +1,52 @@
 /**
- * Splits incoming bitswap streams into messages for `bitswap-server.ts`, and limits the memory that incomplete messages
- * take. A message that this node has no use for is skipped without being kept.
+ * Splits incoming bitswap streams into messages for `bitswap-server.ts`, and limits the memory used by partly received
+ * messages. A message that this node does not need is skipped without being buffered.
  */
 
 import type { Stream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 
-/** Other nodes send up to 4 MiB. */
+/** Maximum size of a message. Other nodes send messages of up to 4 MiB. */
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024 + 64 * 1024
-/** Four bytes of seven bits are enough for that length. */
+/**
+ * Maximum size of the length prefix. A varint has seven bits per byte, so four bytes are enough for
+ * `MAX_MESSAGE_BYTES`.
+ */
 const MAX_LENGTH_BYTES = 4
-/** The limits for incomplete messages: of one node, and of all nodes. Half of the second is kept for the nodes that a pin relies on. */
+/**
+ * The memory limits for partly received messages: `NODE_BYTES` for one node, and `ALL_BYTES` for all nodes together.
+ * Half of `ALL_BYTES` is reserved for the nodes that a pin relies on.
+ */
 const NODE_BYTES = 16 * 1024 * 1024
 const ALL_BYTES = 64 * 1024 * 1024
-/** A node may always have this much in incomplete messages, so that the large messages of others cannot keep its requests out. */
+/**
+ * Each node may always use this much memory for partly received messages, even above `ALL_BYTES`. Large messages from
+ * other nodes therefore cannot block its requests.
+ */
 const REQUEST_BYTES = 64 * 1024
 const MESSAGE_TIMEOUT_MS = 120_000
 
 /**
- * How much the messages of a node matter. `needed`: a pin relies on the node. `asked`: the node was asked along with many
- * others, or may send requests. `none`: its messages are skipped.
+ * How important the messages of a node are:
+ *
+ * - `needed`: a pin relies on the node.
+ * - `asked`: the node was asked for a block along with many others, or is allowed to send requests.
+ * - `none`: the node's messages are skipped.
  */
 export type Interest = 'needed' | 'asked' | 'none'
 
 export interface BitswapReaderComponents {
   readonly interestIn: (peer: string) => Interest
-  /** Called for each part of a message that is too large to be a request. */
+  /**
+   * Called whenever a part of a large message arrives. A message is large if it exceeds `REQUEST_BYTES`, and so
+   * presumably contains blocks.
+   */
   readonly onProgress?: (peer: string) => void
 }
 
 export class BitswapReader {
   readonly #components: BitswapReaderComponents
-  /** The size of the incomplete messages of each node. `#allBytes` is their sum. */
+  /** The total size of the partly received messages of each node. `#allBytes` is the sum over all nodes. */
   readonly #bytes = new Map<string, number>()
   #allBytes = 0
 
@@ -39,13 +54,19 @@ export class BitswapReader {
     this.#components = components
   }
 
-  /** Reads a stream until it ends. @param onMessage - if it throws, the stream is aborted */
+  /**
+   * Reads messages from a stream until the stream ends.
+   *
+   * @param onMessage - called for each complete message. If it throws, the stream is aborted
+   */
   read(stream: Stream, peer: string, onMessage: (message: Uint8Array) => void): void {
     let length = 0
     let lengthBytes = 0
-    /** The bytes that the current message still lacks. 0 while its length is read. */
+    /**
+     * The number of bytes of the current message that have not arrived yet. 0 while the length prefix is being read.
+     */
     let missing = 0
-    /** Undefined while a message is skipped. */
+    /** The buffer for the current message. Undefined while a message is being skipped. */
     let message: Uint8Array | undefined
     let timeout: NodeJS.Timeout | undefined
     const drop = (): void => {
@@ -97,16 +118,21 @@ export class BitswapReader {
         fail(error)
       }
     })
-    // Bytes that arrived before this call are passed on later, possibly after the stream has closed.
+    // A normal `close` event must not end the reading. Bytes that arrived before `read` was called are delivered later,
+    // possibly after that event.
     stream.addEventListener('end', end)
     stream.addEventListener('close', ({ error }) => {
       if (error !== undefined) end()
     })
-    // Bitswap answers on streams of its own.
+    // The writing side is closed, because bitswap sends its responses on separate streams.
     stream.close().catch(() => undefined)
   }
 
-  /** Returns a buffer for a message, or undefined if it is to be skipped. @throws {RangeError} if there is no room */
+  /**
+   * Allocates a buffer for a message. Returns undefined if the message should be skipped.
+   *
+   * @throws {RangeError} if the message would exceed a memory limit
+   */
   #reserve(peer: string, bytes: number): Uint8Array | undefined {
     const interest = this.#components.interestIn(peer)
     if (interest === 'none') return undefined

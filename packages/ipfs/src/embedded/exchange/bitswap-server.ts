@@ -1,11 +1,12 @@
 /**
- * Answers the bitswap requests of other nodes, with `@helia/bitswap`. The library is never asked to fetch a block.
+ * Answers the bitswap requests of other nodes, using `@helia/bitswap`. The library is never asked to fetch a block.
  *
- * Bitswap has one protocol for requests and answers, so this file reads all incoming streams. It passes the answers to
- * `bitswap-client.ts`, and the requests of the nodes that may read to the library. Other requests are ignored.
+ * Bitswap uses the same protocol for requests and responses, so this file reads all incoming streams. It passes
+ * responses to `bitswap-client.ts`. It passes requests to the library if the sender may read from this node, and
+ * ignores them otherwise.
  *
- * The library expects a Helia node. It gets only the few parts that it uses, because `import('helia')` also loads WebRTC,
- * UPnP and more (decision 0066).
+ * The library expects a Helia node. It is given only the few parts that it uses, because `import('helia')` would also
+ * load WebRTC, UPnP and more (decision 0066).
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -20,26 +21,29 @@ import { requestsOf, withholding } from './bitswap-frames.ts'
 import { BitswapReader } from './bitswap-reader.ts'
 
 /**
- * Created once. The library never tells other nodes that a block is no longer wanted, and with each message of a node it looks for all blocks that the
- * node has ever wanted, up to `maxWantListSize`. If `has` returned false, it would create an error for each of them.
+ * The error for a missing block, created once because creating errors is slow. The library never tells other nodes that
+ * it no longer wants a block. Each time a node sends a message, the library checks all blocks that the node has ever
+ * requested, up to `maxWantListSize`. If `has` returned false instead of throwing this error, the library would create
+ * a new error for each missing block.
  */
 const NOT_FOUND = Object.assign(new Error('the block is not here'), { name: 'NotFoundError' })
 
 const OPTIONS = {
   maxInboundStreams: 64,
   maxOutboundStreams: 64,
-  // This limits the time for which a node that hangs delays the answers to others.
+  // This limits how long one unresponsive node can delay the responses to other nodes.
   messageSendTimeout: 2000,
-  // Other nodes send up to 4 MiB, and a block has at most 2 MiB. With smaller messages, the receiver can process one while
-  // the next arrives.
+  // Other nodes send messages of up to 4 MiB. Outgoing messages only need to fit one block, which has at most 2 MiB.
+  // Smaller messages let the receiver process one message while the next one arrives.
   maxIncomingMessageSize: 4 * 1024 * 1024 + 64 * 1024,
   maxOutgoingMessageSize: MAX_BLOCK_BYTES + 64 * 1024,
-  // The number of blocks that one node can request at once. The library reads all of them into memory together. It is above
-  // the number that the pins of a node request at a time (`pin-fetcher.ts`). The library's manual has another name for it.
+  // The number of blocks that one node can request at once. The library reads all of them into memory together. The
+  // value is above the number of blocks that the pins of one node request at a time (`pin-fetcher.ts`). The library's
+  // documentation uses a different name for this option.
   maxWantListSize: 384
 }
 
-/** The blocks of this node. */
+/** Read access to the blocks that are stored on this node. */
 export interface LocalBlocks {
   has(cid: CID): boolean
   get(cid: CID): Uint8Array | undefined
@@ -49,9 +53,9 @@ export interface BitswapServerComponents {
   readonly libp2p: Libp2p
   readonly blocks: LocalBlocks
   readonly client: Pick<BitswapClient, 'interestIn' | 'onProgress' | 'onMessage'>
-  /** Whether the requests of a node are answered. Call `closeOutdated` when that changes. */
+  /** Whether the requests of a node are answered. Call `closeOutdated` whenever the result may have changed. */
   readonly mayRead: (peer: string) => boolean
-  /** The blocks that a node does not get. */
+  /** Returns the list of blocks that must not be sent to a node. */
   readonly deniedTo: (peer: string) => DenyList
 }
 
@@ -62,10 +66,12 @@ type Broker = Exclude<Parameters<HeliaNode['addBlockBroker']>[0], (components: n
 export class BitswapServer {
   readonly #components: BitswapServerComponents
   readonly #reader: BitswapReader
-  /** For each connection that has had a bitswap stream, whether its requests were answered. */
+  /**
+   * Records, for each connection that has carried a bitswap stream, whether its node was allowed to read at that time.
+   */
   readonly #isServed = new WeakMap<Connection, boolean>()
   #broker: (Broker & { stop?: () => Promise<void> }) | undefined
-  /** Until the first request, the library need not be told of each new block. */
+  /** Whether any request has arrived yet. Until then, the library need not be notified of new blocks. */
   #wasAsked = false
 
   constructor(components: BitswapServerComponents) {
@@ -123,8 +129,9 @@ export class BitswapServer {
   }
 
   /**
-   * Closes the connections of the nodes that have gained or lost the right to read. A node that has lost it must lose its
-   * streams and waiting requests too, and a node whose requests were ignored repeats them on a new connection.
+   * Closes the connections of the nodes that have gained or lost the right to read. For a node that has lost the right,
+   * this also discards its streams and pending requests. A node that has gained the right reconnects and repeats the
+   * requests that were ignored.
    */
   closeOutdated(): void {
     const { libp2p, mayRead } = this.#components
@@ -149,13 +156,13 @@ export class BitswapServer {
   }
 
   /**
-   * Opens a stream for an answer of the library. The library reads blocks without saying for which node, so the denied
-   * blocks are taken out of each message when it is sent.
+   * Opens the stream on which the library sends a response. The library does not say for which node it reads a block,
+   * so denied blocks cannot be filtered when they are read. They are removed from each message when it is sent.
    */
   readonly #dialProtocol: Libp2p['dialProtocol'] = async (peer, protocols, options) => {
     const { libp2p, mayRead, deniedTo } = this.#components
     const id = (peer as PeerId).toString()
-    // An answer may already be queued when its node loses the right to read.
+    // The right to read is checked again, because a response may have been queued before the node lost that right.
     if (!mayRead(id)) throw new Error(`${id} may not read from this IPFS node`)
     const stream = await libp2p.dialProtocol(peer, protocols, options)
     const send: Stream['send'] = (frame) => {
@@ -172,10 +179,11 @@ export class BitswapServer {
 }
 
 /**
- * Gives the library a stream in place of the real one, and returns the function that writes to it.
+ * Gives the library a stand-in for the real stream, and returns a function that feeds a message into the stand-in.
  *
- * The stand-in must have no `status`. The library aborts a stream whose status is `open` after ten idle seconds, but Kubo
- * uses one stream as long as it is connected, and would request no more blocks.
+ * The stand-in must have no `status` property. The library aborts a stream with the status `open` after ten idle
+ * seconds. Kubo, however, uses one stream for as long as it is connected, and would request no more blocks after such
+ * an abort.
  */
 function standIn(real: Stream, connection: Connection, handler: StreamHandler): (frame: Uint8Array) => void {
   const stream = Object.assign(new EventTarget(), {
@@ -183,7 +191,8 @@ function standIn(real: Stream, connection: Connection, handler: StreamHandler): 
     abort: (error: Error) => real.abort(error)
   })
   void handler(stream as unknown as Stream, connection)
-  // The library listens only after it has closed its side.
+  // Messages are delayed until the next turn of the event loop, because the library starts listening only after it has
+  // closed its side of the stream.
   const listening = nextTurn()
   return (data) => void listening.then(() => stream.dispatchEvent(new MessageEvent('message', { data })))
 }

@@ -1,14 +1,17 @@
 /**
- * Requests blocks from the sources (the trusted and the remote nodes), over the block protocol. Each pair of nodes shares one long-lived
- * stream, and one message requests or returns many blocks. `exchange.ts` calls this first and then asks all other peers by bitswap.
- * `block-server.ts` answers the requests. Trusted nodes that are not connected are asked through a relay (`block-relay.ts`).
+ * Requests blocks from the sources over Quorate's own block protocol. The sources are the trusted nodes (those of this
+ * cluster) and the remote nodes (those of other datacenters). Each pair of nodes shares one long-lived stream, and one
+ * message requests or returns many blocks. `block-server.ts` answers the requests. A trusted node that is not connected
+ * is asked through a relay (`block-relay.ts`).
  *
- * The blocks of a DAG are requested from all sources that have it (`likely-sources.ts`).
+ * The requests for the blocks of a DAG are spread over all sources that have the DAG (`likely-sources.ts`).
  *
- * Why not bitswap: it opens and negotiates new streams for each block, and every node that has a block sends it.
+ * Bitswap is not used for the sources, because it opens and negotiates new streams for each block, and because every
+ * node that has a block sends it. `exchange.ts` tries this client first, and then asks other nodes by bitswap.
  *
- * This never delays bitswap for long. A source without the block says so at once. A source that does not respond within half a second is
- * skipped for a while. All blocks are verified here. A source that sends wrong bytes is not asked again for ten minutes.
+ * This client never delays bitswap for long. A source that lacks the block says so at once, and a source that does not
+ * respond within half a second is skipped for a while. All blocks are verified here. A source that sends wrong bytes is
+ * not asked again for ten minutes.
  */
 
 import type { Logger } from '@quorate/base'
@@ -26,74 +29,95 @@ import { verifyBlock } from './verify-block.ts'
 
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
 const CONCURRENT_CALLS = 6
-/** The expected size of the answer to one request. A larger one would wait for credit, which takes a round trip. */
+/**
+ * The target size of the response to one request. A larger response would have to wait for flow-control credit, which
+ * takes a round trip.
+ */
 export const CALL_BYTES = 1536 * 1024
-/** The bytes that keep a link with a round trip of 80 ms busy at 100 MB/s. */
+/** The number of bytes to keep in flight. This is enough for 100 MB/s on a link with a round-trip time of 80 ms. */
 const FLIGHT_BYTES = CONCURRENT_CALLS * CALL_BYTES
-/** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
+/**
+ * The initial estimate of the block size. Each block that arrives moves the estimate towards its own size by
+ * `ESTIMATE_WEIGHT` of the difference.
+ */
 const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 16
-/** A source hangs if it is silent for this time while blocks are expected from it. */
+/** A source is considered unresponsive if it sends nothing for this long while blocks are expected from it. */
 const SILENCE_MS = 500
-/** The same for a source that is asked through a relay. */
+/** Replaces `SILENCE_MS` for a source that is asked through a relay. */
 const RELAYED_SILENCE_MS = 3000
-/** How long a source that hangs is skipped: the first time, and at most. */
+/** How long an unresponsive source is skipped. The pause starts at the first value and doubles up to the second. */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
-/** The first pause of a source that fails and has never answered. A member refuses a new node until it has heard of it, which takes a moment. */
+/**
+ * The first pause for a source whose request fails before it has ever answered. The pause is short because a member
+ * refuses a new node only until it has learned of that node, which takes a moment.
+ */
 const NEW_SOURCE_PAUSE_MS = 100
 const LIAR_PAUSE_MS = 600_000
-/** A request fails after this time without a message. On a slow link, it waits for the messages of all other requests. */
+/**
+ * A request fails if it receives no message for this long. The timeout is long because, on a slow link, its messages
+ * queue behind the messages of all other requests.
+ */
 const CALL_TIMEOUT_MS = 60_000
-/** If sources had none of the last `MISSES` blocks, and others can be asked, sources are asked only for one block in `MISSES`. */
+/**
+ * If the sources lacked this many blocks in a row, and other nodes can be asked instead, the sources are asked for only
+ * one block in every `MISSES`.
+ */
 const MISSES = 16
 
 interface Want {
   readonly cid: CID
   readonly sinceMs: number
-  /** Called with true when the block has arrived. */
+  /** Ends the wait for this block. The argument is true if the block has arrived. */
   readonly settle: (isHere: boolean) => void
 }
 
 interface Source {
   readonly id: string
-  /** Blocks that were not requested yet. */
+  /** Blocks that are waiting to be requested from this source. */
   readonly queue: Map<string, Want>
   /** Blocks that were requested but not received yet. */
   readonly asked: Map<string, Want>
-  /** The keys of all blocks that running calls may still bring. They are not requested twice, because a slow link would get slower. */
+  /**
+   * The keys of all blocks that running calls may still deliver. These blocks are not requested from this source again,
+   * because duplicates would make a slow link even slower.
+   */
   readonly inFlight: Set<string>
-  /** The relay through which it is asked, while it is not connected. */
+  /** The relay through which this source is asked while it is not connected directly. */
   relay: string | undefined
   calls: number
-  /** Calls that are paused because this node cannot store blocks fast enough. */
+  /** The number of calls that are paused because the local node cannot store blocks fast enough. */
   blockedCalls: number
   heardAtMs: number
   pausedUntilMs: number
   pauseMs: number
-  /** Set after the source sent wrong bytes. */
+  /** The time until which this source is not asked because it sent wrong bytes. */
   distrustedUntilMs: number
   flushScheduled: boolean
   watch: NodeJS.Timeout | undefined
 }
 
-/** A source that has a block. `nowhere`: all have answered that they lack it. */
+/**
+ * The result of locating a block: a source that has it, `nowhere` if all sources have answered that they lack it, or
+ * undefined if some did not answer.
+ */
 type Located = Source | 'nowhere' | undefined
 
 export interface BlockClientComponents {
   readonly rpc: RpcEndpoint
   readonly direct: Pick<DirectLinks, 'get' | 'prepare'>
-  /** The connected sources. */
+  /** Returns the connected sources. */
   readonly sources: () => readonly string[]
-  /** Those of them that are relays. */
+  /** Returns the connected sources that act as relays. */
   readonly relays: () => readonly string[]
-  /** False for the sources in other datacenters. */
+  /** Whether a source belongs to this cluster. False for the sources in other datacenters. */
   readonly isTrusted: (node: string) => boolean
-  /** The trusted nodes that are not connected. */
+  /** Returns the trusted nodes that are not connected. */
   readonly unreached: () => readonly string[]
-  /** All connected nodes that bitswap may ask. */
+  /** Returns all connected nodes that may be asked by bitswap. */
   readonly peers: () => readonly string[]
-  /** Called for each requested block. The bytes are verified. */
+  /** Called for each requested block that arrives. The bytes are verified against the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
   /** Resolves when the node can accept more blocks without using much memory. */
   readonly room: () => Promise<void>
@@ -119,7 +143,10 @@ export class BlockClient {
     })
   }
 
-  /** Must be called when a source has connected. Its earlier failures say nothing about the new connection. */
+  /**
+   * Must be called when a source has connected. It clears the source's backoff, because earlier failures say nothing
+   * about the new connection.
+   */
   onConnected(id: string): void {
     Object.assign(this.#source(id), { relay: undefined, pausedUntilMs: 0, pauseMs: FIRST_PAUSE_MS })
   }
@@ -132,8 +159,9 @@ export class BlockClient {
   }
 
   /**
-   * Requests a block from the sources. Resolves after `onBlock` was called with the block, or when other nodes must be asked: because no
-   * source has the block, or because none answers in time. In the second case the block may still arrive later. Never rejects.
+   * Requests a block from the sources. Resolves after `onBlock` was called with the block, or as soon as other nodes
+   * should be asked instead. That is the case if no source has the block, or if no source answers in time. After such a
+   * timeout, the block may still arrive later. Never rejects.
    *
    * @param signal - aborts when the block is no longer wanted
    */
@@ -151,7 +179,8 @@ export class BlockClient {
       if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)
       if (await this.#get(likely, cid, signal)) return
     }
-    // Another likely source is asked first, because locating the block might find the slow source again.
+    // Another likely source is tried before all sources are asked who has the block, because that query might select
+    // the slow source again.
     const next = this.#likely.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
     if (next !== undefined && !signal.aborted && (await this.#get(next, cid, signal))) return
     const others = sources.filter((source) => source !== likely && source !== next)
@@ -162,12 +191,18 @@ export class BlockClient {
     if (!signal.aborted) this.#missesInRow++
   }
 
-  /** How many blocks should be wanted at a time, to keep a long link busy. 0 if the sources lacked the last block, because bitswap has no flow control. */
+  /**
+   * How many blocks should be requested at a time to keep a high-latency link busy. 0 if the sources lacked the last
+   * block: further requests would then probably go to bitswap, which has no flow control.
+   */
   get usefulWants(): number {
     return this.#missesInRow > 0 ? 0 : Math.ceil(FLIGHT_BYTES / this.#blockBytes)
   }
 
-  /** Whether a node is a source that answers requests. A new one may know this node before this node knows it, or the reverse. */
+  /**
+   * Tests with an empty request whether a node is a source that answers the block protocol. A new source may not answer
+   * yet, because two nodes do not learn of each other at the same moment.
+   */
   async answers(id: string): Promise<boolean> {
     const { sources, rpc } = this.#components
     if (!sources().includes(id)) return false
@@ -177,24 +212,26 @@ export class BlockClient {
     )
   }
 
-  /** Whether a source says that it has the block. */
+  /** Whether at least one source reports that it has the block. */
   async isNear(cid: CID): Promise<boolean> {
     return typeof (await this.#findConnected(cid)) === 'object' || typeof (await this.#findRelayed(cid)) === 'object'
   }
 
-  /** Whether every source says that it lacks the block. */
+  /** Whether every source reports that it lacks the block. */
   async isNowhere(cid: CID): Promise<boolean> {
     const { sources, unreached } = this.#components
     const nodes = (): string => `${sources()} ${unreached()}`
     const before = nodes()
     if (!unreached().every((id) => isUsable(this.#source(id)))) return false
     if ((await this.#findConnected(cid)) !== 'nowhere' || (await this.#findRelayed(cid)) !== 'nowhere') return false
-    // A node that has connected between the two questions was not asked.
+    // The result is valid only if the set of connected nodes is unchanged. A node that connected between the direct
+    // query and the relayed query was asked by neither.
     return nodes() === before
   }
 
   /**
-   * Whether nodes are connected that have never answered a request. A source may also be Kubo, which does not know the protocol.
+   * Whether any connected node has never answered a request of the block protocol, and so may be reachable only by
+   * bitswap. This includes sources that run Kubo, which does not know the block protocol.
    */
   hasOthers(): boolean {
     return this.#components.peers().some((node) => !this.hasAnswered(node))
@@ -235,7 +272,11 @@ export class BlockClient {
     return source
   }
 
-  /** Adds the sources that have this block too. Another datacenter is not asked for what the own one has. */
+  /**
+   * Asks the other sources whether they also have this block, and adds those that do to the likely sources. Only
+   * sources of the same kind as `known` are asked, so that content that this datacenter has is not fetched from another
+   * datacenter.
+   */
   #locateMore(cid: CID, known: Source, sources: readonly Source[]): void {
     const { rpc, isTrusted } = this.#components
     const others = sources.filter((source) => source !== known && isTrusted(source.id) === isTrusted(known.id))
@@ -247,7 +288,10 @@ export class BlockClient {
     }
   }
 
-  /** Asks all connected sources, with one request to each. A block gets the first source that says that it has it. */
+  /**
+   * Locates a batch of blocks by sending one request to each connected source. Each block is assigned to the first
+   * source that reports having it.
+   */
   async #findAll(questions: readonly Question<CID, Located>[]): Promise<void> {
     const request = encodeCids(questions.map(({ cid }) => cid))
     let silent = this.#components.sources().length
@@ -262,7 +306,7 @@ export class BlockClient {
     for (const { resolve } of questions) resolve(silent === 0 ? 'nowhere' : undefined)
   }
 
-  /** Asks the trusted nodes that are not connected. */
+  /** Locates a block among the trusted nodes that are not connected, by asking them through relays. */
   async #findRelayed(cid: CID): Promise<Located> {
     if (this.#components.unreached().length === 0) return 'nowhere'
     const found = await this.#findUnreached(cid)
@@ -272,7 +316,10 @@ export class BlockClient {
     return source
   }
 
-  /** Resolves to true when the block has arrived, and to false when the source does not have it, hangs, or was asked for it already. */
+  /**
+   * Requests a block from one source. Resolves to true when the block has arrived. Resolves to false if the source
+   * lacks the block, is unresponsive, or has already been asked for it.
+   */
   #get(source: Source, cid: CID, signal: AbortSignal): Promise<boolean> {
     const key = blockKey(cid)
     if (source.queue.has(key) || source.inFlight.has(key)) return Promise.resolve(false)
@@ -295,7 +342,10 @@ export class BlockClient {
     })
   }
 
-  /** Requests all waiting blocks at the end of this event-loop turn, unless the maximum number of calls is running. */
+  /**
+   * Sends a request for the queued blocks of a source at the end of this event-loop turn, unless the maximum number of
+   * calls is already running.
+   */
   #flush(source: Source): void {
     if (source.flushScheduled || source.calls >= CONCURRENT_CALLS) return
     source.flushScheduled = true
@@ -321,7 +371,10 @@ export class BlockClient {
     })
   }
 
-  /** Removes each block from `wants` when it is answered. Never rejects. */
+  /**
+   * Makes one request to a source and processes the response. Each block is removed from `wants` when the source has
+   * sent it or has reported that it lacks it. Never rejects.
+   */
   async #call(source: Source, wants: Map<string, Want>): Promise<void> {
     const { rpc, direct, onBlock, room, logger } = this.#components
     const cids = [...wants.values()].map(({ cid }) => cid)
@@ -343,7 +396,8 @@ export class BlockClient {
             continue
           }
           const isIntact = bytes !== undefined && verifyBlock(cid, bytes)
-          // Only a promise is awaited. After any wait, the walk would request the children of this block, which may follow in this message.
+          // A synchronous result must not be awaited. Any `await` would let the DAG walk run and request the children
+          // of the previous block, although they may follow in this same message.
           const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
           source.inFlight.delete(key)
@@ -360,11 +414,13 @@ export class BlockClient {
           }
           source.pausedUntilMs = 0
           source.pauseMs = FIRST_PAUSE_MS
-          // A block that comes too late says nothing about the next ones.
+          // The likely sources are updated only if the block was still expected. A block that arrives too late says
+          // nothing about where the next blocks are.
           if (source.asked.has(key)) this.#likely.onSent(source)
           this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
           this.#missesInRow = 0
-          // First, because `onBlock` aborts the signal of the want, and `ask` would then look for other sources.
+          // `settle` must come before `onBlock`. `onBlock` aborts the signal of the want, which would settle it as
+          // failed and make `ask` try other sources.
           want.settle(true)
           onBlock(cid, bytes)
         }
@@ -375,14 +431,17 @@ export class BlockClient {
       }
     } catch (error) {
       logger.debug({ peer: source.id, error: (error as Error).message }, 'a known IPFS node sends no blocks')
-      // Locating the next block may find another relay.
+      // The relay is forgotten, so that locating the next block can choose a different one.
       source.relay = undefined
       if (source.heardAtMs === 0 && source.pausedUntilMs === 0) source.pauseMs = NEW_SOURCE_PAUSE_MS
       this.#hangs(source)
     }
   }
 
-  /** Checks regularly, while blocks are expected, whether the source has been silent for too long, or keeps a faster source waiting. */
+  /**
+   * Starts a periodic check that runs while blocks are expected from a source. It detects a source that has been silent
+   * for too long, and a source that is slow while another source is idle.
+   */
   #watch(source: Source): void {
     source.watch ??= setTimeout(() => {
       source.watch = undefined
@@ -396,7 +455,10 @@ export class BlockClient {
     }, SILENCE_MS / 2)
   }
 
-  /** Moves the blocks of a slow source to an idle one. Returns false if there is none. */
+  /**
+   * Gives up on the pending blocks of a slow source, so that an idle source is asked for them. Returns false, and
+   * changes nothing, if no source is idle or if the delay is caused by the local node.
+   */
   #relieve(source: Source): boolean {
     const connected = this.#usable()
     if (source.blockedCalls > 0 || !this.#likely.hasIdleBeside(source, (other) => connected.includes(other)))
@@ -412,7 +474,7 @@ export class BlockClient {
     this.#giveUp(source)
   }
 
-  /** Ends all requests to this source, so that their blocks are requested elsewhere. */
+  /** Stops waiting for all blocks from this source, so that they are requested elsewhere. */
   #giveUp({ queue, asked }: Source): void {
     for (const { settle } of [...queue.values(), ...asked.values()]) settle(false)
   }

@@ -1,9 +1,11 @@
 /**
- * Encodes the messages of the block protocol between nodes that know each other. Pure functions for both ends: `block-client.ts` and
- * `block-server.ts`.
+ * Encodes and decodes the messages of the block protocol, which transfers blocks between nodes that know each other.
+ * These are pure functions, used by both `block-client.ts` and `block-server.ts`.
  *
- * A list of CIDs has for each CID: its length (1 byte), the CID. A list of records has for each block: the length of the CID (1 byte), the
- * CID, the length of the block plus one (4 bytes, little endian), the block. A length of 0 means that the sender does not have the block.
+ * - In a list of CIDs, each entry consists of the length of the CID (1 byte) and the CID.
+ * - In a list of records, each entry describes one block. It consists of the length of the CID (1 byte), the CID, the
+ *   length of the block plus one (4 bytes, little endian), and the block. A value of 0 in the 4-byte field means that
+ *   the sender does not have the block.
  */
 
 import { CID } from 'multiformats/cid'
@@ -12,9 +14,12 @@ import { IpfsRequestError } from '../../errors.ts'
 /** The maximum number of CIDs in a request. */
 export const MAX_CIDS = 256
 
-/** A message of this size shows that a direct connection is worth its handshake. */
+/**
+ * A message of at least this size indicates a bulk transfer, for which opening a direct connection
+ * (`direct/direct-links.ts`) is worth the cost of the handshake.
+ */
 export const BULK_BYTES = 64 * 1024
-/** The two lengths in a record. */
+/** The combined size of the two length fields in a record. */
 const RECORD_HEAD_BYTES = 5
 
 export interface BlockRecord {
@@ -42,7 +47,10 @@ export function decodeCids(bytes: Uint8Array): CID[] {
 /** The maximum number of nodes in a request that a relay passes on. */
 export const MAX_RELAYED_NODES = 1024
 
-/** The length of the IDs (4 bytes, little endian), the IDs of the nodes with spaces between them, a list of CIDs. */
+/**
+ * Encodes a request to a relay. It consists of the length of the ID list (4 bytes, little endian), the IDs of the
+ * target nodes separated by spaces, and a list of CIDs.
+ */
 export function encodeRelayed(nodes: readonly string[], cids: readonly CID[]): Uint8Array {
   const ids = Buffer.from(nodes.join(' '), 'latin1')
   const head = Buffer.allocUnsafe(4)
@@ -50,7 +58,10 @@ export function encodeRelayed(nodes: readonly string[], cids: readonly CID[]): U
   return Buffer.concat([head, ids, encodeCids(cids)])
 }
 
-/** @throws {IpfsRequestError} `bad-request` if the message is malformed, names a node twice, or has too many nodes or CIDs */
+/**
+ * @throws {IpfsRequestError} `bad-request` if the message is malformed, names a node twice, or has too many nodes or
+ *   CIDs
+ */
 export function decodeRelayed(bytes: Uint8Array): { readonly nodes: string[]; readonly cids: CID[] } {
   const message = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const end = message.length < 4 ? Number.POSITIVE_INFINITY : 4 + message.readUInt32LE()
@@ -69,7 +80,11 @@ export function encodeRecord({ cid, bytes }: BlockRecord): Uint8Array[] {
   return bytes === undefined ? [head] : [head, bytes]
 }
 
-/** Decodes records. The blocks share memory with `message`. @throws {IpfsRequestError} `bad-request` if the message is malformed */
+/**
+ * Decodes records. The blocks share memory with `message`.
+ *
+ * @throws {IpfsRequestError} `bad-request` if the message is malformed
+ */
 export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
   const view = new DataView(message.buffer, message.byteOffset, message.byteLength)
   for (let at = 0; at < message.length; ) {
@@ -84,14 +99,17 @@ export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
   }
 }
 
-/** Whether the record is all of its message. Only then may the receiver of the block use its memory again. */
+/**
+ * Whether this record is the only one in its message. Only then may the receiver of the block reuse the message's
+ * buffer.
+ */
 export const isAlone = ({ cid, bytes }: BlockRecord, message: Uint8Array): boolean =>
   cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) === message.length
 
 function readCid(bytes: Uint8Array, start: number, end: number): CID {
   if (end > bytes.length) throw malformed('a CID that is longer than its message')
   try {
-    // A copy, because the memory of the message may be used again.
+    // The bytes are copied, because the message's buffer may be reused.
     return CID.decode(new Uint8Array(bytes.subarray(start, end)))
   } catch (cause) {
     throw malformed(`what is no CID: ${(cause as Error).message}`)
@@ -102,7 +120,10 @@ function malformed(what: string): IpfsRequestError {
   return new IpfsRequestError(`a known IPFS node sent ${what}`, 'bad-request')
 }
 
-/** Precedes the records of copied blocks: the ID of their upload, chosen by the sender (4 bytes, little endian). */
+/**
+ * The size of the upload ID that precedes the records in a message with pushed blocks. The sender chooses the ID, and
+ * encodes it in little endian.
+ */
 export const UPLOAD_ID_BYTES = 4
 
 export function encodeUploadId(id: number): Uint8Array {

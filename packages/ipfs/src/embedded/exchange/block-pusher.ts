@@ -1,10 +1,10 @@
 /**
- * Sends the blocks of an upload to trusted nodes while the upload is still arriving. `uploads.ts` has one for each
- * upload; `pushed-blocks.ts` receives the blocks.
+ * Pushes the blocks of an upload to the IPFS nodes of other members while the upload is still arriving. `uploads.ts`
+ * creates one pusher for each upload, and `pushed-blocks.ts` receives the blocks.
  *
- * This only saves time. If a node is slow, full or unreachable, this stops sending to it, and the node fetches the missing blocks when it
- * pins the root. The queue of a node keeps a few megabytes of blocks in memory. Further blocks are read from disk when they are sent, so a
- * slow node costs little memory.
+ * Pushing is only an optimization. If a node is slow, full or unreachable, the pusher stops sending to it, and that
+ * node fetches the missing blocks when it pins the root. The queue for each node keeps a few megabytes of blocks in
+ * memory. Further blocks are read from disk when they are sent, so a slow node costs little memory.
  */
 
 import type { Logger } from '@quorate/base'
@@ -15,37 +15,49 @@ import type { DirectLinks } from '../direct/direct-links.ts'
 import type { LocalBlocks } from './bitswap-server.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
 
-/** Blocks of this size in total fill a message: four of the usual size. */
+/** A message is full when its blocks have this total size, which is four blocks of the typical size. */
 const FULL_BYTES = 1024 * 1024
-/** The same with their headers. */
+/** The size of a full message, including the headers of its blocks. */
 const MESSAGE_BYTES = FULL_BYTES + 1024
-/** Unanswered messages to one node. Four keep a link with a latency of 100 ms busy at about 40 MB/s. */
+/**
+ * Maximum number of unacknowledged messages to one node. Four messages allow about 40 MB/s on a link with a latency of
+ * 100 ms.
+ */
 const CONCURRENT_CALLS = 4
-/** A queue with more bytes in memory than this gets only CIDs, and so does every queue if all together have more than the second limit. */
+/**
+ * Limits on the block data that is kept in memory: `HELD_BYTES` for one queue, and `ALL_HELD_BYTES` for all queues
+ * together. Above either limit only the CID is queued, and the block is read from disk when it is sent.
+ */
 const HELD_BYTES = 16 * 1024 * 1024
 const ALL_HELD_BYTES = 64 * 1024 * 1024
-/** The upload waits while the fastest nodes have more bytes than this in their queues. */
+/** The upload is paused while even the fastest nodes have more than this many bytes in their queues. */
 const WAITING_BYTES = 4 * 1024 * 1024
-/** `room` does not wait for nodes that have accepted no message for this time. */
+/** `room` stops slowing the upload down when no node has accepted a message for this long. */
 const STALLED_MS = 100
-/** A node with more blocks in its queue gets no more of this upload. */
+/** If more than this many blocks are queued for a node, the pusher gives up on that node for the rest of the upload. */
 const MAX_BEHIND = 100_000
-/** `finish` stops waiting when no node has accepted a message for this time. */
+/** `finish` stops waiting when no node has accepted a message for this long. */
 const SILENCE_MS = 2000
-/** Once enough nodes have all blocks, the others get this share of the time spent so far to finish, and at least 100 ms. */
+/**
+ * The grace period for slower nodes, once enough nodes have all blocks. It is this fraction of the time that the upload
+ * has taken so far, and at least `LEAST_EXTRA_MS`. After a 10-second upload, the slower nodes get 2 more seconds.
+ */
 const EXTRA_SHARE = 0.2
 const LEAST_EXTRA_MS = 100
 const CALL_TIMEOUT_MS = 30_000
 
 interface QueuedBlock {
   readonly cid: CID
-  /** Undefined if the block must be read from disk. */
+  /** The block's bytes in memory. Undefined if the block must be read from disk. */
   readonly held: HeldBlock | undefined
 }
 
 interface HeldBlock {
   readonly bytes: Uint8Array
-  /** The queues and calls that need the bytes, which are freed at 0. Infinite if the caller keeps them. */
+  /**
+   * A reference count of the queues and calls that need the bytes. The bytes are freed when it reaches 0. Infinite if
+   * the caller of `add` keeps using the bytes.
+   */
   users: number
 }
 
@@ -53,7 +65,7 @@ interface Target {
   readonly node: string
   /** Blocks that were not sent yet, oldest first. */
   queue: QueuedBlock[]
-  /** The bytes of the blocks in `queue`. */
+  /** The total size of the blocks in `queue` that are kept in memory. */
   heldBytes: number
   calls: number
   isGivenUp: boolean
@@ -64,7 +76,7 @@ export interface BlockPusherComponents {
   readonly direct: Pick<DirectLinks, 'put'>
   readonly blocks: LocalBlocks
   readonly logger: Logger
-  /** The bytes in the queues of all uploads. */
+  /** The total size of the blocks in memory in the queues of all uploads. All pushers share this counter. */
   readonly held: { bytes: number }
 }
 
@@ -77,14 +89,18 @@ export class BlockPusher {
   #isFinishing = false
   readonly #changed = new Wakeup()
 
-  /** @param id - unique among the running uploads of this node */
+  /** @param id - the ID of the upload, which must be unique among the running uploads of this node */
   constructor(components: BlockPusherComponents, id: number, nodes: readonly string[]) {
     this.#components = components
     this.#id = encodeUploadId(id)
     this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
   }
 
-  /** Queues a block that is stored on this node. @param isOwned - the caller does not use the bytes again */
+  /**
+   * Queues a block for all target nodes. The block must already be stored on this node.
+   *
+   * @param isOwned - true if the caller will not use the bytes again, so that the pusher may free them
+   */
   add(cid: CID, bytes: Uint8Array, isOwned = false): void {
     const held = { bytes, users: isOwned ? 1 : Number.POSITIVE_INFINITY }
     for (const target of this.#targets) {
@@ -101,7 +117,10 @@ export class BlockPusher {
     release(held)
   }
 
-  /** Slows the upload down to the speed of `count` nodes, so that their blocks need not be read from disk. */
+  /**
+   * Applies backpressure: waits until the queues of at least `count` nodes are short. This slows the upload down to the
+   * speed of those nodes, so that their blocks need not be read back from disk.
+   */
   async room(count: number): Promise<void> {
     const isBehind = (): boolean => {
       const open = this.#targets.filter((target) => !target.isGivenUp)
@@ -112,8 +131,9 @@ export class BlockPusher {
   }
 
   /**
-   * Resolves when `count` nodes have all blocks and the extra time of the others is over, or when no node makes progress. Discards what was
-   * not sent.
+   * Sends the remaining blocks. Resolves when all nodes have all blocks, when `count` nodes have all blocks and the
+   * grace period for the other nodes is over, or when no node makes progress. Blocks that are still queued then are
+   * discarded.
    */
   async finish(count: number, signal: AbortSignal): Promise<void> {
     this.#isFinishing = true
@@ -136,7 +156,10 @@ export class BlockPusher {
     for (const target of this.#targets) this.#clear(target)
   }
 
-  /** Tells the nodes that the upload is over. From then on, only a pin protects its blocks from their garbage collection. */
+  /**
+   * Tells the nodes that the upload is over. From then on, their garbage collection may delete the upload's blocks
+   * unless a pin protects them.
+   */
   end(): void {
     for (const target of this.#targets) {
       this.#clear(target)
@@ -145,7 +168,10 @@ export class BlockPusher {
     }
   }
 
-  /** While other calls are unanswered, blocks wait until they fill a message. Blocks that must be read from disk do not wait. */
+  /**
+   * Whether a message should be sent to a node now. While other calls to that node are unanswered, blocks are buffered
+   * until they fill a message. Blocks that must be read from disk are sent without waiting.
+   */
   #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
     if (queue.length === 0) return false
     return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.held === undefined
@@ -158,7 +184,7 @@ export class BlockPusher {
     setImmediate(() => void this.#sendQueue(target))
   }
 
-  /** Never rejects. */
+  /** Sends messages to a node for as long as one is due. Gives up on the node if a call fails. Never rejects. */
   async #sendQueue(target: Target): Promise<void> {
     try {
       while (this.#isDue(target, target.calls - 1)) {
@@ -166,7 +192,8 @@ export class BlockPusher {
         const { direct, rpc } = this.#components
         const sending = direct.put(target.node, parts)
         await (sending ?? rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
-        // Bytes that went over libp2p are not freed, because a node can answer while libp2p still holds them.
+        // Blocks are freed only if they were sent over a direct connection. Over libp2p, the other node's response can
+        // arrive while libp2p still references the bytes.
         if (sending !== undefined) for (const block of blocks) release(block)
         this.#progressAtMs = performance.now()
         this.#changed.wake()

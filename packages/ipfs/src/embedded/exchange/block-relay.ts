@@ -1,7 +1,10 @@
 /**
- * Lets two trusted nodes exchange blocks although neither can connect to the other, for example because both are behind a router. A relay passes
- * their requests and answers on, and stores nothing. It only calls `has` and `get`, which no node passes on, so there are no loops. `network.ts` registers
- * `relayBlocks`, and `block-client.ts` calls `findThroughRelays`.
+ * Lets two trusted nodes (IPFS nodes of the same cluster) exchange blocks although neither can connect to the other,
+ * for example because both are behind NAT routers. A third node, the relay, forwards their requests and responses
+ * without storing anything. A relay only makes the calls `has` and `get`, which are never forwarded, so there can be no
+ * loops.
+ *
+ * `network.ts` registers `relayBlocks`, and `block-client.ts` calls `findThroughRelays`.
  *
  * @see docs/decisions/0044-servers-pass-on.md
  */
@@ -13,23 +16,35 @@ import { IpfsRequestError } from '../../errors.ts'
 import { inBatches } from '../batches.ts'
 import { decodeRelayed, encodeCids, encodeRelayed, MAX_CIDS, MAX_RELAYED_NODES } from './block-frames.ts'
 
-/** How long a relay waits for the answers to `has`, and how long a node waits for the relay. */
+/**
+ * `HAS_TIMEOUT_MS` is how long a relay waits for the responses to `has`. `FIND_TIMEOUT_MS` is how long the asking node
+ * waits for the relay.
+ */
 const HAS_TIMEOUT_MS = 1500
 const FIND_TIMEOUT_MS = 3000
-/** Concurrent calls of each kind to one node. It accepts 16 from this relay, which also needs some for itself. */
+/**
+ * Maximum number of concurrent `has` calls, and of concurrent `get` calls, that the relay forwards to one node. A node
+ * accepts 16 calls from the relay in total, and the relay needs some of those for its own requests.
+ */
 const CALLS_OF_NODE = 3
-/** Concurrent transfers through this relay. Each keeps one window and two messages in memory. */
+/**
+ * Maximum number of concurrent transfers through this relay. Each transfer keeps one flow-control window and two
+ * messages in memory.
+ */
 const TRANSFERS = 16
-/** A transfer ends if one of the two nodes does not send or read a message for this time. */
+/** A transfer is aborted if the sender sends no message, or the receiver reads no message, for this long. */
 const IDLE_MS = 60_000
 
 /**
- * Answers two calls, whose requests name nodes and CIDs:
+ * Registers the two calls that make this node a relay. The request of each call lists target nodes and CIDs.
  *
- * - `find`: one byte for each node, 1 if it has answered. Then two bytes for each CID: the position of a node that has the block, counted from 1, or 0.
- * - `pass`: the answer of the one node to `get`.
+ * - `find` asks the target nodes which of the blocks they have. The response starts with one byte for each node, which
+ *   is 1 if the node answered. Two bytes for each CID follow: the 1-based position of a node that has the block, or 0
+ *   if none has it.
+ * - `pass` forwards a `get` to a single target node, and streams that node's response back.
  *
- * @param isReachable - true for the connected trusted nodes. A remote node decides itself who may read from it
+ * @param isReachable - true for the connected trusted nodes. Requests are not forwarded to a node of another
+ *   datacenter, because that node decides for itself who may read from it
  */
 export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boolean): void {
   const transfers = new Semaphore(TRANSFERS)
@@ -66,7 +81,8 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
     const messages = rpc.stream(node, 'get', encodeCids(cids), { signal, timeoutMs: IDLE_MS })
     held.defer(() => void messages.return())
     for await (const message of messages) {
-      // A node that stops reading must not keep the others waiting.
+      // If the receiver stops reading, its slots are released after a timeout, so that it does not block other
+      // transfers.
       const idle = setTimeout(() => held.dispose(), IDLE_MS)
       try {
         yield message
@@ -77,24 +93,32 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
   })
 }
 
-/** Unlike `rpc.call`, this does not collect an answer of any size. */
+/**
+ * Returns the first item of a streamed response. Unlike `rpc.call`, this does not buffer a response of unlimited size.
+ */
 async function firstItem(items: AsyncIterable<Uint8Array>): Promise<Uint8Array | undefined> {
   for await (const item of items) return item
   return undefined
 }
 
-/** A node that has a block, and the relay that reaches it. `nowhere`: all nodes have answered that they lack it. */
+/**
+ * The result of locating a block through relays: a node that has the block and a relay that reaches it, `nowhere` if
+ * all nodes have answered that they lack it, or undefined if some did not answer.
+ */
 export type Found = { readonly node: string; readonly relay: string } | 'nowhere' | undefined
 
 export interface FindComponents {
   readonly rpc: RpcEndpoint
-  /** The connected relays. */
+  /** Returns the connected relays. */
   readonly relays: () => readonly string[]
-  /** The nodes to ask. */
+  /** Returns the trusted nodes that are not connected, and so must be asked through a relay. */
   readonly unreached: () => readonly string[]
 }
 
-/** Returns a function that looks for a block at the trusted nodes that are not connected. It asks one relay after the other, until all nodes have answered. */
+/**
+ * Returns a function that locates a block among the trusted nodes that are not connected. The function tries one relay
+ * after another, until the block is found or all nodes have answered.
+ */
 export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
   return inBatches<CID, Found>(MAX_CIDS, async (questions) => {
     const silent = new Set(unreached())
@@ -117,7 +141,10 @@ export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
   })
 }
 
-/** The nodes that have answered the relay, and for each CID a node that has it. Both lists are empty if the relay fails. */
+/**
+ * Sends one `find` call to a relay. Returns the nodes that answered the relay, and for each CID a node that has the
+ * block, if any does. Both lists are empty if the call fails.
+ */
 async function askRelay(rpc: RpcEndpoint, relay: string, nodes: readonly string[], cids: readonly CID[]) {
   const asking = rpc.call(relay, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS })
   const answer = Buffer.from(await asking.catch(() => new Uint8Array(0)))

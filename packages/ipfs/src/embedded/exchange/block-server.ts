@@ -1,9 +1,9 @@
 /**
- * Answers block requests from trusted nodes and readers, over the block protocol. Created by `network.ts`;
+ * Answers requests of the block protocol from the nodes that may read from this node. Created by `network.ts`.
  * `block-client.ts` sends the requests.
  *
- * The response also contains blocks below the requested ones if they have links themselves. Such blocks are small, and without them a deep
- * DAG would need one round trip for each level.
+ * A response also contains descendants of the requested blocks, if those descendants can have links themselves. Such
+ * inner blocks are small, and sending them ahead saves one round trip for each level of a deep DAG.
  */
 
 import { orUndefined } from '@quorate/base'
@@ -16,27 +16,36 @@ import type { DenyList } from '../../deny/deny-list.ts'
 import { decodeCids, encodeRecord } from './block-frames.ts'
 import type { ServedBlocks } from './served-blocks.ts'
 
-/** The size at which small blocks are sent as one message. */
+/** Small blocks are combined into messages of up to this size. */
 const MESSAGE_BYTES = 256 * 1024
-/** Limits the additional blocks of one response: their total size, and the number of links that are looked up. */
+/** Limits on the blocks that one response sends ahead: their total size, and the number of links that are followed. */
 const AHEAD_BYTES = 256 * 1024
 const AHEAD_BLOCKS = 1000
-/** The most blocks of one response that are read at a time. */
+/** Maximum number of blocks that one response reads from disk at a time. */
 const MESSAGE_BLOCKS = 128
 
 type Served = Pick<ServedBlocks, 'has' | 'sizeOf' | 'readAll'>
 
-/** Yields the parts of each message. Their memory is used again when the next one is asked for. */
+/**
+ * Answers a `get` request by yielding each message of the response as a list of parts. The buffers of a message are
+ * reused as soon as the consumer asks for the next message.
+ */
 export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal) => AsyncIterable<readonly Uint8Array[]>
 
-/** @param deniedTo - the blocks that count as missing for a node */
+/**
+ * Registers the handlers for the calls `get` and `has`.
+ *
+ * @param deniedTo - returns the list of blocks that are reported as missing to a given node
+ * @returns the handler for `get`, so that direct connections can use it too
+ */
 export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): AnswerGet {
   const servedTo = (peer: string): Served => {
     const isAllowed = (cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
     return {
       has: (cid) => isAllowed(cid) && all.has(cid),
       sizeOf: (cid) => (isAllowed(cid) ? all.sizeOf(cid) : undefined),
-      // A slow reader may have asked before the block was denied.
+      // The deny list is checked again after the read, because a block may have been denied since a slow reader
+      // requested it.
       readAll: async (cids, signal) =>
         (await all.readAll(cids, signal)).map((bytes, at) => (isAllowed(cids[at]!) ? bytes : undefined))
     }
@@ -52,7 +61,8 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
 
 async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
   const ahead = new BlocksAhead(blocks, cids)
-  // The records of several levels share a message, so that they have arrived when the receiver wants them.
+  // Blocks from several levels of the DAG share a message, so that the children have already arrived when the receiver
+  // wants them.
   const parts: Uint8Array[] = []
   let messageBytes = 0
   for (const group of ahead.groups()) {
@@ -60,7 +70,8 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
       yield* lent(parts.splice(0))
       messageBytes = 0
     }
-    // A block that was stored after its size was looked up might not fit into the message.
+    // Only blocks that existed when their size was looked up are read. A block that was stored since then might not fit
+    // into the message.
     const present = group.blocks.flatMap(({ cid, bytes }) => (bytes === undefined ? [] : cid))
     const read = (await blocks.readAll(present, signal)).values()
     for (const { cid, bytes } of group.blocks) {
@@ -75,7 +86,7 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
   if (parts.length > 0) yield* lent(parts)
 }
 
-/** Lets the next reads use the memory of the blocks. */
+/** Yields one message, and then returns its buffers to the pool for later reads. */
 function* lent(parts: Uint8Array[]): Generator<Uint8Array[]> {
   yield parts
   for (const part of parts) returnPiece(part)
@@ -85,7 +96,7 @@ async function* joined(messages: AsyncIterable<readonly Uint8Array[]>): AsyncGen
   for await (const parts of messages) yield Buffer.concat(parts)
 }
 
-/** The blocks of one response: the requested ones, and then level by level those below them. */
+/** Plans the blocks of one response: first the requested blocks, and then their descendants, level by level. */
 class BlocksAhead {
   readonly #blocks: Served
   readonly #known: Set<string>
@@ -103,10 +114,11 @@ class BlocksAhead {
     while (this.#nextLevel.length > 0) yield* groupsOf(this.#nextLevel.splice(0))
   }
 
-  /** Adds the nodes below a block to the next level, as far as the limits allow. */
+  /** Adds the children of a block to the next level if they can have links themselves, as far as the limits allow. */
   follow(parent: CID, data: Uint8Array): void {
     const links = this.#bytes > AHEAD_BYTES || this.#count >= AHEAD_BLOCKS ? [] : nodesBelow(parent, data)
-    // Links share the memory of their block.
+    // The block's buffer may be reused only if no links were taken from it, because the CID of a link points into that
+    // buffer.
     if (links.length === 0) markOnlyUse(data)
     for (const cid of links) {
       if (this.#bytes > AHEAD_BYTES || this.#count++ >= AHEAD_BLOCKS) break
@@ -120,11 +132,11 @@ class BlocksAhead {
 
 interface SizedBlock {
   readonly cid: CID
-  /** Undefined if the block is missing. */
+  /** The size of the block. Undefined if the block is missing. */
   readonly bytes: number | undefined
 }
 
-/** Each group is one block, or fits into a message. */
+/** Splits blocks into groups. Each group either fits into one message or consists of a single large block. */
 function* groupsOf(blocks: readonly SizedBlock[]): Generator<{ blocks: SizedBlock[]; bytes: number }> {
   let group = { blocks: [] as SizedBlock[], bytes: 0 }
   for (const block of blocks) {
@@ -140,10 +152,10 @@ function* groupsOf(blocks: readonly SizedBlock[]): Generator<{ blocks: SizedBloc
   yield group
 }
 
-/** Returns the links to blocks that may have links themselves. */
+/** Returns the links of a block that point to blocks that can have links themselves. */
 function nodesBelow(cid: CID, bytes: Uint8Array): CID[] {
   if (isLeafCodec(cid)) return []
-  // If the codec is unknown or the block is malformed, the receiver handles this.
+  // An unknown codec or a malformed block is ignored here. The receiver reports the error.
   const isNode = (link: CID): boolean => !isLeafCodec(link) && inlineBytes(link) === undefined
   return orUndefined(() => linksOf(cid, bytes).filter(isNode).slice(0, AHEAD_BLOCKS)) ?? []
 }

@@ -1,9 +1,11 @@
 /**
- * Keeps the list of the blocks that this node is waiting for, and decides in which order others are asked for them. The
- * sources are asked first, over the block protocol (`block-client.ts`). If they do not send the block, other nodes are
- * asked by bitswap (`bitswap-client.ts`), and the sources are asked again from time to time.
+ * Tracks the blocks that this node is waiting for, and decides in which order other nodes are asked for them. The
+ * sources (the known nodes of this cluster and of connected datacenters) are asked first, over the block protocol
+ * (`block-client.ts`). If they do not send the block, other nodes are asked by bitswap (`bitswap-client.ts`), and the
+ * request to the sources is retried from time to time.
  *
- * All callers that want the same block share one entry. The entry ends however the block arrives, also by an upload.
+ * All callers that want the same block share one entry. The entry is completed when the block arrives by any route,
+ * including an upload.
  */
 
 import { backoffMs, pause } from '@quorate/base'
@@ -12,25 +14,37 @@ import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { abortReason, IpfsUnavailableError } from '../../errors.ts'
 
-/** When the sources are asked again for a missing block. The pause doubles each time up to the longest one. */
+/**
+ * The pause before the sources are asked again for a missing block. It starts at the first value and doubles up to the
+ * second.
+ */
 const FIRST_SOURCES_PAUSE_MS = 125
 const LONGEST_SOURCES_PAUSE_MS = 30_000
 
-/** Created once, because each request ends with it, and creating an error takes as long as processing a small block. */
+/**
+ * The abort reason for a finished request. It is created once, because every request ends with it, and creating an
+ * error takes as long as processing a small block.
+ */
 const ENDED = new DOMException('the block is not wanted any more', 'AbortError')
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Starts to request a block from strangers, and continues until the signal aborts. Never rejects. */
+/**
+ * Requests a block from strangers (nodes that are not sources), and keeps trying until the signal aborts. Never
+ * rejects.
+ */
 export type AskStrangers = (cid: CID, signal: AbortSignal) => Promise<void> | void
 
 export interface ExchangeComponents {
   /**
-   * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or when other nodes must be
-   * asked.
+   * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or as soon as
+   * other nodes should be asked instead.
    */
   readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
-  /** Called once for a block that `askSources` did not bring. The signal aborts when the block is no longer wanted. */
+  /**
+   * Called once for each block that the first `askSources` call did not deliver. The signal aborts when the block is no
+   * longer wanted.
+   */
   readonly onMissed: (cid: CID, signal: AbortSignal) => void
   /** Called for each block that was stored on this node. */
   readonly onStored: (cid: CID) => void
@@ -38,7 +52,10 @@ export interface ExchangeComponents {
 
 interface Want {
   readonly cid: CID
-  /** Undefined once the sources were asked in vain. Until then, the functions to call at that time. */
+  /**
+   * The callbacks to run if the first request to the sources does not deliver the block. Undefined after that has
+   * happened.
+   */
   onMissed: (() => void)[] | undefined
   readonly waiting: Set<{ readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: unknown) => void }>
   /** Aborted when the block is no longer wanted. */
@@ -49,7 +66,7 @@ export class Exchange {
   readonly #components: ExchangeComponents
   readonly #wants = new Map<string, Want>()
   readonly #stopped = new AbortController()
-  /** The running pauses before the sources are asked again, by their length. */
+  /** The running pauses before the sources are asked again, keyed by their duration in ms. */
   readonly #pauses = new Map<number, Promise<unknown>>()
 
   constructor(components: ExchangeComponents) {
@@ -66,14 +83,14 @@ export class Exchange {
   }
 
   /**
-   * Fetches and verifies a block. Waits until the signal aborts.
+   * Fetches and verifies a block. There is no timeout: it waits until the block arrives or the signal aborts.
    *
-   * @param supply - called if the sources lack the block
+   * @param supply - requests the block from strangers. It is called only if the sources do not deliver the block
    */
   async want(cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> {
     signal.throwIfAborted()
     this.#stopped.signal.throwIfAborted()
-    // Kubo never sends an empty block, such as that of an empty file.
+    // The empty block, which an empty file has, is never requested, because Kubo would not send it.
     if (matchesCid(cid, NO_BYTES)) return NO_BYTES
     const key = blockKey(cid)
     const running = this.#wants.get(key)
@@ -95,7 +112,7 @@ export class Exchange {
     }
     if (running === undefined) {
       this.#wants.set(key, want)
-      // The block may arrive within this call, so the waiter must be there before.
+      // The waiter must be registered before this call, because the block may arrive synchronously.
       void this.#ask(want)
     }
     try {
@@ -111,7 +128,10 @@ export class Exchange {
     }
   }
 
-  /** Requests the missing blocks from the sources without waiting for the next attempt. To be called when one of them has connected. */
+  /**
+   * Requests the missing blocks from the sources immediately, without waiting for the next retry. Call this when a
+   * source has connected.
+   */
   askSourcesNow(): void {
     for (const { cid, ended, onMissed } of [...this.#wants.values()]) {
       if (onMissed === undefined) void this.#components.askSources(cid, ended.signal)
@@ -123,25 +143,28 @@ export class Exchange {
     this.#settle(blockKey(cid), bytes)
   }
 
-  /** Must be called when a block was stored on this node. Ends all requests for it. */
+  /** Must be called when a block was stored on this node. Completes all pending requests for the block. */
   stored(cid: CID, bytes: Uint8Array | undefined): void {
-    // A copy, because an upload frees its blocks.
+    // The bytes are copied, because an upload frees the buffers of its blocks.
     if (this.#wants.size > 0 && bytes !== undefined && this.#wants.has(blockKey(cid)))
       this.#settle(blockKey(cid), new Uint8Array(bytes))
     this.#components.onStored(cid)
   }
 
-  /** The blocks that requests wait for. */
+  /** Returns the CIDs of the blocks that pending requests are waiting for. */
   wanted(): CID[] {
     return Array.from(this.#wants.values(), ({ cid }) => cid)
   }
 
-  /** Ends all requests for a block with an error. */
+  /** Rejects all pending requests for a block with this error. */
   fail(cid: CID, error: Error): void {
     for (const { reject } of this.#wants.get(blockKey(cid))?.waiting ?? []) reject(error)
   }
 
-  /** Like `stored`, for a block that is read only if a request waits for it. */
+  /**
+   * Like `stored`, for a block whose bytes are not in memory. `read` is called only if a request is waiting for the
+   * block.
+   */
   found(cid: CID, read: () => Uint8Array | undefined): void {
     this.stored(cid, this.#wants.has(blockKey(cid)) ? read() : undefined)
   }
@@ -155,7 +178,10 @@ export class Exchange {
     for (const { resolve } of want.waiting) resolve(bytes)
   }
 
-  /** A node that did not answer in time, or did not have the block, may send it later. Ends soon after the signal, and never rejects. */
+  /**
+   * Keeps asking the sources for a block, because a source that lacked it or did not answer in time may be able to send
+   * it later. Stops after the current pause once the signal has aborted. Never rejects.
+   */
   async #askSourcesAgain(cid: CID, signal: AbortSignal): Promise<void> {
     for (let count = 0; ; count++) {
       await this.#sharedPause(backoffMs(FIRST_SOURCES_PAUSE_MS, LONGEST_SOURCES_PAUSE_MS, count))
@@ -164,7 +190,10 @@ export class Exchange {
     }
   }
 
-  /** All blocks share the pause, so that one request asks for all of them. It has no signal, because aborting a timer costs more than a small block. */
+  /**
+   * Returns a pause that is shared by all blocks with the same delay, so that their retries are combined into one
+   * request. The pause cannot be aborted, because aborting a timer costs more than processing a small block.
+   */
   #sharedPause(pauseMs: number): Promise<unknown> {
     const shared =
       this.#pauses.get(pauseMs) ??

@@ -1,17 +1,18 @@
 /**
- * The sources that probably have the next wanted block, because they had the last ones. `block-client.ts` asks the one with
- * the fewest pending blocks, so each source sends as much as its speed allows.
+ * Tracks the likely sources: the nodes that probably have the next wanted block, because they had the previous blocks.
+ * `block-client.ts` asks the likely source with the fewest pending blocks, so each source sends as much as its speed
+ * allows.
  */
 
-/** How often all sources are asked whether they have the content too, while a likely source is busy. */
+/** While the chosen source is busy, how often the other sources are asked whether they also have the content. */
 const LOCATE_INTERVAL_MS = 1000
 /** A source with this many pending blocks is busy. */
 const BUSY_BLOCKS = 16
-/** How long a source that has delayed the others is not added again. */
+/** How long a source that was too slow is excluded from the likely sources. */
 const SLOW_PAUSE_MS = 10_000
 
 interface SourceLoad {
-  /** The blocks that were not requested yet. */
+  /** The blocks that are waiting to be requested from the source. */
   readonly queue: { readonly size: number }
   /** The blocks that were requested and have not arrived. */
   readonly inFlight: { readonly size: number }
@@ -24,7 +25,7 @@ export class LikelySources<Source extends SourceLoad> {
   readonly #slowUntilMs = new WeakMap<Source, number>()
   #locatedAtMs = Number.NEGATIVE_INFINITY
 
-  /** The usable source with the fewest pending blocks. */
+  /** Returns the usable likely source with the fewest pending blocks. */
   choose(isUsable: (source: Source) => boolean): Source | undefined {
     let best: Source | undefined
     for (const source of this.#all) {
@@ -33,31 +34,40 @@ export class LikelySources<Source extends SourceLoad> {
     return best
   }
 
-  /** Whether another likely source has no pending block, and could send the blocks of this one. */
+  /** Whether another likely source is idle, and could take over the pending blocks of `source`. */
   hasIdleBeside(source: Source, isUsable: (source: Source) => boolean): boolean {
     return this.#all.has(source) && [...this.#all].some((other) => pendingAt(other) === 0 && isUsable(other))
   }
 
-  /** Whether to ask the other sources now if they have the content too. After true, it returns false for an interval. */
+  /**
+   * Decides whether to ask the other sources now if they also have the content. Returns true only while `chosen` is
+   * busy, and at most once in `LOCATE_INTERVAL_MS`.
+   */
   beginLocating(chosen: Source): boolean {
     if (pendingAt(chosen) < BUSY_BLOCKS || performance.now() - this.#locatedAtMs < LOCATE_INTERVAL_MS) return false
     this.#locatedAtMs = performance.now()
     return true
   }
 
-  /** This source has answered that it has the content too. */
+  /** Adds a source that has reported that it also has the content, unless it was recently too slow. */
   add(source: Source): void {
     if ((this.#slowUntilMs.get(source) ?? 0) <= performance.now()) this.#all.add(source)
   }
 
-  /** If the sender of a block is not a likely source, the block belongs to other content, and the sender replaces them all. */
+  /**
+   * Records that a source has sent a block. If that source is not a likely source, the block presumably belongs to
+   * different content, so the sender replaces all likely sources.
+   */
   onSent(source: Source): void {
     if (this.#all.has(source)) return
     this.#all.clear()
     this.#all.add(source)
   }
 
-  /** The last likely source stays, because one missing block says little about the next. */
+  /**
+   * Removes a source that lacked a block. The only remaining likely source is kept, because one missing block says
+   * little about the next.
+   */
   onLacking(source: Source): void {
     if (this.#all.size > 1) this.#all.delete(source)
   }

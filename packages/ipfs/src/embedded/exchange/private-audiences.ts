@@ -1,26 +1,31 @@
 /**
- * Decides whom a private node asks for a block by bitswap. A request reveals a CID, so there are only two audiences:
+ * Decides which nodes a private node asks for a block by bitswap. A request reveals a CID, so only two groups of nodes
+ * (*audiences*) are ever asked:
  *
- * - Sources that do not speak the block protocol, such as Kubo, are asked for every missing block.
- * - Strangers are asked only for the blocks of a pin. A stranger is an IPFS node that has connected without being known,
- *   as the node of `ipfs pin remote` does. If the pin names origins, only they are asked. Otherwise all strangers are
- *   asked for a block that no source has, and those that send one become the origins of the pin.
+ * - Sources (known nodes) that do not speak the block protocol, such as Kubo, are asked for every missing block.
+ * - Strangers are asked only for the blocks of a pin. A stranger is an unknown IPFS node that has connected to this
+ *   node, as the node of a user who runs `ipfs pin remote` does. If the pin names origins, only those nodes are asked.
+ *   Otherwise all strangers are asked for a block that no source has, and a stranger that sends the block becomes an
+ *   origin of the pin.
  *
  * @see docs/decisions/0043-strangers-only-supply.md
  */
 
 import type { Audience } from './bitswap-client.ts'
 
-/** The pause before the sources are asked again whether they all lack a block. */
+/** The pause before checking again whether all sources lack a block. */
 const ABSENCE_PAUSE_MS = 1000
 
-/** The audience of the sources for which `needsBitswap` is true. */
+/** Creates the audience that consists of the sources for which `needsBitswap` is true. */
 export function sourceAudience(needsBitswap: (peer: string) => boolean): Audience {
   return { select: (due) => due.filter(needsBitswap), reliesOn: needsBitswap }
 }
 
 export interface StrangerAudienceInit {
-  /** The IDs of the origins of the pin. The audiences of all its blocks share this set, and add the origins that they find. */
+  /**
+   * The IDs of the pin's origins. The audiences of all blocks of the pin share this set, and add the origins that they
+   * discover.
+   */
   readonly origins: Set<string>
   /** Whether all strangers may be asked while the pin has no origin. */
   readonly mayAskAll: boolean
@@ -29,10 +34,10 @@ export interface StrangerAudienceInit {
   readonly isNowhere: () => Promise<boolean>
 }
 
-/** The audience of the strangers that may be asked for one block of a pin. */
+/** Creates the audience that consists of the strangers that may be asked for one block of a pin. */
 export function strangerAudience({ origins, mayAskAll, isSource, isNowhere }: StrangerAudienceInit): Audience {
   let hasAskedAll = false
-  /** When the sources may next be asked whether they lack the block. Infinity while they are being asked. */
+  /** The earliest time for the next check of whether all sources lack the block. Infinity while a check is running. */
   let checkAtMs = 0
   return {
     async select(due) {

@@ -1,9 +1,9 @@
 /**
- * Receives blocks that trusted nodes send during an upload, so that the blocks are here before the pin starts. Created by
- * `network.ts`; `block-pusher.ts` sends them.
+ * Receives the blocks that the IPFS node of another member pushes during an upload, so that the blocks are already here
+ * when the pin starts. Created by `network.ts`. `block-pusher.ts` is the sending side.
  *
- * Garbage collection keeps the blocks until the sender ends the upload, which it does after enough peers have pinned the root, or until the
- * sender has been silent for too long.
+ * The blocks are protected from garbage collection until the sender ends the upload, or until it has been silent for
+ * too long. The sender ends the upload after enough peers have pinned the root.
  */
 
 import type { RpcEndpoint } from '@quorate/wire'
@@ -12,15 +12,19 @@ import { IpfsRequestError } from '../../errors.ts'
 import type { Hold } from '../store/garbage.ts'
 import { BULK_BYTES, decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
 
-/** The maximum number of concurrent uploads of one node. */
+/** Maximum number of concurrent uploads from one sending node. */
 const MAX_UPLOADS = 64
-/** An upload ends after this time without a message. */
+/** An upload expires if no message arrives for it for this long. */
 const SILENCE_MS = 120_000
 
-/** Stores the received blocks. */
+/** Stores the received blocks. A `Hold` protects a set of blocks from garbage collection until it is released. */
 export interface BlockSink {
   hold(): Hold
-  /** @throws {IpfsRequestError} if the bytes do not match the CID or there is no space */
+  /**
+   * Verifies a block, stores it, and adds it to the hold.
+   *
+   * @throws {IpfsRequestError} if the bytes do not match the CID or there is no space
+   */
   keep(cid: CID, bytes: Uint8Array, hold: Hold): Promise<void>
   release(hold: Hold): void
 }
@@ -34,7 +38,9 @@ export class PushedBlocks {
   readonly #sink: BlockSink
   readonly #uploads = new Map<string, Map<number, Upload>>()
 
-  /** @param onBulk - a node sends many bytes over libp2p */
+  /**
+   * @param onBulk - called when a node has sent a large message over libp2p, so that a direct connection can be opened
+   */
   constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void) {
     this.#sink = sink
     rpc.handle('put', async (request, { peer }) => {
@@ -48,7 +54,9 @@ export class PushedBlocks {
     })
   }
 
-  /** Keeps nothing of `message`. */
+  /**
+   * Stores the blocks in one message. No reference to `message` is kept, so the caller may reuse its buffer afterwards.
+   */
   async put(peer: string, message: Uint8Array): Promise<void> {
     const { hold } = this.#upload(peer, readUploadId(message))
     for (const { cid, bytes } of decodeRecords(message.subarray(UPLOAD_ID_BYTES))) {

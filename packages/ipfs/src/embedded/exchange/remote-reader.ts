@@ -1,4 +1,7 @@
-/** Reads the blocks that one source has, without storing or verifying them. Backups and downloads use it, through `EmbeddedFeatures.readFrom`. */
+/**
+ * Reads blocks from one specific node, without storing or verifying them. Backups and downloads use it through
+ * `EmbeddedFeatures.readFrom`.
+ */
 
 import { Semaphore } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
@@ -10,16 +13,23 @@ import type { DirectLinks } from '../direct/direct-links.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, isAlone, MAX_CIDS } from './block-frames.ts'
 
 /**
- * A node allows 16 calls, of which pins need six and uploads four. The embedder lets downloads use four of these five,
- * and all other readers four as well, so that neither group can occupy them all.
+ * Maximum number of concurrent read calls. The other node accepts 16 calls from this node, of which pins need six and
+ * uploads four. The embedder (the program that runs this node) limits downloads to four of the five calls here, and all
+ * other readers together to four as well. Neither group can therefore block the other.
  */
 const CONCURRENT_CALLS = 5
 const SILENCE_MS = 10_000
-/** A longer list goes over libp2p, which has flow control for each call. A direct connection would send all of it to a reader that has stopped. */
+/**
+ * Maximum number of CIDs in a read over a direct connection. Longer lists use libp2p, which has flow control for each
+ * call. A direct connection would send all blocks even if the reader had stopped consuming them.
+ */
 const MAX_DIRECT_CIDS = 32
 
 type Blocks = AsyncGenerator<{ at: number; bytes: Uint8Array }>
-/** The positions of each block that was not answered yet, by `packCid`. */
+/**
+ * The blocks that the node has not answered for yet. Maps each CID, encoded by `packCid`, to its positions in the
+ * requested list.
+ */
 type Open = Map<string, number[]>
 
 export class RemoteReader {
@@ -32,7 +42,7 @@ export class RemoteReader {
     this.#direct = direct
   }
 
-  /** Yields each block with its position in `cids`. The node lacks the others. */
+  /** Yields each block that the node has, with its position in `cids`. Blocks that the node lacks are skipped. */
   async *read(node: string, cids: readonly CID[], signal: AbortSignal): Blocks {
     const isShort = cids.length <= MAX_DIRECT_CIDS
     for (let from = 0; from < cids.length; from += MAX_CIDS) {
@@ -44,7 +54,7 @@ export class RemoteReader {
           if (isShort)
             for await (const message of this.#direct.get(node, request(), signal) ?? []) yield* take(open, message)
         } catch {
-          // The rest is asked for below.
+          // If the direct connection fails, the remaining blocks are requested over libp2p below.
           signal.throwIfAborted()
         }
         if (open.size === 0) continue
@@ -62,7 +72,7 @@ export class RemoteReader {
 
 function* take(open: Open, message: Uint8Array): Generator<{ at: number; bytes: Uint8Array }> {
   for (const { cid, bytes } of decodeRecords(message)) {
-    // The answer also has blocks that were not asked for.
+    // The response may also contain blocks that were not requested. They have no positions, and are dropped.
     const key = packCid(cid)
     const positions = open.get(key) ?? []
     open.delete(key)

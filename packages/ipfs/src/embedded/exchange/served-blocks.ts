@@ -1,4 +1,7 @@
-/** Reads blocks for `block-server.ts`, and those of listed disks for `block-loader.ts`, in the thread pool, so that a slow read does not stop the other transfers of the node. Created by `node.ts`. */
+/**
+ * Reads blocks in the thread pool, so that a slow read does not stall the node's other transfers. `block-server.ts`
+ * uses it for all reads, and `block-loader.ts` uses it if the configuration lists disks. Created by `node.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import type { BlockStore } from '../store/block-store.ts'
@@ -17,12 +20,18 @@ export class ServedBlocks {
     return this.#blocks.has(cid)
   }
 
-  /** Undefined if the block is missing. Only a block that is not written yet, or was unreadable before, is read for this. */
+  /**
+   * Returns the size of a block, or undefined if the block is missing. The size normally comes from the index. The
+   * block itself is read only if it is not written to disk yet, or was unreadable before.
+   */
   sizeOf(cid: CID): number | undefined {
     return this.#blocks.locate(cid)?.bytes ?? this.#blocks.get(cid)?.length
   }
 
-  /** A block is undefined if it is missing or damaged. The store is asked in every case of doubt, because it reports losses. */
+  /**
+   * Reads several blocks. The result is undefined for a block that is missing or damaged. Any block that the fast path
+   * does not deliver is read through the block store, because the store detects and reports lost blocks.
+   */
   async readAll(cids: readonly CID[], signal: AbortSignal): Promise<(Uint8Array | undefined)[]> {
     this.#blocks.pace.noteUse()
     const places = cids.map((cid) => this.#blocks.locate(cid))

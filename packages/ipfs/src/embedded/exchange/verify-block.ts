@@ -1,16 +1,31 @@
-/** Verifies received blocks in the thread pool if the machine has spare processors, so that the thread of the node keeps reading its sockets. */
+/**
+ * Verifies received blocks in the thread pool if the machine has spare processors, so that the node's own thread can
+ * keep reading its sockets.
+ */
 
 import { subtle } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import type { CID } from 'multiformats/cid'
 import { matchesCid, SHA2_256 } from '../../dag/cids.ts'
 
-/** A smaller block is hashed in less time than a round trip to the pool takes. */
+/**
+ * Minimum size of a block that is verified in the pool. Hashing a smaller block takes less time than a round trip to
+ * the pool.
+ */
 const LARGE_BYTES = 128 * 1024
-/** Well below the size of the pool, in which the log of consensus must not wait. */
+/**
+ * Maximum number of pool threads used for hashing. It is well below the size of the pool, because writes to the
+ * consensus log use the same pool and must not wait.
+ */
 const MAX_THREADS = 4
 
-/** @param threads - how many blocks the pool gets at a time. The calling thread verifies the others */
+/**
+ * Creates a function that checks whether a block matches its CID. That function returns a promise only if it uses the
+ * pool.
+ *
+ * @param threads - how many blocks may be verified in the pool at a time. Further blocks are verified on the calling
+ *   thread
+ */
 export function blockVerifier(threads: number): (cid: CID, bytes: Uint8Array) => boolean | Promise<boolean> {
   let running = 0
   return (cid, bytes) => {
@@ -25,5 +40,8 @@ export function blockVerifier(threads: number): (cid: CID, bytes: Uint8Array) =>
   }
 }
 
-/** Like `matchesCid`. The main thread and that of the node need a processor each. */
+/**
+ * Checks whether a block matches its CID, like `matchesCid`, but may use the thread pool. Two processors are left free,
+ * for the main thread and the node's thread.
+ */
 export const verifyBlock = blockVerifier(Math.min(availableParallelism() - 2, MAX_THREADS))

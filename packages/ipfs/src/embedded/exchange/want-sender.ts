@@ -1,6 +1,7 @@
 /**
- * Sends the bitswap requests of `bitswap-client.ts` to one node. The requests of one turn of the event loop share a write. The stream stays open while
- * `isStreamNeeded` is true, because opening one takes a round trip, and because a connection with an open stream is not closed as idle.
+ * Sends the bitswap requests of `bitswap-client.ts` to one node. Requests made in the same turn of the event loop are
+ * combined into one write. The stream is kept open while `isStreamNeeded` returns true. That saves the round trip for
+ * opening a new stream, and prevents the connection from being closed as idle.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -11,20 +12,23 @@ import { BITSWAP_PROTOCOL, encodeWants, type Request } from './bitswap-frames.ts
 
 const SEND_TIMEOUT_MS = 10_000
 const IDLE_MS = 2000
-/** A cancellation waits this long for a request that it can share a write with. */
+/** How long a cancellation is delayed, in the hope that it can be written together with a request. */
 const CANCEL_MS = 50
 
 export interface WantSenderComponents {
-  /** Undefined if the node is not connected. */
+  /** Returns an open connection to the node, or undefined if the node is not connected. */
   readonly connection: () => Connection | undefined
   readonly isStreamNeeded: () => boolean
-  /** Requests may have been lost. */
+  /** Called when sending has failed, so that requests may have been lost. */
   readonly onFailed: () => void
 }
 
 export class WantSender {
   readonly #components: WantSenderComponents
-  /** By block key. Cancellations are sent first, because a node ignores a request that it still knows. */
+  /**
+   * The unsent requests of each kind, by block key. Cancellations are sent first, because a node ignores a repeated
+   * request unless the earlier request was cancelled.
+   */
   readonly #unsent: Record<Request, Map<string, CID>> = {
     cancel: new Map(),
     have: new Map(),
@@ -51,7 +55,7 @@ export class WantSender {
       }, CANCEL_MS).unref()
   }
 
-  /** Never rejects. */
+  /** Writes all unsent requests, and opens a stream if necessary. Never rejects. */
   async #sendAll(): Promise<void> {
     if (this.#isSending) return
     this.#isSending = true
@@ -82,7 +86,7 @@ export class WantSender {
     if (connection === undefined) throw new Error('the node is not connected')
     const signal = AbortSignal.timeout(SEND_TIMEOUT_MS)
     this.#stream = await connection.newStream(BITSWAP_PROTOCOL, { signal })
-    // Bitswap answers on streams of its own.
+    // The reading side is closed, because bitswap sends its responses on separate streams.
     await this.#stream.closeRead({ signal })
     return this.#stream
   }

@@ -1,6 +1,10 @@
 /**
- * Asks another node to dial this one. This node does not serve AutoNAT, so it dials no address for a stranger. The AutoNAT libraries of libp2p are not
- * used, because they always serve, and because identify gives them no observed TCP address to confirm. Called by `outer-address.ts`.
+ * An AutoNAT client: it asks another node to dial this node, to test whether this node is reachable. Called by
+ * `outer-address.ts`.
+ *
+ * This node does not act as an AutoNAT server, so an unknown node cannot make it dial an address. libp2p's AutoNAT
+ * libraries are not used, because they always act as a server too, and because the identify protocol gives them no
+ * observed TCP address to confirm.
  *
  * @see https://github.com/libp2p/specs/tree/master/autonat
  */
@@ -16,15 +20,18 @@ export const AUTONAT_V1 = '/libp2p/autonat/1.0.0'
 export const AUTONAT_V2 = '/libp2p/autonat/2/dial-request'
 export const DIAL_BACK = '/libp2p/autonat/2/dial-back'
 
-/** A server of version 1 reports a failed dial after 15 seconds. */
+/** The timeout of one request. It exceeds the 15 seconds after which an AutoNAT v1 server reports a failed dial. */
 const REQUEST_TIMEOUT_MS = 20_000
 const DIAL_BACK_TIMEOUT_MS = 5000
 const FRAMES = { maxDataLength: 8192 }
-/** A server may ask for this much data before it dials, so that it cannot be used to amplify an attack. */
+/**
+ * Maximum amount of filler data that this node sends on request. A server may demand such data before it dials, so that
+ * it cannot be abused to amplify an attack.
+ */
 const MAX_DIAL_DATA_BYTES = 100_000
 const DIAL_DATA = new Uint8Array(4000)
 
-/** Field numbers and values of the two versions. */
+/** The protobuf field numbers and enum values of AutoNAT versions 1 and 2. */
 const v1 = { type: 1, dial: 2, response: 3, peer: 1, id: 1, addresses: 2, status: 1, ok: 0, dialError: 100 } as const
 const V1_DIAL = 0
 const v2 = {
@@ -41,16 +48,19 @@ const v2 = {
   dialError: 100
 } as const
 
-/** `open`: a connection has arrived. `closed`: the server says that its dial has failed. */
+/**
+ * The result of a reachability test. `open`: a connection has arrived at this node. `closed`: the server reports that
+ * its dial failed. `unknown`: the test was inconclusive.
+ */
 export type DialResult = 'open' | 'closed' | 'unknown'
 
 export class AutoNat {
   readonly #libp2p: Libp2p
   readonly #arrivals: () => number
-  /** The nonces of the running requests, and whether each has come back. */
+  /** The nonces of the running requests. The value is true once the server has dialled back and presented the nonce. */
   readonly #nonces = new Map<string, boolean>()
 
-  /** @param arrivals - counts the sockets that have arrived from the internet */
+  /** @param arrivals - returns the number of incoming sockets from the internet so far */
   constructor(libp2p: Libp2p, arrivals: () => number) {
     this.#libp2p = libp2p
     this.#arrivals = arrivals
@@ -62,7 +72,10 @@ export class AutoNat {
     })
   }
 
-  /** Never rejects. The word of the server alone does not make an address `open`. */
+  /**
+   * Asks a server to dial this node at `address`. The result is `open` only if a connection actually arrives, and not
+   * merely because the server reports success. Never rejects.
+   */
   async ask(server: Connection, protocol: string, address: Multiaddr, stopped: AbortSignal): Promise<DialResult> {
     const signal = AbortSignal.any([stopped, AbortSignal.timeout(REQUEST_TIMEOUT_MS)])
     let stream: Stream | undefined
@@ -119,13 +132,14 @@ export class AutoNat {
     }
   }
 
-  /** libp2p aborts the stream if this rejects. */
+  /** Handles the dial-back of an AutoNAT v2 server. If this method rejects, libp2p aborts the stream. */
   async #onDialBack(stream: Stream, { direction }: Connection): Promise<void> {
     const signal = AbortSignal.timeout(DIAL_BACK_TIMEOUT_MS)
     const messages = lpStream(stream, FRAMES)
     const nonce = lastValues((await messages.read({ signal })).subarray()).get(v2.dialBackNonce)
     const key = nonce instanceof Uint8Array ? Buffer.from(nonce).toString('hex') : ''
-    // A nonce on a connection that this node has opened proves nothing.
+    // Only an inbound connection counts. A nonce that arrives on a connection that this node opened does not prove that
+    // the node is reachable.
     if (direction !== 'inbound' || !this.#nonces.has(key)) throw new Error('no request has this nonce')
     this.#nonces.set(key, true)
     // An empty message means OK.
@@ -134,7 +148,11 @@ export class AutoNat {
   }
 }
 
-/** The last value of each field of a message of Protocol Buffers. @throws {MalformedError} also if the message is missing */
+/**
+ * Decodes a Protocol Buffers message into a map from each field number to the last value of that field.
+ *
+ * @throws {MalformedError} if the message is missing or malformed
+ */
 export function lastValues(message: Uint8Array | number | undefined): Map<number, Uint8Array | number> {
   if (!(message instanceof Uint8Array)) throw new MalformedError('a message of AutoNAT is missing')
   return new Map(fieldsOf(message, { hasFixed64: true }))

@@ -1,4 +1,4 @@
-/** Decides whether strangers can use a DNS name of this node. Used by `public-addresses.ts`. */
+/** Decides whether other nodes on the internet can use a DNS name of this node. Used by `public-addresses.ts`. */
 
 import { lookup, Resolver } from 'node:dns/promises'
 import { isLocalName } from '@quorate/base'
@@ -6,13 +6,16 @@ import { type AddressGuard, isPublicIp } from '../transport/address-guard.ts'
 
 const DNS_TIMEOUT_MS = 2000
 
-/** `listed`: in the allowed networks. */
+/**
+ * From where an address is reachable. `public`: from the internet. `listed`: from a private range that the operator has
+ * listed in `allowed_networks`. `private`: only from some other private network.
+ */
 export type Scope = 'public' | 'listed' | 'private'
 
-/** Returns the IP addresses of a name, or none. */
+/** Resolves a name to its IP addresses. The list is empty if the name cannot be resolved. */
 export type Resolve = (name: string) => Promise<readonly string[]>
 
-/** Undefined if the name cannot be resolved at present. */
+/** Returns the scope of a DNS name, or undefined if the name cannot be resolved at present. */
 export async function scopeOfName(name: string, guard: AddressGuard, resolve: Resolve): Promise<Scope | undefined> {
   const ips = await resolve(name)
   if (!isLocalName(name) && ips.some(isPublicIp)) return 'public'
@@ -20,7 +23,10 @@ export async function scopeOfName(name: string, guard: AddressGuard, resolve: Re
   return ips.length > 0 || isLocalName(name) ? 'private' : undefined
 }
 
-/** Also asks the DNS server, because `/etc/hosts` often gives the machine's own public name a local address. */
+/**
+ * Resolves a name with the system resolver. If that returns only private addresses, the DNS server is asked directly as
+ * well, because `/etc/hosts` often maps the machine's own public name to a local address.
+ */
 export const resolveName: Resolve = async (name) => {
   const known = (await lookup(name, { all: true }).catch(() => [])).map(({ address }) => address)
   if (known.length === 0 || known.some(isPublicIp) || isLocalName(name)) return known

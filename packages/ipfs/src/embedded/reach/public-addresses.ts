@@ -1,4 +1,7 @@
-/** Decides which addresses a public node announces to the DHT, and knows whether strangers reach it there. Created by `network.ts`. */
+/**
+ * Decides which addresses a public node announces to the DHT, and tracks whether other nodes on the internet can reach
+ * it at those addresses. Created by `network.ts`.
+ */
 
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -9,9 +12,9 @@ import { type AddressGuard, isPublicIp } from '../transport/address-guard.ts'
 import { type Resolve, resolveName, type Scope, scopeOfName } from './host-names.ts'
 import { OuterAddress, type OuterAddressComponents } from './outer-address.ts'
 
-/** How long a connection from the internet counts as proof that this node can be reached. */
+/** How long an incoming connection from the internet counts as proof that this node is reachable. */
 const REACHED_MS = 24 * 3_600_000
-/** How often the configured names are resolved. */
+/** How often the DNS names in the configured addresses are resolved. */
 const REFRESH_MS = 15_000
 
 export interface PublicAddressesComponents extends Omit<OuterAddressComponents, 'addressAt' | 'onChange'> {
@@ -25,7 +28,7 @@ export class PublicAddresses {
   readonly #components: PublicAddressesComponents
   readonly #configured: readonly string[]
   readonly #outer: OuterAddress
-  /** A name keeps its scope while it cannot be resolved. */
+  /** The scope of each configured DNS name. A name keeps its last known scope while it cannot be resolved. */
   readonly #names = new Map<string, Scope>()
   readonly #resolving = new Set<string>()
   #reachedAtMs = Number.NEGATIVE_INFINITY
@@ -48,7 +51,7 @@ export class PublicAddresses {
     })
   }
 
-  /** Call this when the host listens. */
+  /** Starts the periodic checks. Call this after the libp2p host has started listening. */
   async start(): Promise<void> {
     await this.#outer.start()
     this.#refresh()
@@ -60,19 +63,25 @@ export class PublicAddresses {
     await this.#outer.stop()
   }
 
-  /** Call this when the node is back in the DHT, possibly in another network. */
+  /**
+   * Checks the addresses again soon. Call this when the node has reconnected to the DHT, because it may have moved to
+   * another network.
+   */
   checkSoon(): void {
     this.#refresh()
     this.#outer.checkSoon()
   }
 
-  /** The outer address, if it is confirmed. The host must list it among its own. */
+  /**
+   * The node's external address, if it is confirmed to be reachable. The libp2p host must include it in its own
+   * addresses.
+   */
   get confirmed(): Multiaddr | undefined {
     const { finding } = this.#outer
     return finding?.result === 'open' ? finding.address : undefined
   }
 
-  /** The public addresses, and those in the allowed networks. */
+  /** Returns the addresses to announce: the node's public addresses, and its addresses in `allowed_networks`. */
   announced(): Multiaddr[] {
     return this.#components.libp2p.getMultiaddrs().filter((address) => this.#scopeOf(address) !== 'private')
   }
@@ -94,7 +103,8 @@ export class PublicAddresses {
     if (open.length === 0) return announced.length === 0 ? 'no-address' : 'local'
     if (this.confirmed !== undefined) return 'reached'
     if (this.#reachedAtMs > Math.max(this.#closedAtMs, performance.now() - REACHED_MS)) return 'reached'
-    // Another address, such as that of a proxy, may still be open.
+    // The state is `closed` only if all public addresses have the host that failed the test. Another address, such as a
+    // proxy's, may still be reachable.
     const { finding } = this.#outer
     const isClosed = finding?.result === 'closed' && open.every((one) => hostOf(one) === hostOf(finding.address))
     return isClosed ? 'closed' : 'announced'
@@ -104,12 +114,16 @@ export class PublicAddresses {
     const host = hostOf(address)
     if (isIP(host) !== 0)
       return isPublicIp(host) ? 'public' : this.#components.guard.isListed(host) ? 'listed' : 'private'
-    // Such a name has text records, and need not have an address.
+    // A `/dnsaddr` name is judged without resolving it, because it points to TXT records and need not have an IP
+    // address.
     if (address.toString().startsWith('/dnsaddr/')) return isLocalName(host) ? 'private' : 'public'
     return this.#names.get(host) ?? 'private'
   }
 
-  /** The operator knows best to which port a router forwards. */
+  /**
+   * Combines the external IP address with a TCP port. The port of a configured address with that IP is preferred over a
+   * listen port, because the operator knows which port the NAT router forwards.
+   */
   #addressAt(ip: string): Multiaddr | undefined {
     const own = this.#components.libp2p.getMultiaddrs().map(withoutPeerId)
     const plain = own.filter((address) => /^\/ip4\/[^/]+\/tcp\/\d+$/.test(address) && !isLoopbackAddress(address))
@@ -117,7 +131,7 @@ export class PublicAddresses {
     const chosen =
       plain.find((address) => hostOf(address) === ip && isGiven(address)) ??
       plain.find((address) => !isGiven(address)) ??
-      // `--advertise` may name the listen address itself.
+      // Every address can be a configured one, because `--advertise` may name the listen address itself.
       plain[0]
     return chosen === undefined ? undefined : multiaddr(`/ip4/${ip}/tcp/${chosen.split('/')[4]}`)
   }

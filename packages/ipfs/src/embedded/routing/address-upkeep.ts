@@ -1,8 +1,10 @@
 /**
- * Keeps the addresses of this node at the DHT servers that are closest to its peer ID, and checks that they have them. Owned by `announcer.ts`.
+ * Keeps this node's addresses known to the DHT servers that are closest to its peer ID, and checks that those servers
+ * have them. Created by `announcer.ts`.
  *
- * A server of go-libp2p forgets the addresses of a node 15 minutes after their connection has closed, although it keeps the provider records. A
- * reader then looks the provider up by its peer ID, which works only if the servers closest to that ID have met the provider recently.
+ * A go-libp2p server forgets the addresses of a node 15 minutes after the connection to that node has closed, although
+ * it keeps the node's provider records. Whoever wants the content must then look up the provider by its peer ID. That
+ * works only if the provider has recently connected to the servers closest to its ID.
  *
  * @see https://specs.ipfs.tech/routing/kad-dht/#discovering-non-dht-servers
  */
@@ -12,13 +14,16 @@ import type { DhtClient } from './dht-client.ts'
 
 export interface AddressUpkeepComponents {
   readonly dht: Pick<DhtClient, 'addresses' | 'publishAddresses' | 'checkAddresses'>
-  /** Starts a host with a new ID and no address. The caller stops it. */
+  /**
+   * Starts a second libp2p host with a new ID and no listen address, which sees the DHT as an unrelated node would. The
+   * caller must stop the host.
+   */
   readonly startStranger: () => Promise<Libp2p>
 }
 
 export interface AddressUpkeepInit {
   readonly intervalMs: number
-  /** The pause after a failure. */
+  /** The pause before the next attempt after publishing has failed. */
   readonly retryMs: number
 }
 
@@ -33,7 +38,11 @@ export class AddressUpkeep {
     this.#init = init
   }
 
-  /** Contacts the servers if it is time, or if the addresses have changed. Never rejects. @returns whether they have answered in this call */
+  /**
+   * Publishes the addresses if the interval has elapsed or the addresses have changed. Never rejects.
+   *
+   * @returns true if this call published the addresses successfully
+   */
   async publishIfDue(signal: AbortSignal): Promise<boolean> {
     const { dht } = this.#components
     const addresses = dht.addresses().toSorted().join(' ')
@@ -44,13 +53,19 @@ export class AddressUpkeep {
     return isPublished
   }
 
-  /** @returns what is wrong, or an empty text. @throws if too few servers answer */
+  /**
+   * Checks that the servers closest to this node's ID know its address.
+   *
+   * @returns a description of the problem, or an empty string if there is none
+   * @throws if too few servers answer
+   */
   async check(signal: AbortSignal): Promise<string> {
     const { dht, startStranger } = this.#components
     const stranger = await startStranger()
     await using _host = { [Symbol.asyncDispose]: async () => await stranger.stop() }
     const { answers, copies } = await dht.checkAddresses(stranger, signal)
-    // Some servers have only just arrived, and some implementations never name a client.
+    // Half of the servers are enough, because some servers have only just joined, and some implementations never return
+    // the addresses of a DHT client.
     if (copies > 0 && copies >= answers / 2) return ''
     this.#dueAtMs = 0
     return `only ${copies} of the ${answers} DHT servers closest to its peer ID know its address`

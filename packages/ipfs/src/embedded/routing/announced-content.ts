@@ -1,4 +1,7 @@
-/** Lists the blocks that each strategy announces. Created by `node-routing.ts` for `announcer.ts`. */
+/**
+ * Lists the blocks to announce to the DHT under each `AnnounceStrategy`. Created by `node-routing.ts` for
+ * `announcer.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { DAG_PB, inlineBytes, packCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
@@ -12,25 +15,38 @@ import type { AnnounceStrategy } from '../init.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { PinStore, StoredPin } from '../store/pin-store.ts'
 
-/** Pins share the nodes that were visited, because versions of a folder share most of them. The set then takes about 16 MB. */
+/**
+ * Maximum size of the set of visited DAG nodes, at which it takes about 16 MB. The set is shared between pins, because
+ * versions of the same folder have most of their nodes in common.
+ */
 const MAX_SHARED_NODES = 500_000
-/** Further blocks that are allowed again wait for the next regular sweep. */
+/**
+ * Maximum number of denied blocks that are remembered, so that they can be announced as soon as they are allowed again.
+ * Blocks beyond this limit have to wait for the next regular sweep (the periodic announcement of all content).
+ */
 const MAX_WITHHELD = 20_000
 
-/** Gets one multihash at a time, some of them repeatedly. It ends the listing by throwing. */
+/** Receives each listed multihash, possibly more than once. It can stop the listing by throwing. */
 export type OnBlock = (multihash: Uint8Array) => void | Promise<void>
 
 export interface AnnouncedContentInit {
   readonly strategy: Exclude<AnnounceStrategy, 'none'>
   readonly blocks: Pick<BlockStore, 'multihashes' | 'read'>
   readonly pins: Pick<PinStore, 'list'>
-  /** Its blocks are left out. @default none */
+  /**
+   * Returns the deny list, whose blocks are not listed.
+   *
+   * @default no deny list
+   */
   readonly denyList?: () => DenyList
 }
 
 export class AnnouncedContent {
   readonly #init: AnnouncedContentInit
-  /** The blocks that were left out, as `packCid` makes them, and a list that denies them all. */
+  /**
+   * The denied blocks that were left out of a listing, encoded by `packCid`. `#list` is the deny list that
+   * `takeAllowed` last compared them with.
+   */
   readonly #withheld = new Set<string>()
   #list = DenyList.empty
 
@@ -42,7 +58,10 @@ export class AnnouncedContent {
     return this.#init.strategy
   }
 
-  /** False for a denied block, and for one that is in its CID. */
+  /**
+   * Whether a block may be announced. False for a denied block, and for an inline block, whose bytes are contained in
+   * its CID.
+   */
   isOffered(cid: CID): boolean {
     if (inlineBytes(cid) !== undefined) return false
     if ((this.#init.denyList?.().block(cid) ?? 'allowed') === 'allowed') return true
@@ -50,7 +69,7 @@ export class AnnouncedContent {
     return false
   }
 
-  /** Whether a block that was left out has been allowed since the last call. */
+  /** Whether a block that was left out because it was denied has been allowed again since the last call. */
   takeAllowed(): boolean {
     const list = this.#init.denyList?.() ?? DenyList.empty
     if (list === this.#list) return false
@@ -82,7 +101,10 @@ export class AnnouncedContent {
     return this.#init.strategy !== 'roots' && mode === 'recursive' && !isLeafCodec(cid)
   }
 
-  /** Lists the blocks below the root of a pin. For `entities` these are all but the chunks of files. A lost block is left out. */
+  /**
+   * Lists the blocks below the root of a pin. The strategy `entities` lists every block except the chunks of files. A
+   * block that has to be read for its links is skipped if it is lost.
+   */
   async listInside(pin: StoredPin, onBlock: OnBlock, signal: AbortSignal, seen = new NodeSet()): Promise<void> {
     if (!this.mayHaveInside(pin)) return
     const { strategy, blocks } = this.#init
@@ -96,7 +118,8 @@ export class AnnouncedContent {
     }
     const reread = async (cid: CID): Promise<Uint8Array> => (await read(cid)) ?? new Uint8Array()
     await walkDag({ root: pin.cid, seen, visit, reread, concurrency: () => 1, signal }).catch((error: unknown) => {
-      // One pin whose links cannot be read must not keep the others from being announced.
+      // The error is ignored, because one pin with unreadable links must not prevent the other pins from being
+      // announced.
       if (!(error instanceof IpfsRequestError)) throw error
     })
   }

@@ -1,12 +1,15 @@
 /**
- * Announces to the DHT which blocks this node has, so that other nodes find them. `node-routing.ts` creates it unless the strategy is `none`.
+ * Announces to the DHT which blocks this node has, so that other nodes can find them. `node-routing.ts` creates the
+ * announcer unless the strategy is `none`.
  *
- * Servers keep a record for 48 hours, so a sweep announces everything again every 22 hours. A restarted node continues its sweep. New pins
- * have a queue of their own, the newest first.
+ * DHT servers keep a provider record for 48 hours, so every 22 hours a *sweep* announces all content again. After a
+ * restart, the node resumes an unfinished sweep. New pins are announced from a separate queue, newest first.
  *
- * A node cannot tell a small DHT from a small part of a large one, and servers lose records. The announcer therefore keeps looking up a
- * sample of its own records. It sweeps again if they are missing, if it finds more servers than it has sent them to, or if it has a new address.
- * Records are of no use without the address of their provider, which `address-upkeep.ts` keeps in the DHT.
+ * A node cannot tell whether the DHT is small or whether it sees only a small part of a large DHT. Servers also lose
+ * records. The announcer therefore regularly looks up a sample of its own records. It starts another sweep if records
+ * are missing, if it finds more servers than it sent the records to, or if the node has a new address.
+ *
+ * A record is useless without the address of its provider. `address-upkeep.ts` keeps that address in the DHT.
  */
 
 import { randomInt } from 'node:crypto'
@@ -26,19 +29,31 @@ import type { SweepState } from './sweep-store.ts'
 
 const SWEEP_INTERVAL_MS = 22 * 60 * 60 * 1000
 const FIRST_RETRY_MS = 5000
-/** Between sweeps that do not help. */
+/** The longest pause between sweeps while repeated sweeps fail to get the records into the DHT. */
 const LONGEST_SWEEP_PAUSE_MS = 60 * 60 * 1000
-/** A check opens about 70 connections, which is most of the work of an idle node. */
+/**
+ * The pause between checks of the node's own records. A check opens about 70 connections, which is most of the work
+ * that an idle node does.
+ */
 const CHECK_INTERVAL_MS = 3 * 60 * 1000
-/** As the specification recommends. Servers forget an address after 15 minutes. */
+/**
+ * How often the node's addresses are published, as the specification recommends. Servers forget an address after 15
+ * minutes.
+ */
 const ADDRESS_INTERVAL_MS = 10 * 60 * 1000
-/** While records are missing, or the DHT is small or does not answer. */
+/** The longest pause between checks while records are missing, the DHT is small, or the DHT does not answer. */
 const SHORT_CHECK_PAUSE_MS = 30_000
-/** About 15 MB in each queue. A sweep takes more keys in slices. What new pins have beyond it is left to a sweep. */
+/**
+ * Maximum number of keys in each queue, which take about 15 MB. A sweep with more keys processes them in slices. If new
+ * pins have more keys, the rest is left to a sweep.
+ */
 const KEYS_IN_MEMORY = 50_000
-/** Of those whose content is not listed yet. */
+/** Maximum number of new pins that are waiting for their blocks to be listed. */
 const MAX_UNLISTED_PINS = 10_000
-/** Most nodes without an address never get one. */
+/**
+ * Maximum number of new pins that are queued while the node has no public address. The limit is low because most such
+ * nodes never get an address.
+ */
 const MAX_PINS_WITHOUT_ADDRESS = 1000
 const NEW_PIN_REGIONS = 24
 const SWEEP_REGIONS = 4
@@ -56,23 +71,27 @@ export interface AnnouncerComponents extends AddressUpkeepComponents {
     'strategy' | 'listAll' | 'mayHaveInside' | 'listInside' | 'isOffered' | 'takeAllowed'
   >
   readonly loadState: () => SweepState | undefined
-  /** Writes take effect in the order of the calls. */
+  /** Saves the state. Writes must take effect in the order of the calls. */
   readonly saveState: (state: SweepState) => Promise<void>
   readonly logger: Logger
 }
 
 export interface AnnouncerInit {
-  /** The path for a temporary file. */
+  /** The path of the temporary file in which a sweep stores its keys. */
   readonly spoolFile: string
   /** The pause after the first failure. It doubles with each further one. @default 5 seconds */
   readonly firstRetryMs?: number
-  /** The pause between checks while all is well. @default 3 minutes */
+  /** The pause between checks while no problem is known. @default 3 minutes */
   readonly checkIntervalMs?: number
-  /** How often the node tells the servers closest to its ID its addresses. @default 10 minutes */
+  /** How often the node publishes its addresses to the servers closest to its ID. @default 10 minutes */
   readonly addressIntervalMs?: number
-  /** How many regions a sweep works on at a time. @default 4 */
+  /**
+   * How many regions of the key space (see `record-queue.ts`) a sweep announces concurrently.
+   *
+   * @default 4
+   */
   readonly sweepRegions?: number
-  /** @default 50,000 */
+  /** Maximum number of keys in each queue. @default 50,000 */
   readonly keysInMemory?: number
 }
 
@@ -106,15 +125,21 @@ export class Announcer implements BackgroundWorker {
     lastSweepMs: 0
   }
   #pinCount = 0
-  /** How many keys the sample was drawn from. */
+  /** The number of announced keys that the random sample was drawn from. */
   #sampledCount = 0
-  /** Of the running sweep, or else of the last one. */
+  /** The number of records that too few servers accepted, since the start of the current or most recent sweep. */
   #refusedCount = 0
-  /** False while a sweep runs that only renews records. */
+  /**
+   * True while a sweep is running that makes up for missing records or was resumed. False during a routine sweep that
+   * only renews records.
+   */
   #isCatchingUp = false
   #sweepPauseMs = 0
   #checkAtMs = 0
-  /** What the last check has found wrong. Empty if nothing, and undefined if there was none since the last sweep began. */
+  /**
+   * The problem that the last check found, or an empty string if it found none. Undefined if no check has run since the
+   * start, or since a sweep made the last result obsolete.
+   */
   #fault: string | undefined
   #loggedFailure = ''
 
@@ -143,7 +168,8 @@ export class Announcer implements BackgroundWorker {
     })
     this.#sweptKeys = new RecordQueue({
       ...shared,
-      // The sweep never stops for new pins, because they may keep coming until the old records expire.
+      // New pins slow the sweep down but never stop it. Otherwise a steady stream of new pins could delay the sweep
+      // until the old records expire.
       regions: () => (this.#hasWaitingPins ? 1 : this.#init.sweepRegions),
       onOutcome: (outcome) => {
         this.#activity.advance(outcome.announced.length)
@@ -180,9 +206,10 @@ export class Announcer implements BackgroundWorker {
     if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
   }
 
-  /** The progress is that of the sweep. */
+  /** Returns the status for the list of background work. The progress in it refers to the sweep. */
   status(): WorkerStatus {
-    // Most nodes are behind a router, and work well there.
+    // Having no public address is not reported as a failure, because most nodes are behind a NAT router and work well
+    // there.
     if (!this.#hasAddress) return { name: 'announcing', state: 'idle', detail: NO_ADDRESS }
     const status = this.#activity.status()
     const { state, detail } = this.health
@@ -194,14 +221,16 @@ export class Announcer implements BackgroundWorker {
   }
 
   /**
-   * Announces a new pin in the background. Call it before the pin is written: the note that pins wait is then on disk first, and a start
-   * after a crash sweeps.
+   * Announces a new pin in the background. Call this before the pin is written, so that the flag `hasWaitingPins`
+   * reaches the disk first. If the node crashes before the pin is announced, that flag makes the next start run a
+   * sweep.
    */
   add(pin: StoredPin): void {
     if (this.#tasks.signal.aborted) return
     if (!this.#state.hasWaitingPins) void this.#save({ hasWaitingPins: true })
     const rank = 2 * ++this.#pinCount
-    // The content of one large pin leaves room for the roots of others.
+    // Roots may fill the queue to twice the limit for other blocks, so that the blocks of one large pin leave room for
+    // the roots of other pins.
     const maxKeys = this.#hasAddress ? 2 * this.#init.keysInMemory : MAX_PINS_WITHOUT_ADDRESS
     if (this.#newKeys.size >= maxKeys) this.#owe()
     else if (this.#components.content.isOffered(pin.cid)) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
@@ -221,7 +250,7 @@ export class Announcer implements BackgroundWorker {
     return this.#newKeys.size > 0 || this.#unlisted.length > 0 || this.#listing !== undefined
   }
 
-  /** Why strangers may not find the content. Empty if no reason is known. */
+  /** The reason why other nodes may fail to find this node's content. Empty if no problem is known. */
   get #failure(): string {
     const error = this.#newKeys.failure ?? this.#sweptKeys.failure
     if (error !== undefined) return errorMessage(error)
@@ -234,7 +263,7 @@ export class Announcer implements BackgroundWorker {
     if (this.#unlisted.length > 0 && this.#hasAddress) this.#listing ??= this.#listNewPins()
   }
 
-  /** Never rejects. */
+  /** Lists the blocks of the new pins, newest pin first, and queues them for announcement. Never rejects. */
   async #listNewPins(): Promise<void> {
     for (let next = this.#unlisted.pop(); next !== undefined; next = this.#unlisted.pop()) {
       const { pin, rank } = next
@@ -255,7 +284,8 @@ export class Announcer implements BackgroundWorker {
       this.#sampledCount++
     }
     const fewestServers = Math.min(this.#state.fewestServers, named)
-    // Records in a small part of the DHT are of little use, so the check must not wait for long.
+    // If the lookup found few servers, the next check is brought forward. The records may have reached only a small
+    // part of the DHT, where they are of little use.
     if (named < REPLICATION) this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + SHORT_CHECK_PAUSE_MS)
     this.#state = { ...this.#state, sample, fewestServers }
     const counts = this.#counts
@@ -277,7 +307,9 @@ export class Announcer implements BackgroundWorker {
     if (!this.#state.isOwed) void this.#save({ isOwed: true })
   }
 
-  /** Never rejects, because a node with a full disk can still announce. */
+  /**
+   * Updates the state and saves it. A failed write is only logged, because a node with a full disk can still announce.
+   */
   async #save(change: Partial<SweepState>): Promise<void> {
     this.#state = { ...this.#state, ...change }
     await this.#components.saveState(this.#state).catch((error: unknown) => {
@@ -285,7 +317,10 @@ export class Announcer implements BackgroundWorker {
     })
   }
 
-  /** Resolves to false when the announcer stops. */
+  /**
+   * Sleeps for up to a second, and then does periodic housekeeping for the new pins. Resolves to false when the
+   * announcer is stopping.
+   */
   async #tick(): Promise<boolean> {
     const { signal } = this.#tasks
     await pause(Math.min(1000, this.#init.firstRetryMs), signal)
@@ -298,7 +333,7 @@ export class Announcer implements BackgroundWorker {
     return [this.#components.content.strategy, ...this.#components.dht.addresses()]
   }
 
-  /** Never rejects. */
+  /** Runs a sweep whenever one is due, until the announcer stops. Never rejects. */
   async #keepSweeping(): Promise<void> {
     let endedAtMs = Number.NEGATIVE_INFINITY
     do {
@@ -306,7 +341,7 @@ export class Announcer implements BackgroundWorker {
       if (this.#components.content.takeAllowed()) this.#owe()
       if (this.#basis().some((part) => !this.#state.basis.includes(part))) this.#owe()
       const { position, isOwed, startedAtMs } = this.#state
-      // The clock may have been set back.
+      // The absolute difference is used because the system clock may have been set back.
       const isDue = position < POSITIONS || isOwed || Math.abs(Date.now() - startedAtMs) >= SWEEP_INTERVAL_MS
       if (!isDue || performance.now() < endedAtMs + this.#sweepPauseMs) continue
       try {
@@ -326,7 +361,8 @@ export class Announcer implements BackgroundWorker {
     const { signal } = this.#tasks
     const isNew = this.#state.position === POSITIONS
     this.#isCatchingUp = this.#state.isOwed || !isNew
-    // The old sample stays if nothing is wrong, so that the checks go on. New keys replace it, unless too few are left.
+    // During a routine sweep the old sample is kept, so that the checks can continue. Newly announced keys gradually
+    // replace it, although some old keys may remain until the sweep ends.
     const oldSample = isNew ? this.#state.sample : []
     if (isNew) {
       const sample = this.#state.isOwed ? [] : oldSample
@@ -351,7 +387,8 @@ export class Announcer implements BackgroundWorker {
         if (position > this.#state.position) await this.#save({ position })
       }
     }
-    // Their pins may be gone, and their records would then expire.
+    // The remaining keys of the old sample are dropped. Their pins may have been removed, in which case their records
+    // would expire and fail later checks.
     await this.#save({ sample: this.#state.sample.filter((multihash) => !oldSample.includes(multihash)) })
     if (this.#isCatchingUp || this.#state.sample.length === 0) this.#fault = undefined
     this.#isCatchingUp = false
@@ -364,11 +401,12 @@ export class Announcer implements BackgroundWorker {
     if (spool.count > 0) logger.info(facts, 'sent all records to the DHT')
   }
 
-  /** Never rejects. */
+  /** Publishes the addresses and checks the records whenever that is due, until the announcer stops. Never rejects. */
   async #keepChecking(): Promise<void> {
     let failures = 0
     while (await this.#tick()) {
-      // A server needs a moment to read the addresses from a new connection, so the check waits for the next tick.
+      // After the addresses were published, the check waits for the next tick, because a server needs a moment to read
+      // the addresses from a new connection.
       if (!this.#hasAddress || (await this.#addresses.publishIfDue(this.#tasks.signal))) continue
       if (this.#state.sample.length === 0 || performance.now() < this.#checkAtMs) continue
       const { startedAtMs } = this.#state
@@ -385,7 +423,11 @@ export class Announcer implements BackgroundWorker {
     }
   }
 
-  /** Plans the next check. @param before - the fault when this check began */
+  /**
+   * Records the result of a check, and schedules the next check.
+   *
+   * @param before - the value of `#fault` when this check began
+   */
   #noteCheck(fault: string, before: string | undefined): void {
     this.#fault = fault
     const { fewestServers, isOwed } = this.#state
@@ -402,7 +444,10 @@ export class Announcer implements BackgroundWorker {
     this.#logFailure()
   }
 
-  /** Looks up some of the records and the address, and demands a sweep if they need one. Returns what is wrong, or an empty text. */
+  /**
+   * Looks up some of this node's records and its address in the DHT, and requests a sweep if the records need to be
+   * sent again. Returns a description of the problem, or an empty string if there is none.
+   */
   async #check(isSameSweep: () => boolean): Promise<string> {
     const { dht } = this.#components
     const { sample, fewestServers } = this.#state

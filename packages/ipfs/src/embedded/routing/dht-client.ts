@@ -1,7 +1,8 @@
 /**
- * The DHT functions of the announcer: find the servers closest to a key, send many provider records to one server, and ask whether the
- * servers have a record and the addresses of this node. `provide` of `@libp2p/kad-dht` is not used, because it makes a lookup and opens 20
- * streams for each block. Created by `network.ts`.
+ * The DHT operations that the announcer needs: finding the servers closest to a key, sending many provider records to
+ * one server, and checking whether the servers have a record or the addresses of this node. Created by `network.ts`.
+ *
+ * `provide` of `@libp2p/kad-dht` is not used, because it makes a lookup and opens 20 streams for each block.
  */
 
 import { randomInt } from 'node:crypto'
@@ -13,23 +14,25 @@ import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { addProvider, type DhtAnswer, encodePeer, findNode, getProviders } from './dht-messages.ts'
 import { DhtServers } from './dht-servers.ts'
 
-/** The number of records that one answer confirms. */
+/**
+ * Records are sent in groups of this size. One query after each group confirms that the server has stored the group.
+ */
 const GROUP_RECORDS = 200
 
 export interface DhtClientInit {
   readonly libp2p: Libp2p
   readonly protocol: string
-  /** The addresses at which other nodes reach this one. */
+  /** Returns the addresses at which other nodes can reach this node. */
   readonly addresses: () => readonly Multiaddr[]
 }
 
-/** What the closest servers say about a record or the addresses of this node. */
+/** The result of asking the servers closest to a key whether they have a record, or an address of this node. */
 export interface RecordCheck {
-  /** How many servers the lookup has heard of, up to 20. */
+  /** The number of closest servers that the lookup learned of, at most 20. */
   readonly named: number
-  /** How many of those have answered. */
+  /** The number of those closest servers that answered. */
   readonly answers: number
-  /** How many of those have the record, or an address. */
+  /** The number of answering servers that have the record or the address. */
   readonly copies: number
 }
 
@@ -44,22 +47,33 @@ export class DhtClient {
     this.#id = Buffer.from(init.libp2p.peerId.toMultihash().bytes)
   }
 
-  /** Those in the records. Without any, announcing content would be useless. */
+  /**
+   * Returns the addresses that this node puts into its provider records. If there are none, announcing content is
+   * useless.
+   */
   addresses(): string[] {
     return this.#init.addresses().map(String)
   }
 
-  /** @throws if too few servers answer */
+  /**
+   * Looks up the servers closest to the key of a multihash.
+   *
+   * @throws if too few servers answer
+   */
   closestPeers(multihash: Uint8Array, signal: AbortSignal): Promise<Neighbourhood> {
     return this.#servers.closest(multihash, signal)
   }
 
-  /** Tells a server that this node has these blocks. Resolves when the server has shown that it stores the records. */
+  /**
+   * Tells a server that this node has these blocks. Resolves after queries have confirmed that the server stores the
+   * records.
+   */
   async addProvider(server: Server, multihashes: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const provider = encodePeer({ id: this.#id, addresses: this.#init.addresses().map(({ bytes }) => bytes) })
     for (let at = 0; at < multihashes.length; at += GROUP_RECORDS) {
       const group = multihashes.slice(at, at + GROUP_RECORDS)
-      // go-libp2p does not acknowledge records, but a server handles messages in order.
+      // go-libp2p does not acknowledge records. A server handles messages in order, however, so a query for one of the
+      // records that is sent after the group serves as an acknowledgement.
       const question = getProviders(group[randomInt(group.length)] as Uint8Array)
       const records = group.map((multihash) => addProvider(multihash, provider))
       if (!this.#isIn(await this.#servers.request(server, [...records, question], signal)))
@@ -67,16 +81,20 @@ export class DhtClient {
     }
   }
 
-  /** Looks for a record of this node. @throws if too few servers answer */
+  /**
+   * Checks how many of the closest servers list this node as a provider of a block.
+   *
+   * @throws if too few servers answer
+   */
   check(multihash: Uint8Array, signal: AbortSignal): Promise<RecordCheck> {
     return countAnswers(this.#servers, multihash, getProviders, (answer) => this.#isIn(answer), signal)
   }
 
   /**
-   * Connects to each of the servers closest to the ID of this node. A server asks every new connection for its addresses, so the protocol has no
-   * message for them.
+   * Publishes this node's addresses by connecting to each of the servers closest to its ID. The DHT protocol has no
+   * message for this purpose, because a server asks for the addresses on every new connection.
    *
-   * @returns false if most of the servers seem dead
+   * @returns false if most of the servers seem to be dead
    * @throws if too few servers answer
    */
   async publishAddresses(signal: AbortSignal): Promise<boolean> {
@@ -84,7 +102,9 @@ export class DhtClient {
   }
 
   /**
-   * Looks up the ID of this node through a host with another ID. A question from this node itself would give the server the addresses that it asks about.
+   * Checks how many of the servers closest to this node's ID know one of its current addresses. The lookup uses a
+   * second host with a different ID, because a connection from this node itself would give each server the very
+   * addresses that are being checked.
    *
    * @throws if too few servers answer
    */
@@ -97,7 +117,10 @@ export class DhtClient {
     return countAnswers(this.#servers.copyFor(stranger), this.#id, findNode, hasAddress, signal)
   }
 
-  /** A server may name only some of the providers of a popular block. */
+  /**
+   * Whether a response lists this node as a provider. A list of 20 or more providers also counts, because a server may
+   * return only some of the providers of a popular block.
+   */
   #isIn({ providers }: DhtAnswer): boolean {
     return providers.length >= REPLICATION || providers.some(({ id }) => id.equals(this.#id))
   }

@@ -1,27 +1,37 @@
 /**
- * One lookup of Kademlia: it asks ever closer servers for the servers closest to a key. Called by `dht-servers.ts`.
+ * Runs one Kademlia lookup: it asks servers that are ever closer to a key for the closest servers that they know.
+ * Called by `dht-servers.ts`.
  *
- * Many servers of the public network are dead or slow, so the lookup passes over a server that is silent for a second, and ends without it.
- * Servers also name dead ones. The 20 closest names, dead or not, therefore mark how far the lookup has seen.
+ * Many servers of the public network are dead or slow. If a server does not answer within a second, the lookup
+ * therefore continues, and may finish, without it. Responses also name dead servers, which take up places among the 20
+ * that a response lists. So the 20 closest servers that were named, dead or alive, determine how much of the key space
+ * around the key the lookup has covered.
  */
 
 import { Wakeup } from '@quorate/base'
 import type { DhtAnswer, NamedPeer } from './dht-messages.ts'
 import { closestTo, commonPrefixBits, keyOfMultihash } from './key-space.ts'
 
-/** How many servers store a record: https://github.com/libp2p/specs/blob/master/kad-dht/README.md#replication-parameter-k */
+/**
+ * The number of servers that store each record.
+ *
+ * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md#replication-parameter-k
+ */
 export const REPLICATION = 20
-/** A lookup relies on the answers of at least this many servers, as in go-libp2p. */
+/** A lookup finishes only after this many of the closest servers have answered, as in go-libp2p. */
 const WITNESSES = 3
 const CONCURRENT_REQUESTS = 6
-/** With those that were passed over. */
+/** Maximum number of unanswered requests, including the late requests that the lookup has stopped waiting for. */
 const MAX_OPEN_REQUESTS = 20
-/** A hostile server can name ever closer servers. */
+/**
+ * Maximum number of requests in one lookup. Without a limit, a hostile server could prolong a lookup forever by naming
+ * ever closer servers.
+ */
 const MAX_REQUESTS = 200
 const PATIENCE_MS = 1000
 
 export interface Server extends NamedPeer {
-  /** The same for each mention of the server. */
+  /** The server's ID as a string, for use as a map key. */
   readonly name: string
   readonly key: Uint8Array
 }
@@ -32,27 +42,43 @@ export const serverOf = (peer: NamedPeer): Server => ({
   key: keyOfMultihash(peer.id)
 })
 
+/** The result of a lookup: the servers around a key. */
 export interface Neighbourhood {
-  /** The closest servers that are not known to be dead, closest first. Not all of them were asked. */
+  /**
+   * The closest servers that are not known to be dead, closest first. The lookup has not necessarily contacted all of
+   * them.
+   */
   readonly servers: readonly Server[]
-  /** The 20 closest servers, also the dead ones. Fewer if those that were asked know no more. */
+  /** The 20 closest servers, including dead ones. There are fewer if the servers that were asked know no more. */
   readonly named: readonly Server[]
-  /** All servers whose keys share more than this many bits with the key are in `named`. -1 if it has all that are known. */
+  /**
+   * How far the lookup has seen. `named` contains every server whose key shares more than this many leading bits with
+   * the target key. -1 if fewer than 20 servers were found, in which case `named` contains all of them.
+   */
   readonly horizonBits: number
-  /** Nearly all of the closest servers seem dead. The fault is then more likely in the network of this node. */
+  /**
+   * True if nearly all of the closest servers seem to be dead. The more likely explanation is then a problem with this
+   * node's own network.
+   */
   readonly isDoubtful: boolean
 }
 
 export interface LookupInit {
   readonly key: Uint8Array
   readonly seeds: readonly Server[]
-  /** Must end by itself. It may outlast the lookup. */
+  /**
+   * Sends the request to one server. It needs its own timeout, because the lookup does not cancel it and may finish
+   * first.
+   */
   readonly ask: (server: Server) => Promise<DhtAnswer>
   readonly isDead: (server: Server) => boolean
-  /** Ask all of the closest servers, and not only enough to know them. */
+  /**
+   * If true, the lookup queries all of the closest servers. If false, it queries only enough servers to learn which are
+   * the closest.
+   */
   readonly asksAll: boolean
   readonly signal: AbortSignal
-  /** @default 1 second */
+  /** How long the lookup waits for a server before it continues without that server. @default 1 second */
   readonly patienceMs?: number
 }
 
@@ -60,11 +86,18 @@ interface Candidate {
   readonly key: Uint8Array
   readonly server: Server
   state: 'new' | 'asked' | 'late' | 'answered' | 'dead'
-  /** It has answered, or another server has named it. A seed may be no server at all. */
+  /**
+   * True if this candidate has answered, or another server has named it. Until then, an initial candidate from `seeds`
+   * may not be a DHT server at all.
+   */
   isNamed: boolean
 }
 
-/** @throws if too few servers answer, or the reason of the signal */
+/**
+ * Finds the servers closest to a key.
+ *
+ * @throws if too few servers answer, or the abort reason if the signal aborts
+ */
 export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
   const { key, signal } = init
   const candidates = new Map<string, Candidate>()
@@ -103,7 +136,8 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
     const prompt = alive.filter(({ state }) => state !== 'late')
     if (hasEnough(prompt, alive.length, init.asksAll === true)) break
     const [asked, late] = [count('asked'), count('late')]
-    // Until a server has named others, asking more would only open connections far from the key.
+    // The number of concurrent requests is raised only after the closest candidate has answered. Before that, more
+    // requests would only open connections to servers far from the key.
     const width = init.asksAll && prompt[0]?.state === 'answered' ? REPLICATION : CONCURRENT_REQUESTS
     const room = Math.min(width - asked, MAX_OPEN_REQUESTS - asked - late, MAX_REQUESTS - requests)
     const next = (init.asksAll ? prompt : prompt.slice(0, WITNESSES + 1))
@@ -127,10 +161,14 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
   }
 }
 
-/** @param prompt - the closest candidates that are neither dead nor late */
+/**
+ * Whether enough of the closest servers have answered for the lookup to finish.
+ *
+ * @param prompt - the closest candidates that are neither dead nor late
+ */
 function hasEnough(prompt: readonly Candidate[], aliveCount: number, asksAll: boolean): boolean {
   const needed = asksAll ? prompt : prompt.slice(0, WITNESSES)
-  // Who wants all answers waits for at least half of them.
+  // A lookup that queries all of the closest servers waits for at least half of the live ones, even if they are late.
   const least = asksAll ? Math.max(WITNESSES, aliveCount / 2) : WITNESSES
   return needed.length >= Math.min(least, aliveCount) && needed.every(({ state }) => state === 'answered')
 }

@@ -1,5 +1,6 @@
 /**
- * The messages of the DHT, for `dht-servers.ts` and its users. `@libp2p/kad-dht` does not export its codec.
+ * Encodes and decodes the messages of the DHT, for `dht-servers.ts` and its users. This is needed because
+ * `@libp2p/kad-dht` does not export its codec.
  *
  * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md#rpc-messages
  */
@@ -11,16 +12,19 @@ const MESSAGE = { type: 1, key: 2, record: 3, closer: 8, providers: 9 } as const
 const PEER = { id: 1, address: 2 } as const
 const RECORD = { key: 1, value: 2 } as const
 
-/** What exceeds these limits is left out. A server names the 20 closest servers, and the peer itself if the key is the ID of one that it knows. */
+/**
+ * Limits on a decoded response. Anything beyond them is dropped. `MAX_CLOSER` is 21 because a server returns the 20
+ * closest servers, plus the requested peer itself if the key is the ID of a peer that it knows.
+ */
 const MAX_CLOSER = 21
 const MAX_PROVIDERS = 100
 const MAX_ADDRESSES = 32
 const MAX_FIELD_BYTES = 256
 const MAX_VALUE_BYTES = 10 * 1024
 
-/** A peer as a server has named it. Nothing in it is verified. */
+/** A peer as described in a server's response. None of its data is verified. */
 export interface NamedPeer {
-  /** A multihash. */
+  /** The peer ID as a multihash. */
   readonly id: Buffer
   readonly addresses: readonly Uint8Array[]
 }
@@ -38,7 +42,11 @@ export const getProviders = (key: Uint8Array): Uint8Array => message(TYPE.getPro
 
 export const getValue = (key: Uint8Array): Uint8Array => message(TYPE.getValue, key)
 
-/** @param provider - from `encodePeer` */
+/**
+ * Encodes an `ADD_PROVIDER` message.
+ *
+ * @param provider - the provider, encoded by `encodePeer`
+ */
 export const addProvider = (key: Uint8Array, provider: Uint8Array): Uint8Array =>
   message(TYPE.addProvider, key, bytesField(MESSAGE.providers, provider))
 
@@ -48,7 +56,11 @@ export const putValue = (key: Uint8Array, value: Uint8Array): Uint8Array =>
 export const encodePeer = ({ id, addresses }: NamedPeer): Uint8Array =>
   Buffer.concat([bytesField(PEER.id, id), ...addresses.map((address) => bytesField(PEER.address, address))])
 
-/** The result shares no memory with `bytes`. @throws {MalformedError} */
+/**
+ * Decodes a server's response. The result shares no memory with `bytes`.
+ *
+ * @throws {MalformedError} if the response is malformed
+ */
 export function decodeAnswer(bytes: Uint8Array): DhtAnswer {
   const [value] = first(bytes, MESSAGE.record, 1).flatMap((record) => first(record, RECORD.value, 1))
   return {
@@ -58,7 +70,12 @@ export function decodeAnswer(bytes: Uint8Array): DhtAnswer {
   }
 }
 
-/** The specification lets a server repeat each provider record as an acknowledgement. go-libp2p does not. @throws {MalformedError} */
+/**
+ * Whether a response is the echo of a provider record. The specification allows a server to echo each record as an
+ * acknowledgement, although go-libp2p does not do so.
+ *
+ * @throws {MalformedError} if the response is malformed
+ */
 export const isEchoedRecord = (bytes: Uint8Array): boolean =>
   fieldsOf(bytes).find(([number]) => number === MESSAGE.type)?.[1] === TYPE.addProvider
 

@@ -1,6 +1,7 @@
 /**
- * What one libp2p host knows about the servers of the DHT, and its requests to them. It remembers which servers have answered, so that a
- * lookup begins near its key, and which are dead, so that each costs time only once. It keeps no connection open and sends nothing by itself.
+ * Sends the requests of one libp2p host to DHT servers, and tracks the state of those servers. It remembers the servers
+ * that have answered, so that a lookup can start near its key. It also remembers dead servers, so that each of them
+ * causes a timeout only once. It keeps no connection open, and sends nothing in the background.
  */
 
 import type { Connection, Libp2p, PeerId, PeerInfo } from '@libp2p/interface'
@@ -16,22 +17,27 @@ import { closestTo, keyOfMultihash } from './key-space.ts'
 const LOOKUP_TIMEOUT_MS = 30_000
 const DIAL_TIMEOUT_MS = 5000
 const ANSWER_TIMEOUT_MS = 10_000
-/** The further time for each message that a server must process before it answers. */
+/** The extra time that is added to the response timeout for each message that the server must process. */
 const MESSAGE_MS = 50
 const MAX_ANSWER_BYTES = 1024 * 1024
-/** Each dead server takes one for the whole time limit. */
+/**
+ * Maximum number of concurrent dials. It is high because each dead server occupies a slot for the whole dial timeout.
+ */
 const CONCURRENT_DIALS = 128
 const MAX_WAITING_DIALS = 2000
 const MAX_DIALLED_ADDRESSES = 12
-/** Of the servers that have answered, and of the dead ones. */
+/** Maximum number of remembered servers that have answered, and also of remembered dead servers. */
 const MAX_REMEMBERED = 2000
-/** The servers of a small DHT may be the ones that connect. Anybody can do that, so a lookup begins with only a few of them. */
+/**
+ * Maximum number of nodes with inbound connections that a lookup uses as starting points. In a small DHT, such nodes
+ * may be the only servers. Anybody can connect, however, so only a few of them are used.
+ */
 const MAX_VISITORS = 8
 const DEAD_MS = 5 * 60_000
 
 const ANSWERED = new Error('the request was answered')
 
-/** What a lookup asks each server. */
+/** The request that a lookup sends to each server, and the callback for each response. */
 interface Question {
   readonly encode: (key: Uint8Array) => Uint8Array
   readonly onAnswer: (server: Server, answer: DhtAnswer) => void
@@ -42,9 +48,9 @@ const instances = new WeakMap<Libp2p, DhtServers>()
 export class DhtServers {
   readonly #libp2p: Libp2p
   readonly #protocol: string
-  /** The ID of this node, which no lookup may dial. */
+  /** The ID of this node. It is removed from all responses, so that no lookup dials this node itself. */
   readonly #ownId: Uint8Array
-  /** By name. The last one has answered last. */
+  /** The servers that have answered, by `Server.name`. The server that answered most recently is last. */
   readonly #known = new BoundedMap<string, Server>(MAX_REMEMBERED)
   readonly #deadUntilMs = new BoundedMap<string, number>(MAX_REMEMBERED)
   readonly #dials = new Map<string, Promise<Connection>>()
@@ -57,31 +63,46 @@ export class DhtServers {
     this.#ownId = ownId
   }
 
-  /** All users of a host share one instance, and with it the limit of dials. A host is in only one DHT. */
+  /**
+   * Returns the instance for a libp2p host. All users of a host share one instance, and thus one limit on concurrent
+   * dials. A host takes part in only one DHT.
+   */
   static of(libp2p: Libp2p, protocol: string): DhtServers {
     const servers = instances.get(libp2p) ?? new DhtServers(libp2p, protocol)
     instances.set(libp2p, servers)
     return servers
   }
 
-  /** An instance for a second host of this node. It begins with the servers that this one knows, and what it learns does not come back. */
+  /**
+   * Creates an instance for a second libp2p host of this node. The copy starts with the live servers that this instance
+   * knows. What the copy learns later is not passed back.
+   */
   copyFor(libp2p: Libp2p): DhtServers {
     const copy = new DhtServers(libp2p, this.#protocol, this.#ownId)
     for (const server of this.#known.values()) if (!this.#isDead(server)) copy.#known.set(server.name, server)
     return copy
   }
 
-  /** @param key - as it is sent, not hashed. @throws if too few servers answer */
+  /**
+   * Looks up the servers closest to a key.
+   *
+   * @param key - the key as it is sent to the servers, before hashing
+   * @throws if too few servers answer
+   */
   closest(key: Uint8Array, signal: AbortSignal): Promise<Neighbourhood> {
     return this.#lookUp(key, undefined, signal)
   }
 
-  /** Asks each of the closest servers, and those on the way, about a key. @throws if too few servers answer */
+  /**
+   * Looks up a key, and sends the question to each of the closest servers and to the servers on the way to them.
+   *
+   * @throws if too few servers answer
+   */
   askAll(key: Uint8Array, question: Question, signal: AbortSignal): Promise<Neighbourhood> {
     return this.#lookUp(key, question, signal)
   }
 
-  /** Reports a provider again for each server that names it. */
+  /** Looks up the providers of a block. A provider is reported once for each server that names it. */
   async findProviders(multihash: Uint8Array, onProvider: (peer: PeerInfo) => void, signal: AbortSignal): Promise<void> {
     const report = (peer: NamedPeer): void => {
       const id = orUndefined(() => idOf(peer))
@@ -92,9 +113,10 @@ export class DhtServers {
   }
 
   /**
-   * Sends messages over one stream, and returns the answer. Only the last message may be one that has an answer.
+   * Sends messages to a server over one stream, and returns its response. Only the last message may be of a type that
+   * gets a response.
    *
-   * @param isUrgent - its dial goes before those that wait
+   * @param isUrgent - if true, a dial for this request goes to the front of the dial queue
    */
   async request(
     server: Server,
@@ -107,7 +129,8 @@ export class DhtServers {
     using deadline = new Deadline(ANSWER_TIMEOUT_MS + MESSAGE_MS * messages.length, signal)
     const options = { signal: deadline.signal }
     const stream = await connection.newStream(this.#protocol, options).catch((error: unknown) => {
-      // A connection that was closed as idle at this moment says nothing about the server.
+      // The server is marked dead only if the connection is still open. A connection that has just been closed as idle
+      // says nothing about the server.
       if (signal?.aborted !== true && connection.status === 'open') this.#noteDead(server)
       throw error
     })
@@ -120,7 +143,8 @@ export class DhtServers {
       for (let count = 1; count < messages.length && isEchoedRecord(bytes); count++)
         bytes = (await answers.read(options)).subarray()
       const answer = decodeAnswer(bytes)
-      // A server that never closes its half would keep the stream, and so the connection, open.
+      // The stream is aborted instead of closed. Otherwise a server that never closes its side would keep the stream
+      // open, and with it the connection.
       stream.abort(ANSWERED)
       this.#deadUntilMs.delete(server.name)
       const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
@@ -155,7 +179,8 @@ export class DhtServers {
       const found = await lookUp({
         key: target,
         seeds,
-        // The request outlasts the lookup, so that the next one knows whether the server is dead.
+        // The request gets no signal, so it may continue after the lookup. Its outcome tells later lookups whether the
+        // server is dead.
         ask: async (server) => {
           const answer = await this.request(server, [(question?.encode ?? findNode)(key)], undefined, true)
           if (!isOver) question?.onAnswer(server, answer)
@@ -165,11 +190,13 @@ export class DhtServers {
         asksAll: question !== undefined,
         signal: deadline.signal
       })
-      // In a small DHT each server matters, and trying it again costs little.
+      // If the DHT is small or the result is doubtful, the servers are no longer marked dead. Each server matters then,
+      // and trying it again costs little.
       if (found.isDoubtful || found.horizonBits < 0) for (const { name } of found.named) this.#deadUntilMs.delete(name)
       return found
     } catch (error) {
-      // Without a network every server seems dead.
+      // All dead marks are cleared, because a failed lookup may mean that this node is offline, which makes every
+      // server seem dead.
       if (!signal.aborted) this.#deadUntilMs.clear()
       throw error
     } finally {
@@ -201,12 +228,13 @@ export class DhtServers {
       if (addresses.length === 0) throw new Error(`${id} has no address for TCP`)
       using deadline = new Deadline(DIAL_TIMEOUT_MS, undefined)
       const connection = await this.#libp2p.dial(addresses, { signal: deadline.signal })
-      // libp2p joins dials to the same address.
+      // libp2p merges concurrent dials to the same address, so the connection may belong to a different peer.
       if (!connection.remotePeer.equals(id)) throw new Error(`another peer has the address of ${id}`)
       return connection
     } catch (error) {
       this.#noteDead(server)
-      // The network works, so the server is gone or has another address, which other servers can tell.
+      // If another server has answered recently, the network works, so this server is gone or has moved. Its address is
+      // forgotten, and a later lookup can learn the new address from other servers.
       if (this.#answeredAtMs > startMs - DIAL_TIMEOUT_MS) this.#known.delete(server.name)
       throw error
     }
@@ -223,6 +251,6 @@ export class DhtServers {
 
 const idOf = ({ id }: NamedPeer): PeerId => peerIdFromMultihash(Digest.decode(id))
 
-/** Leaves out what cannot be parsed. */
+/** Parses the addresses of a peer, and skips the invalid ones. */
 const addressesOf = ({ addresses }: NamedPeer): Multiaddr[] =>
   addresses.flatMap((bytes) => orUndefined(() => multiaddr(bytes)) ?? [])

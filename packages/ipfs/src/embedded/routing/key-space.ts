@@ -6,7 +6,7 @@
 
 import { createHash } from 'node:crypto'
 
-/** The key of a block or a peer: the SHA-256 of its multihash. */
+/** Returns the DHT key of a block or a peer, which is the SHA-256 hash of its multihash. */
 export function keyOfMultihash(multihash: Uint8Array): Buffer {
   return createHash('sha256').update(multihash).digest()
 }
@@ -44,12 +44,17 @@ export function withBitFlipped(key: Uint8Array, bit: number): Buffer {
   return flipped
 }
 
-/** A region of 20 servers has about 9 bits in the public network. Hostile servers can feign more, and `multihashNear` doubles its work with each. */
+/**
+ * Maximum length of the key prefix that defines a region. In the public network, a region of 20 servers has a prefix of
+ * about 9 bits. The limit is needed because hostile servers can fake a longer prefix, and each further bit doubles the
+ * work of `multihashNear`.
+ */
 export const MAX_REGION_BITS = 15
 
 /**
- * Finds a multihash whose key begins with the first `bits` bits of `key`, in about 2^`bits` attempts. A lookup needs one, because DHT nodes
- * hash the requested multihash to get its key.
+ * Finds a multihash whose key begins with the first `bits` bits of `key`, by brute force in about 2^`bits` attempts.
+ * This is needed to look up a chosen part of the key space, because a request contains a multihash, which the servers
+ * hash to get the key.
  */
 export function multihashNear(key: Uint8Array, bits: number): Uint8Array {
   const multihash = Buffer.alloc(34)
@@ -61,8 +66,8 @@ export function multihashNear(key: Uint8Array, bits: number): Uint8Array {
   }
 }
 
-/** The number of positions in the key space. */
+/** The number of positions in the key space. The position of a key is its first 32 bits. */
 export const POSITIONS = 2 ** 32
 
-/** The first 32 bits of a key. */
+/** Returns the position of a key: its first 32 bits as an unsigned integer. */
 export const positionOf = (key: Buffer): number => key.readUInt32BE(0)

@@ -1,6 +1,7 @@
 /**
- * The multihashes of one sweep. `announcer.ts` reads them once for each slice of the key space, which is much quicker than walking all pins
- * again. All but the last megabyte are in a file without a name, which a crash therefore cannot leave behind.
+ * Temporarily stores the multihashes that one sweep announces to the DHT. `announcer.ts` scans them once for each slice
+ * of the key space, which is much faster than walking all pins again. The last megabyte stays in memory, and the rest
+ * is in a file. The file is unlinked as soon as it is opened, so a crash cannot leave it behind.
  */
 
 import { type FileHandle, open, unlink } from 'node:fs/promises'
@@ -21,7 +22,7 @@ export class KeySpool implements AsyncDisposable {
     this.#path = path
   }
 
-  /** Calls must not overlap. */
+  /** Appends a multihash. The caller must wait for each call to finish before making the next. */
   async add(multihash: Uint8Array): Promise<void> {
     this.count++
     this.#last.u32(positionOf(keyOfMultihash(multihash))).bytes(multihash)
@@ -35,7 +36,7 @@ export class KeySpool implements AsyncDisposable {
     this.#last = new ByteWriter()
   }
 
-  /** Visits the multihashes with `from <= position < until`. */
+  /** Calls `visit` for each multihash whose position in the key space satisfies `from <= position < until`. */
   async read(from: number, until: number, visit: (multihash: Uint8Array, position: number) => void): Promise<void> {
     const scan = (chunk: Uint8Array): void => {
       for (const reader = new ByteReader(chunk); reader.remaining > 0; ) {

@@ -1,6 +1,6 @@
 /**
- * Remembers peers of the DHT in a file, so that a restarted node finds the network although no bootstrap node answers. The file is only a hint:
- * one that cannot be read or written is ignored. Created by `public-routing.ts`.
+ * Saves the addresses of DHT peers in a file, so that a restarted node can join the network even if no bootstrap node
+ * answers. The file is only a hint, so failures to read or write it are ignored. Created by `public-routing.ts`.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -13,7 +13,10 @@ const MAX_PEERS = 20
 
 export class KnownPeers {
   readonly #path: string
-  /** The bootstrap nodes. A list that has none in common with the earlier one may belong to another network, which must not be mixed with that one. */
+  /**
+   * The list of bootstrap nodes, which identifies the network. If the list in the file has no node in common with this
+   * one, the saved peers may belong to a different network and are not used.
+   */
   readonly #network: string
   #addresses: readonly string[] = []
   readonly #saving = new Lock()
@@ -34,11 +37,14 @@ export class KnownPeers {
       if (version !== VERSION || !(network as string).split(' ').some((node) => current.includes(node))) return
       this.#addresses = (addresses as string[]).slice(0, MAX_PEERS).map((address) => multiaddr(address).toString())
     } catch {
-      // The node starts with its bootstrap nodes alone.
+      // If the file is missing or invalid, the node starts with only its bootstrap nodes.
     }
   }
 
-  /** Earlier peers stay as far as there is room, so that a time without a network does not empty the file. Never rejects. */
+  /**
+   * Saves the addresses of the connected peers. Previously saved peers are kept as far as there is room, so that a
+   * network outage does not empty the file. Never rejects.
+   */
   save(connected: readonly string[]): Promise<void> {
     const addresses = [...new Set([...connected, ...this.#addresses])].slice(0, MAX_PEERS)
     if (addresses.every((address) => this.#addresses.includes(address))) return this.#saving.idle()

@@ -1,32 +1,42 @@
 /**
- * Decides when a fetch (`provider-fetch.ts`) looks up providers, and for which block. It does no I/O and reads no clock.
+ * Decides when a fetch (`provider-fetch.ts`) looks up providers, and for which block. It does no I/O and reads no
+ * clock.
  *
- * Nothing is looked up while blocks arrive, unless they only trickle. Otherwise the root comes first, because many providers announce only roots. The missing blocks
- * follow one by one. The pauses double as long as the lookups bring nothing.
+ * No lookup is made while blocks are arriving, unless they arrive very slowly (they *trickle*). When no blocks arrive,
+ * the root is looked up first, because many providers announce only roots. The missing blocks are then looked up one by
+ * one. The pauses between lookups double for as long as the lookups do not help.
  */
 
-/** The time without a block after which providers are looked up. */
+/** Providers are looked up after no block has arrived for this long. */
 const QUIET_MS = 1000
-/** The same before the first block, if no node is expected to send it. */
+/** Replaces `QUIET_MS` before the first block has arrived, if no node is expected to send that block. */
 const FIRST_QUIET_MS = 250
 const CONCURRENT_LOOKUPS = 2
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
-/** Blocks trickle if a period brings fewer blocks and fewer bytes than these. */
+/**
+ * Blocks trickle if fewer than `TRICKLE_BLOCKS` blocks and fewer than `TRICKLE_BYTES` bytes arrive within `PERIOD_MS`.
+ */
 const PERIOD_MS = 10_000
 const TRICKLE_BLOCKS = 50
 const TRICKLE_BYTES = 2 * 1024 * 1024
 const LONGEST_TRICKLE_PAUSE_MS = 600_000
 
-/** `root` and `block`: for a block that no node is sending. `faster`: the root, to find a faster provider. */
+/**
+ * The kind of a provider lookup:
+ *
+ * - `root`: looks up the root, because no node is sending a wanted block.
+ * - `block`: looks up such a wanted block itself.
+ * - `faster`: looks up the root to find a faster provider.
+ */
 export type Lookup = 'root' | 'block' | 'faster'
 
 export interface FetchState {
-  /** The size of all blocks that have arrived. */
+  /** The total size of the blocks that have arrived. */
   readonly bytes: number
-  /** Whether a wanted block is not expected from any node. */
+  /** Whether there is a wanted block that no node is expected to send. */
   readonly isStarved: boolean
-  /** Whether such a block is not the root, and is not being looked up. */
+  /** Whether such a block could be looked up itself: it is not the root, and no lookup for it is running. */
   readonly hasOtherBlock: boolean
   /** Whether an origin or another node may still answer. */
   readonly isAnswerExpected: boolean
@@ -64,18 +74,26 @@ export class LookupPace {
     this.#period = { sinceMs: nowMs, bytes: 0, blocks: 0 }
   }
 
-  /** Whether no block has arrived for a whole period. A node that is sending other things then counts for nothing. */
+  /**
+   * Whether no block has arrived for a whole `PERIOD_MS`. The fetch then stops relying on nodes that are sending other
+   * data.
+   */
   get isStalled(): boolean {
     return this.#isStalled
   }
 
-  /** Must be called when blocks are wanted again after a time in which none was. */
+  /** Restarts the timing. Must be called when the fetch wants blocks again after an idle period. */
   resume(nowMs: number, bytes: number): void {
     this.#quietSinceMs = nowMs
     this.#period = { sinceMs: nowMs, bytes, blocks: 0 }
   }
 
-  /** @param wasLookedUp - the next missing block is then looked up without a pause */
+  /**
+   * Records that a block has arrived.
+   *
+   * @param wasLookedUp - true if this block needed a lookup of its own. The next missing block is then looked up
+   *   without a pause
+   */
   onBlock(nowMs: number, wasLookedUp: boolean): void {
     this.#hasBlocks = true
     this.#isStalled = false
@@ -84,7 +102,10 @@ export class LookupPace {
     else this.#quietSinceMs = nowMs
   }
 
-  /** Returns the lookup to begin, for which `onEnded` must be called. */
+  /**
+   * Returns the kind of lookup to start now, or undefined if none is due. The caller must call `onEnded` when that
+   * lookup has finished.
+   */
   next(nowMs: number, state: FetchState): Lookup | undefined {
     const lookup = this.#choose(nowMs, state, this.#isTrickling(nowMs, state.bytes))
     if (lookup === undefined) return undefined
@@ -110,7 +131,10 @@ export class LookupPace {
     return state.hasOtherBlock && nowMs >= this.#block.endMs ? 'block' : undefined
   }
 
-  /** True once, at the end of a period in which little has arrived. */
+  /**
+   * Whether a period has just ended in which blocks only trickled. Returns true at most once for each period, because
+   * it also starts the next period.
+   */
   #isTrickling(nowMs: number, bytes: number): boolean {
     const period = this.#period
     if (nowMs - period.sinceMs < PERIOD_MS) return false

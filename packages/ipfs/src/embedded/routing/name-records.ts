@@ -1,4 +1,7 @@
-/** Gets and puts IPNS records (https://specs.ipfs.tech/ipns/ipns-record/) in the DHT and at the routers. Not used in a private network. */
+/**
+ * Looks up and publishes IPNS records (https://specs.ipfs.tech/ipns/ipns-record/), both in the DHT and at the delegated
+ * HTTP routers. Not used in a private network.
+ */
 
 import { errorMessage, orUndefined, pause } from '@quorate/base'
 import { ipnsSelector } from 'ipns/selector'
@@ -13,11 +16,16 @@ import type { NameSender } from './name-sender.ts'
 import type { Router } from './routers.ts'
 
 const LOOKUP_TIMEOUT_MS = 25_000
-/** A lookup ends when this many servers have sent a record, or when all of the closest ones have answered. */
+/**
+ * A DHT lookup ends when this many servers have sent a valid record, or when all of the closest servers have answered.
+ */
 const QUORUM = 16
-/** After the first record, the others have this time to send a newer one. */
+/** After the first record has arrived, how long the lookup waits for other servers and routers to send a newer one. */
 const LATER_RECORDS_MS = 5000
-/** The time that a router may take, if the DHT has ended and the work has succeeded without that router. */
+/**
+ * The minimum time that each router is given to respond. After that, a slow router is not waited for if the DHT part
+ * has finished and the operation has succeeded without that router.
+ */
 const ROUTER_MS = 1000
 const PUT_TIMEOUT_MS = 60_000
 const MAX_RECORDS = 32
@@ -30,7 +38,10 @@ export interface NameRouting {
 
 const routingKey = (name: string): Uint8Array => Buffer.concat([Buffer.from('/ipns/'), parseName(name).multihash.bytes])
 
-/** Returns the valid records that were found, each once. Sends the newest one to those of the closest servers that lack it, in the background. */
+/**
+ * Looks up the records of a name, and returns the valid ones without duplicates. In the background, it sends the newest
+ * record to any of the closest servers that did not return it.
+ */
 export async function getNameRecords(routing: NameRouting, name: string, signal: AbortSignal): Promise<Uint8Array[]> {
   const key = routingKey(name)
   const ended = new AbortController()
@@ -73,10 +84,14 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
   return found
 }
 
-/** A server with the value that it has sent. */
+/** A server that has answered, together with the record that it sent, if any. */
 type Answered = Server & { readonly value: Buffer | undefined }
 
-/** https://specs.ipfs.tech/routing/kad-dht/#entry-correction */
+/**
+ * Sends the newest record to the closest servers that returned a different record or none.
+ *
+ * @see https://specs.ipfs.tech/routing/kad-dht/#entry-correction
+ */
 function correctServers({ servers }: NameRouting, key: Uint8Array, records: Uint8Array[], answers: Answered[]): void {
   const newest = records[orUndefined(() => ipnsSelector(key, records)) ?? -1]
   if (newest === undefined) return
@@ -85,7 +100,11 @@ function correctServers({ servers }: NameRouting, key: Uint8Array, records: Uint
       servers.request(server, [putValue(key, newest)], undefined).catch(() => undefined)
 }
 
-/** @throws {IpfsRequestError} if the record is invalid, or if no peer of the DHT and no router has taken it */
+/**
+ * Publishes the record of a name to the DHT and to all routers.
+ *
+ * @throws {IpfsRequestError} if the record is invalid, or if no DHT server and no router has accepted it
+ */
 export async function putNameRecord(
   routing: NameRouting,
   name: string,
@@ -107,7 +126,7 @@ export async function putNameRecord(
     () => true,
     () => false
   )
-  // A slow router gets the record in the background.
+  // A slow router is not waited for. Its request continues in the background.
   await Promise.race([Promise.allSettled(puts), Promise.allSettled([puts[0], routerTime])])
   signal.throwIfAborted()
   if (isTaken) return

@@ -1,6 +1,7 @@
 /**
- * Puts the records of names into the DHT, for `name-records.ts`. The publisher of a name announces it again only after hours, if a router or
- * any server has taken it. A record that has reached few servers is therefore sent again as soon as a lookup finds more.
+ * Sends IPNS records to the DHT, for `name-records.ts`. Once a router or a single server has accepted a record, its
+ * publisher does not publish it again for hours. This file therefore keeps a record that has reached only a few
+ * servers, and sends it again as soon as a lookup finds more servers.
  */
 
 import { pause } from '@quorate/base'
@@ -9,21 +10,33 @@ import { putValue } from './dht-messages.ts'
 import type { DhtServers } from './dht-servers.ts'
 import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, withBitFlipped } from './key-space.ts'
 
-/** Kubo resolves a name quickly only if 16 servers return its record, and many of the 20 closest are dead. */
+/**
+ * The number of servers that a record is sent to. It is more than the usual 20, because many of the 20 closest servers
+ * are dead, and Kubo resolves a name quickly only if 16 servers return its record.
+ */
 const RECIPIENTS = 36
 const RETRY_MS = 20_000
-/** By then the publisher has announced the name again, unless it is gone. */
+/**
+ * How long a record is kept for retries. By then its publisher has published the name again, unless the publisher is
+ * gone.
+ */
 const KEEP_MS = 5 * 3_600_000
-/** Servers also refuse a record because they have a newer one. Attempts without a DHT do not count. */
+/**
+ * Maximum number of times that a record is sent. A limit is needed because servers that have a newer record keep
+ * refusing this one. Attempts in which the lookup fails are not counted.
+ */
 const MAX_ATTEMPTS = 10
-/** A record has at most 10 KiB. */
+/** Maximum number of records that are kept for retries. Each record has at most 10 KiB. */
 const MAX_KEPT = 1000
 
 interface Kept {
   readonly key: Uint8Array
   readonly record: Uint8Array
   readonly untilMs: number
-  /** How many servers the lookup had heard of. 0 if too few have taken the record. */
+  /**
+   * The number of closest servers that the lookup had found when the record was last sent. 0 if too few servers
+   * accepted the record.
+   */
   servers: number
   attempts: number
 }
@@ -41,7 +54,11 @@ export class NameSender {
     this.#retryMs = retryMs
   }
 
-  /** @throws if no server has taken the record */
+  /**
+   * Sends a record to the servers closest to its key, and keeps it for retries if it reached too few.
+   *
+   * @throws if no server has accepted the record
+   */
   async put(key: Uint8Array, record: Uint8Array, signal: AbortSignal): Promise<void> {
     const name = Buffer.from(key).toString('latin1')
     const kept = { key, record, untilMs: performance.now() + KEEP_MS, servers: 0, attempts: 0 }
@@ -68,7 +85,10 @@ export class NameSender {
     kept.servers = isDoubtful || copies < servers.length / 4 ? 0 : named.length
   }
 
-  /** Adds the servers just beyond the horizon of a lookup. */
+  /**
+   * Returns up to `RECIPIENTS` servers closest to a key. One lookup finds only 20, so further lookups cover the
+   * adjacent parts of the key space.
+   */
   async #widen(key: Uint8Array, { servers, horizonBits }: Neighbourhood, signal: AbortSignal): Promise<Server[]> {
     const bits = [horizonBits, horizonBits - 1].filter((bit) => bit >= 0 && bit <= MAX_REGION_BITS)
     const lookups = await Promise.allSettled(
@@ -81,7 +101,7 @@ export class NameSender {
     return closestTo(key, [...new Map(all.map((server) => [server.name, server])).values()], RECIPIENTS)
   }
 
-  /** Never rejects. */
+  /** Periodically sends the kept records again, until none are left. Never rejects. */
   async #retry(): Promise<void> {
     const signal = this.#stopped
     this.#isRetrying = true

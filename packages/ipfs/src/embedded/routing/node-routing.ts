@@ -1,6 +1,7 @@
 /**
- * What the embedded node publishes and looks up in the public network: provider records and IPNS records. It runs the
- * announcer, if the node has one. On a private node, lookups find nothing outside the node, and publishing is refused.
+ * Publishes and looks up provider records and IPNS records in the public network, on behalf of the embedded node. It
+ * also runs the announcer, if the node announces its content. On a private node, lookups find nothing outside the node,
+ * and publishing is refused.
  */
 
 import { join } from 'node:path'
@@ -32,7 +33,7 @@ export interface NodeRoutingComponents {
 }
 
 export class NodeRouting {
-  /** Undefined before `start`, and if the node does not announce its content. */
+  /** The announcer. Undefined before `start`, and if the node does not announce its content. */
   announcer: Announcer | undefined
   readonly #parts: NodeRoutingComponents
   readonly #init: EmbeddedNodeInit
@@ -42,7 +43,10 @@ export class NodeRouting {
     this.#init = init
   }
 
-  /** Creates the announcer. While the deny list is pending, the caller must start the announcer when the list arrives. */
+  /**
+   * Creates and starts the announcer. If the deny list has not arrived yet, the announcer is only created, and the
+   * caller must start it when the list arrives.
+   */
   start(): void {
     const { database, blocks, pins, denyList, network, logger } = this.#parts
     const { announce = 'none', folder } = this.#init
@@ -61,19 +65,24 @@ export class NodeRouting {
     if (!denyList().data.isPending) this.announcer.start()
   }
 
-  /** The row of the announcer in the list of background work. */
+  /** Returns the announcer's entry for the list of background work. */
   status(): WorkerStatus {
     return this.announcer?.status() ?? { name: 'announcing', state: 'off', detail: this.#whyNoAnnouncer }
   }
 
-  /** Whether strangers can reach this node and find its content. Undefined for a private node. */
+  /**
+   * Reports whether other nodes on the internet can reach this node and find its content. Undefined for a private node.
+   */
   publicStatus(): PublicStatus | undefined {
     const status = this.#parts.network().publicStatus()
     if (status === undefined) return undefined
     return this.announcer ? { ...status, announcing: this.announcer.health } : { ...status, state: 'silent' }
   }
 
-  /** Returns up to `count` providers of a block. This node comes first, if it offers the block. */
+  /**
+   * Returns up to `count` providers of a block. This node is listed first if it has the block and the block is not
+   * denied.
+   */
   async findProviders(text: CidString, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
     const { blocks, denyList, network } = this.#parts
     const cid = parseCid(text)
@@ -82,7 +91,7 @@ export class NodeRouting {
     return [...own, ...((await routing?.findProviders(cid, count - own.length, signal)) ?? [])]
   }
 
-  /** Announces a stored block once, and with `isRecursive` also the blocks below it. */
+  /** Announces a stored block to the DHT once. With `isRecursive`, also announces all blocks below it. */
   async provide(text: CidString, isRecursive: boolean, signal: AbortSignal): Promise<void> {
     const { blocks, pins, denyList, network } = this.#parts
     const cid = parseCid(text)

@@ -1,4 +1,7 @@
-/** Announces blocks once, on request, whatever the strategy of `announcer.ts` is. Called by `node-routing.ts`. */
+/**
+ * Announces blocks to the DHT once, on explicit request, regardless of which blocks the strategy of `announcer.ts`
+ * selects. Called by `node-routing.ts`.
+ */
 
 import { each, errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -7,7 +10,10 @@ import { IpfsRequestError } from '../../errors.ts'
 import { AnnouncedContent, type AnnouncedContentInit } from './announced-content.ts'
 import type { DhtClient } from './dht-client.ts'
 
-/** Each block takes a lookup. The announcer is made for more. */
+/**
+ * Maximum number of blocks in one request, because each block needs its own DHT lookup. Larger DAGs are left to the
+ * announcer, which batches its lookups.
+ */
 const MAX_BLOCKS = 1000
 const LOOKUPS_AT_ONCE = 8
 
@@ -15,7 +21,12 @@ export interface ProvideComponents extends Omit<AnnouncedContentInit, 'strategy'
   readonly dht: DhtClient
 }
 
-/** Leaves out the blocks below the root that are not stored, or are denied. @throws {IpfsRequestError} */
+/**
+ * Announces a block, and with `isRecursive` also the blocks below it. Denied blocks below the root are skipped, and so
+ * are missing blocks that can have links.
+ *
+ * @throws {IpfsRequestError} if the blocks cannot be announced
+ */
 export async function provide(
   { dht, ...store }: ProvideComponents,
   cid: CID,
@@ -26,7 +37,7 @@ export async function provide(
   if (!content.isOffered(cid)) throw new DeniedBlockError(cid)
   if (dht.addresses().length === 0) throw new IpfsRequestError('cannot provide: this node has no public address')
   const keys: Uint8Array[] = [cid.multihash.bytes]
-  // The listing would drop an `IpfsRequestError`.
+  // This is a `RangeError` because `listInside` would swallow an `IpfsRequestError`.
   const tooMany = new RangeError(`it has more than ${MAX_BLOCKS} blocks. Pin it, with "announce": "all"`)
   const add = (multihash: Uint8Array): void => {
     if (keys.push(multihash) > MAX_BLOCKS) throw tooMany

@@ -1,7 +1,8 @@
 /**
- * Fetches the blocks of one pin or read from the public network, if the sources lack them. It requests each block by
- * bitswap (`exchange/bitswap-client.ts`), from the gateways among the origins, and from the gateway that has sent the
- * latest block. When `lookup-pace.ts` says so, it looks up providers and tries each one.
+ * Fetches the blocks of one pin or read from the public network, when the cluster's own nodes lack them. Each block is
+ * requested by bitswap (`exchange/bitswap-client.ts`), from any HTTP gateways among the pin's origins, and from the
+ * gateway that sent the most recent block. `lookup-pace.ts` decides when to look up providers, and each provider that
+ * is found is tried.
  */
 
 import type { PeerInfo } from '@libp2p/interface'
@@ -17,14 +18,24 @@ import { ProviderReport, reasonOf } from './provider-report.ts'
 import type { Providers } from './providers.ts'
 
 const TICK_MS = 125
-/** When the gateways are asked again for a block. */
+/**
+ * The pause before the gateways are asked again for the same block. It starts at the first value and doubles up to the
+ * second.
+ */
 const FIRST_PAUSE_MS = 5000
 const LONGEST_PAUSE_MS = 60_000
-/** A gateway has stopped sending after this time without a whole block. */
+/** A gateway is considered to have stopped sending if no complete block has arrived from it for this long. */
 const GATEWAY_SILENCE_MS = 5000
-/** All connected nodes are asked for a block if its lookup has not brought it within this time. */
+/**
+ * If a block has not arrived this long after a provider lookup began for it, all connected nodes are asked whether they
+ * have it.
+ */
 const ASK_ALL_MS = 4000
-/** For the providers of one fetch, and for each of its gateways. Two fetches whose providers hang do not take all the slots of `Providers`. */
+/**
+ * Maximum number of concurrent attempts to reach the providers of one fetch, and also of concurrent requests to each of
+ * its gateways. It is low enough that two fetches with unresponsive providers cannot occupy all slots of the shared
+ * `Providers`.
+ */
 const CONCURRENT_ATTEMPTS = 12
 const GATEWAYS_OF_A_PROVIDER = 3
 const REPORT_INTERVAL_MS = 100
@@ -32,19 +43,19 @@ const REPORT_INTERVAL_MS = 100
 export interface ProviderFetchInit {
   readonly providers: Pick<Providers, 'find' | 'connect' | 'getBlock'>
   readonly bitswap: Pick<BitswapClient, 'want' | 'addProvider' | 'askAll' | 'outlookOf'>
-  /** Without one, the first block that is asked for counts as the root. */
+  /** The root of the DAG. If it is omitted, the first requested block is treated as the root. */
   readonly root?: CID | undefined
   readonly origins: readonly Multiaddr[]
-  /** For the gateways among them. @default 'origin' */
+  /** The trust level for the addresses of HTTP gateways among the origins. @default 'origin' */
   readonly originTrust?: Trust
-  /** Gets the blocks of gateways. The bytes match the CID. */
+  /** Called for each block that a gateway has sent. The bytes are verified against the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
-  /** Gets the text of `ProviderReport` soon after it has changed. */
+  /** Called with the text of the `ProviderReport` shortly after the report has changed. */
   readonly onReport?: ((text: string) => void) | undefined
 }
 
 interface Gateway {
-  /** The provider or origin in the report. */
+  /** The name under which this provider or origin appears in the report. */
   readonly name: string
   readonly address: WebAddress
   readonly trust: Trust
@@ -54,12 +65,15 @@ interface Gateway {
 interface Want {
   readonly cid: CID
   readonly signal: AbortSignal
-  /** The gateways that were asked since the last pause, and how many of them have not answered. */
+  /**
+   * The gateways that were asked for this block since the last retry pause. `requests` counts the gateway requests that
+   * are still pending.
+   */
   readonly asked: Set<Gateway>
   requests: number
   pauseMs: number
   againAtMs: number
-  /** When a lookup last began for its sake. 0 if none has. */
+  /** When the last provider lookup for this block began. 0 if there has been none. */
   lookedUpAtMs: number
   isLookedUp: boolean
   askAllAtMs: number
@@ -74,11 +88,14 @@ export class ProviderFetch {
   readonly #wants = new Set<Want>()
   readonly #originGateways: readonly Gateway[]
   #root: CID | undefined
-  /** It has sent the latest block. */
+  /** The gateway that sent the most recent block. */
   #gateway: Gateway | undefined
   #gatewayAtMs = Number.NEGATIVE_INFINITY
   #gatewayBytes = 0
-  /** Exists while blocks are wanted. */
+  /**
+   * The tick timer, and the controller that is aborted when the fetch becomes idle. Undefined while no blocks are
+   * wanted.
+   */
   #active: { readonly timer: NodeJS.Timeout; readonly ended: AbortController } | undefined
   #reporting: NodeJS.Timeout | undefined
 
@@ -123,7 +140,8 @@ export class ProviderFetch {
     return new Promise((resolve) => {
       signal.addEventListener('abort', () => {
         this.#wants.delete(want)
-        // The block has arrived, or the whole fetch is ending.
+        // The signal aborts when the block has arrived or the whole fetch is ending. Both cases can be treated as an
+        // arrival.
         this.#pace.onBlock(performance.now(), want.lookedUpAtMs > 0 && !this.#isRoot(want))
         resolve()
       })
@@ -175,7 +193,12 @@ export class ProviderFetch {
     else if (lookup === 'faster') void this.#lookUp(lookup, this.#root!, undefined, ended.signal)
   }
 
-  /** Never rejects. @param want - the block that the providers are asked for. Without one, it is the newest at that time */
+  /**
+   * Looks up the providers of `cid` and tries each one. Never rejects.
+   *
+   * @param want - the block to request from the providers. If it is undefined, each provider is asked for the most
+   *   recently wanted block
+   */
   async #lookUp(lookup: Lookup, cid: CID, want: Want | undefined, signal: AbortSignal): Promise<void> {
     const { providers, bitswap } = this.#init
     const target = (): Want | undefined => want ?? [...this.#wants].at(-1)
@@ -183,7 +206,7 @@ export class ProviderFetch {
       want.askAllAtMs = Math.min(want.askAllAtMs, performance.now() + ASK_ALL_MS)
       if (lookup === 'block') Object.assign(want, { lookedUpAtMs: performance.now(), isLookedUp: true })
     }
-    // An origin may have restarted, or closed its connection.
+    // The origins are dialled again, because an origin may have restarted or closed its connection.
     if (lookup !== 'block') void this.connectToOrigins(signal)
     let isFound = false
     const onProvider = (provider: PeerInfo): void => {
@@ -219,7 +242,10 @@ export class ProviderFetch {
     })
   }
 
-  /** Asks the gateway that has sent the latest block. The origins follow if it fails or is silent. */
+  /**
+   * Requests a block from the gateway that sent the most recent block. The gateways among the origins are asked if
+   * there is no such gateway, or if it fails or is silent.
+   */
   #askGateways(want: Want): void {
     const latest = this.#gateway
     if (latest === undefined && this.#originGateways.length === 0) return
@@ -244,7 +270,11 @@ export class ProviderFetch {
     want.requests--
   }
 
-  /** Never rejects. @param task - resolves to the outcome */
+  /**
+   * Runs one attempt to use a provider when a slot is free, and records the outcome in the report. Never rejects.
+   *
+   * @param task - makes the attempt, and resolves to the text for the report
+   */
   async #attempt(name: string, slots: Semaphore, signal: AbortSignal, task: () => Promise<string>): Promise<void> {
     this.#report.note(name, 'has not answered yet', true)
     this.#reportSoon()

@@ -1,8 +1,11 @@
-/** What became of each provider of a pin, as a text for the error of that pin. Used by `provider-fetch.ts`. */
+/**
+ * Records the outcome of trying each provider of a pin, and formats the outcomes as text for the pin's error message.
+ * Used by `provider-fetch.ts`.
+ */
 
 import { BadAnswerError } from '../transport/guarded-http.ts'
 
-/** Further providers are tried, but not counted. */
+/** Maximum number of providers in a report. Further providers are still tried, but not recorded. */
 const MAX_PROVIDERS = 500
 const MAX_REASONS = 8
 const MAX_NAMES = 2
@@ -11,7 +14,7 @@ const MAX_NAME_LENGTH = 60
 const TOO_LATE = 'did not answer in time'
 const NO_TRANSPORT = 'has no address for TCP, WebSockets or HTTP'
 
-/** By the code or the name of an error. */
+/** Maps the code or the name of an error to its description in the report. */
 const reasons = new Map<string, string>([
   ['address-refused', 'has a private address that is not in allowed_networks'],
   ['ECONNREFUSED', 'refused the connection'],
@@ -35,7 +38,10 @@ const reasons = new Map<string, string>([
   ['EncryptionFailedError', 'failed the handshake, or has another peer ID']
 ])
 
-/** The messages of libraries are left out, because they can quote a stranger. */
+/**
+ * Describes an error for the report. Error messages from libraries are never used, because they can contain text from
+ * an untrusted node.
+ */
 export function reasonOf(error: unknown): string {
   if (error instanceof BadAnswerError) return error.message
   if (error instanceof AggregateError && error.errors.length > 0)
@@ -50,7 +56,11 @@ export class ProviderReport {
   readonly #providers = new Map<string, string>()
   readonly #routers = new Map<string, string>()
 
-  /** @param isFirst - an earlier outcome stays */
+  /**
+   * Records the outcome for a provider.
+   *
+   * @param isFirst - if true, an outcome that is already recorded for this provider is not overwritten
+   */
   note(provider: string, outcome: string, isFirst = false): void {
     if (this.#providers.has(provider) ? !isFirst : this.#providers.size < MAX_PROVIDERS)
       this.#providers.set(provider, outcome)

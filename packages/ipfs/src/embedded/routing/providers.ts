@@ -1,7 +1,8 @@
 /**
- * Finds the nodes of the public network that have a block, and reaches them: it connects to a node, so that bitswap can request the block from it,
- * or requests the block from its HTTP gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/). All fetches (`provider-fetch.ts`) share it and
- * its limits. Not used in a private network.
+ * Finds the providers of a block in the public network, and contacts them. It either connects to a provider so that
+ * bitswap can request the block, or requests the block from the provider's HTTP gateway
+ * (https://specs.ipfs.tech/http-gateways/trustless-gateway/). All fetches (`provider-fetch.ts`) share one instance and
+ * its concurrency limits. Not used in a private network.
  */
 
 import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
@@ -15,17 +16,23 @@ import type { WebAddress } from '../transport/web-address.ts'
 import type { DhtServers } from './dht-servers.ts'
 import type { Router } from './routers.ts'
 
-/** In the DHT. Each one dials dozens of nodes. */
+/** Maximum number of concurrent DHT lookups. Each lookup dials dozens of nodes. */
 const CONCURRENT_LOOKUPS = 8
-/** Further lookups are skipped. Their fetches try again later. */
+/**
+ * Maximum number of DHT lookups that are running or queued. Further lookups are skipped, and their fetches try again
+ * later.
+ */
 const MAX_WAITING_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
 const DIAL_TIMEOUT_MS = 10_000
-/** For each router, and for the DHT. */
+/** Maximum number of providers that one lookup accepts from each router, and from the DHT. */
 const MAX_PROVIDERS = 100
-/** Below the length of libp2p's queue of dials, which members need too. */
+/**
+ * Maximum number of concurrent dials to providers. It is below the capacity of libp2p's dial queue, because dials to
+ * members use that queue too.
+ */
 const CONCURRENT_DIALS = 64
-/** Each can hold one block in memory. */
+/** Maximum number of concurrent requests to gateways. Each request can buffer one block in memory. */
 const CONCURRENT_REQUESTS = 32
 const BLOCK_TIMEOUT_MS = 60_000
 
@@ -39,7 +46,7 @@ export interface ProvidersInit {
 export interface LookupEvents {
   onProvider(provider: PeerInfo): void
   onRouterFailed(name: string, error: unknown): void
-  /** All routers have answered or failed. */
+  /** Called when every router has either answered or failed. */
   onRoutersEnded?(): void
 }
 
@@ -54,12 +61,19 @@ export class Providers {
     this.#init = init
   }
 
-  /** Asks the DHT and all routers at the same time. Resolves when the DHT has answered, so a router may name providers later. Never rejects. */
+  /**
+   * Looks up the providers of a block in the DHT and at all delegated routers at the same time. Resolves when the DHT
+   * lookup has finished, so a router may still report providers afterwards. Never rejects.
+   */
   async find(cid: CID, events: LookupEvents, signal: AbortSignal): Promise<void> {
     const { libp2p, routers, servers } = this.#init
-    // A record with wrong addresses must not hide another one of the same node.
+    // Duplicates are detected by ID and addresses together, so that a record with wrong addresses does not hide a
+    // correct record of the same node.
     const seen = new Set<string>()
-    /** Returns a function that takes the providers of one source, and tells whether it takes more. */
+    /**
+     * Creates the callback for the results of one router or of the DHT. The callback reports each new provider, and
+     * returns false once it has reached `MAX_PROVIDERS`.
+     */
     const taker = () => {
       let count = 0
       return (provider: PeerInfo): boolean => {
@@ -98,7 +112,7 @@ export class Providers {
     })
   }
 
-  /** Returns the verified block. */
+  /** Requests a block from an HTTP gateway, and verifies it against its CID. */
   getBlock(gateway: WebAddress, trust: Trust, cid: CID, signal: AbortSignal): Promise<Uint8Array> {
     return limited(this.#requests, BLOCK_TIMEOUT_MS, signal, async (request) => {
       const response = await this.#init.http.send({
@@ -116,7 +130,7 @@ export class Providers {
   }
 }
 
-/** Runs a task in one of the slots. Its time begins when it has the slot. */
+/** Runs a task when a slot is free. The timeout starts only when the task gets its slot. */
 function limited<T>(
   slots: Semaphore,
   timeoutMs: number,

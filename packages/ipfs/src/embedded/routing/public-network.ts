@@ -1,6 +1,9 @@
-/** How a node finds the public IPFS network. The addresses are those of `autoconf/fallbacks.go` in boxo 0.42.0, without the one for QUIC. */
+/**
+ * The default addresses through which a node joins the public IPFS network. They are copied from
+ * `autoconf/fallbacks.go` in boxo 0.42.0, except for the QUIC address.
+ */
 
-/** The bootstrap nodes of the public network, over TCP. Their names are resolved at each dial. */
+/** The TCP addresses of the public network's bootstrap nodes. Their DNS names are resolved at each dial. */
 export const BOOTSTRAP_MULTIADDRS: readonly string[] = [
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa',
@@ -10,10 +13,14 @@ export const BOOTSTRAP_MULTIADDRS: readonly string[] = [
   '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ'
 ]
 
-/** https://specs.ipfs.tech/routing/http-routing-v1/ */
+/**
+ * The default delegated router: an HTTP service that looks up providers and IPNS records.
+ *
+ * @see https://specs.ipfs.tech/routing/http-routing-v1/
+ */
 export const DELEGATED_ROUTING_URL = 'https://delegated-ipfs.dev'
 
-/** A router that knows only providers. */
+/** A delegated router that looks up only providers, and no IPNS records. */
 export const INDEXER_URL = 'https://cid.contact'
 
 export const ROUTER_URLS: readonly string[] = [DELEGATED_ROUTING_URL, INDEXER_URL]

@@ -1,4 +1,7 @@
-/** What only a public node has: the lookups of providers, IPNS records, and the memory of DHT peers. Loaded and created by `network.ts`. */
+/**
+ * The routing functions that only a public node has: looking up providers, looking up and publishing IPNS records, and
+ * remembering DHT peers across restarts. Loaded and created by `network.ts`.
+ */
 
 import { join } from 'node:path'
 import type { Libp2p, PeerInfo } from '@libp2p/interface'
@@ -31,7 +34,7 @@ export class PublicRouting {
   readonly #names: NameRouting
   readonly #known: KnownPeers
   readonly #tasks = new Tasks()
-  /** The connected peers that answer queries of the DHT. */
+  /** The IDs of the connected peers that are DHT servers. */
   readonly #dhtPeers = new Set<string>()
 
   constructor(libp2p: Libp2p, guard: AddressGuard, init: EmbeddedNodeInit) {
@@ -55,7 +58,7 @@ export class PublicRouting {
     return this.#dhtPeers.size
   }
 
-  /** The routers that were observed to be of no use, each as "host (reason)". */
+  /** The delegated routers that are currently failing, each formatted as "host (reason)". */
   get silentRouters(): readonly string[] {
     return this.#routers.flatMap(({ name, problem }) => (problem === undefined ? [] : `${name} (${problem})`))
   }
@@ -86,7 +89,10 @@ export class PublicRouting {
     return new ProviderFetch({ ...init, providers: this.#providers })
   }
 
-  /** Up to `count` other nodes, as they are named. None of them is dialled. */
+  /**
+   * Looks up at most `count` other nodes that provide a block. The providers are returned as the DHT and the routers
+   * report them, without being dialled.
+   */
   async findProviders(cid: CID, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
     if (count === 0) return []
     const found = new Map<string, NodeAddresses>()
@@ -115,7 +121,10 @@ export class PublicRouting {
     return putNameRecord(this.#names, name, record, signal)
   }
 
-  /** Only an address that this node has dialled is known to work. */
+  /**
+   * Saves the connected DHT servers to a file. Only outbound connections are used, because only an address that this
+   * node has dialled is known to work.
+   */
   #savePeers(): Promise<void> {
     const dialled = this.#libp2p
       .getConnections()

@@ -1,8 +1,11 @@
 /**
- * Sends the provider records that wait, region by region. `announcer.ts` has one queue for new pins, and one for the sweep.
+ * A queue of provider records that sends them to the DHT region by region. A *region* is a part of the key space in
+ * which all keys share a prefix. `announcer.ts` has one queue for new pins, and one for the periodic sweep over all
+ * content.
  *
- * The 20 servers closest to the key of a block store its record. A lookup for each block would take too long. The queue therefore takes its
- * most urgent key, finds all servers of the region around it, and sends each of them the records of all waiting keys in that region.
+ * A block's record is stored by the 20 servers closest to the block's key. One lookup for each block would take too
+ * long. The queue therefore takes its most urgent key, finds all servers in the region around that key, and sends those
+ * servers the records of all queued keys in the region.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -12,33 +15,48 @@ import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, positionOf, withBitFlipped } from './key-space.ts'
 
 const MAX_REGION_LOOKUPS = 32
-/** A slow server holds up its region for as long as it needs for its records. */
+/**
+ * Maximum number of records that are sent for one region at a time. The limit bounds how long one slow server can delay
+ * the region.
+ */
 const MAX_REGION_RECORDS = 4000
-/** How often a record is sent to servers that refuse it. Attempts without a DHT do not count. */
+/**
+ * Maximum number of times that a record is sent if too few servers accept it. Attempts in which the lookup fails are
+ * not counted.
+ */
 const MAX_ATTEMPTS = 5
-/** Short, because a node without a network loses nothing by trying, and must notice its return. */
+/**
+ * The longest pause after failed lookups. It is short because retrying costs an offline node nothing, and the node must
+ * notice quickly when it is online again.
+ */
 const LONGEST_PAUSE_MS = 30_000
-/** The first lookups after a start fail until a bootstrap node is connected. */
+/**
+ * The number of consecutive failures after which a problem is reported. A few failures are normal, because lookups fail
+ * after a start until a bootstrap node is connected.
+ */
 export const FAILURES_TO_REPORT = 3
-/** Keys that are added within this time are looked at together. */
+/**
+ * How long the queue waits after a key is added, so that keys that are added in quick succession are processed
+ * together.
+ */
 const GATHER_MS = 20
 
 export interface RecordQueueInit {
   readonly dht: Pick<DhtClient, 'addresses' | 'closestPeers' | 'addProvider'>
-  /** How many regions may be in work now. */
+  /** Returns the number of regions that may currently be processed concurrently. */
   readonly regions: () => number
   /** The pause after the first failure. It doubles with each further one. */
   readonly firstRetryMs: number
-  /** Called after each region, and after each failure. */
+  /** Called after the records of a region were sent, and after each failed lookup that pauses the queue. */
   readonly onOutcome: (outcome: Outcome) => void
   readonly signal: AbortSignal
 }
 
 export interface Outcome {
   readonly announced: readonly Uint8Array[]
-  /** How many records were given up. */
+  /** The number of records that were dropped because too few servers accepted them in `MAX_ATTEMPTS` attempts. */
   readonly refused: number
-  /** How many servers the lookups have heard of, up to 20. */
+  /** The smallest number of closest servers that a lookup for this region found, at most 20. */
   readonly named: number
 }
 
@@ -47,7 +65,7 @@ interface Entry {
   readonly position: number
   rank: number
   attempts: number
-  /** Infinite while it is being sent. */
+  /** The earliest time at which this record may be sent. Infinite while it is being sent. */
   dueMs: number
 }
 
@@ -55,12 +73,15 @@ export class RecordQueue {
   readonly #init: RecordQueueInit
   readonly #entries = new Map<string, Entry>()
   readonly #running = new Set<Promise<void>>()
-  /** The keys whose regions are being explored. */
+  /** The entries for whose regions the servers are currently being looked up. */
   readonly #exploring = new Set<Entry>()
-  /** Of the last region. Two keys that share as many bits are probably in one region. */
+  /**
+   * The prefix length of the most recent region. Two keys that share this many leading bits are probably in the same
+   * region.
+   */
   #regionBits = 0
   #failure: unknown
-  /** Of lookups, since one has succeeded. */
+  /** The number of failed lookups since the last successful one. */
   #failures = 0
   #pausedUntilMs = 0
   #timer: NodeJS.Timeout | undefined
@@ -70,24 +91,35 @@ export class RecordQueue {
     this.#init = init
   }
 
-  /** Includes the records that are being sent. The caller limits it. */
+  /**
+   * The number of queued records, including the records that are being sent. The queue has no size limit, so the caller
+   * must enforce one.
+   */
   get size(): number {
     return this.#entries.size
   }
 
-  /** The error of the last lookup, if several have failed and records wait. */
+  /**
+   * The error of the last lookup, if several lookups in a row have failed and records are still queued. Otherwise
+   * undefined.
+   */
   get failure(): unknown {
     return this.size > 0 && this.#failures >= FAILURES_TO_REPORT ? this.#failure : undefined
   }
 
-  /** The lowest position of a key in the queue. Infinite if it is empty. */
+  /** The lowest key space position of any queued key. Infinite if the queue is empty. */
   get firstPosition(): number {
     return this.#entries.values().reduce((first, { position }) => Math.min(first, position), Number.POSITIVE_INFINITY)
   }
 
-  /** @param rank - the highest goes first */
+  /**
+   * Queues the record for a block.
+   *
+   * @param rank - the priority. Records with a higher rank are sent first
+   */
   add(multihash: Uint8Array, rank: number): void {
-    // The text is a copy. The multihash of a link would keep its whole block in memory.
+    // The multihash is copied by way of this string. The multihash of a link points into its parent block, and would
+    // keep that whole block in memory.
     const name = Buffer.from(multihash).toString('latin1')
     const known = this.#entries.get(name)
     if (known !== undefined) known.rank = Math.max(known.rank, rank)
@@ -98,7 +130,7 @@ export class RecordQueue {
     this.#wake(GATHER_MS)
   }
 
-  /** Resolves when the work has ended after the abort of the signal. */
+  /** Resolves when all running work has finished. Call this after the signal has aborted. */
   async ended(): Promise<void> {
     clearTimeout(this.#timer)
     await Promise.all(this.#running)
@@ -187,10 +219,12 @@ export class RecordQueue {
   }
 
   /**
-   * Finds all servers whose keys share the first `bits` bits with the key of `multihash`.
+   * Finds all servers whose keys share their first `bits` bits with the key of `multihash`, and adds the results of the
+   * lookups to `found`.
    *
-   * The lookup `near` has found all that share more bits than its horizon. Those that share exactly as many are found by a lookup in their
-   * half of the key space, and so on down to `bits`.
+   * The lookup `near` has already found all servers that share more than `near.horizonBits` bits. The servers that
+   * share exactly n bits are in the part of the key space where bit n is flipped. One further lookup explores that
+   * part, recursively, for each n from `bits` to `near.horizonBits`.
    */
   async #explore(
     multihash: Uint8Array,
@@ -223,7 +257,8 @@ export class RecordQueue {
       if (at % 1000 === 999) await nextTurn()
     }
     const copies = new Map<Entry, number>()
-    // Servers leave the network all the time. The other closest ones get the same records.
+    // Failures of single servers are tolerated, because servers leave the network all the time. The other closest
+    // servers get the same records.
     await Promise.allSettled(
       byServer.entries().map(async ([server, its]) => {
         if (its.length === 0) return
@@ -235,7 +270,8 @@ export class RecordQueue {
     signal.throwIfAborted()
     const isDoubtful = found.some((near) => near.isDoubtful)
     const named = Math.min(...found.map((near) => near.named.length))
-    // A small DHT may name more dead servers than it has live ones.
+    // A record counts as announced if a quarter of its servers accepted it. In a small DHT one server is enough,
+    // because most of the servers that were named may be dead.
     const enough = named < REPLICATION ? 1 : Math.max(1, Math.min(REPLICATION, servers.length) / 4)
     const announced: Uint8Array[] = []
     let refused = 0

@@ -1,8 +1,10 @@
 /**
- * Asks routers over HTTP (https://specs.ipfs.tech/routing/http-routing-v1/), which also know large providers that are not in the DHT.
+ * A client for a delegated router (https://specs.ipfs.tech/routing/http-routing-v1/), an HTTP service that looks up
+ * providers and IPNS records. Routers also know large providers that are not in the DHT.
  *
- * A probe observes whether a router answers: at the start, after a failed request, and from time to time. While a router hangs or limits the rate, it gets only
- * probes, and all other requests fail at once.
+ * A probe request tests whether the router answers. It is sent at the start, after a failed request, and periodically.
+ * While a router is unresponsive or is rate-limiting this node, only probes are sent to it, and all other requests fail
+ * immediately.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -15,33 +17,46 @@ import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded
 import { reasonOf } from './provider-report.ts'
 import { INDEXER_URL } from './public-network.ts'
 
-/** The rest of a longer list of providers is ignored. */
+/** Maximum size of a list of providers. The rest of a longer response is ignored. */
 const MAX_ANSWER_BYTES = 1024 * 1024
 const MAX_ADDRESSES = 32
-/** https://specs.ipfs.tech/ipns/ipns-record/#record-size-limit */
+/**
+ * The maximum size of an IPNS record.
+ *
+ * @see https://specs.ipfs.tech/ipns/ipns-record/#record-size-limit
+ */
 const MAX_RECORD_BYTES = 10 * 1024
 const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
 const PROVIDER_TYPES = 'application/x-ndjson, application/json;q=0.5'
-/** Lookups of providers. Further ones wait, and beyond the second limit they fail. */
+/**
+ * Limits on the provider lookups at one router. Up to `CONCURRENT_LOOKUPS` run at a time, and further lookups are
+ * queued. A new lookup fails if `MAX_LOOKUPS` are already running or queued.
+ */
 const CONCURRENT_LOOKUPS = 16
 const MAX_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
-/** The empty folder. Many nodes provide it, so a router that looks it up in the DHT answers soon. */
+/**
+ * The probe asks for the providers of the empty folder. Many nodes provide that CID, so even a router that has to look
+ * it up in the DHT answers quickly.
+ */
 const PROBE_PATH = 'providers/bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354'
 const PROBE_TIMEOUT_MS = 5000
 const PROBE_INTERVAL_MS = 10 * 60_000
-/** The pause before the probe that follows a failure. It doubles until another request succeeds. */
+/**
+ * The pause before the probe that follows a failure. It doubles with each failure, and is reset when a normal request
+ * succeeds.
+ */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
-/** A router that fails sooner delays nothing, and is still asked. */
+/** A router that fails faster than this still gets normal requests, because its failures cause no noticeable delay. */
 const QUICK_FAILURE_MS = 1000
 
 const isRateLimited = (error: unknown): boolean => error instanceof BadAnswerError && error.status === 429
 
 export class Router {
-  /** Without the credentials that the URL may contain. */
+  /** The router's host, for messages. It omits any credentials that the URL contains. */
   readonly name: string
-  /** False for a router that knows only providers. */
+  /** Whether the router handles IPNS records. False for a router that only looks up providers. */
   readonly hasNames: boolean
   readonly #base: string
   readonly #http: GuardedHttp
@@ -49,10 +64,13 @@ export class Router {
   readonly #stopped = new AbortController()
   #lookups = 0
   #problem: string | undefined
-  /** Aborted, with the failure as its reason, while the router gets only probes. */
+  /**
+   * Controls whether normal requests are allowed. It is aborted, with the failure as the reason, while only probes are
+   * sent to the router.
+   */
   #usable = new AbortController()
   readonly #backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
-  /** When the next probe begins. -Infinity while one runs. */
+  /** When the next probe is due. -Infinity while a probe is running. */
   #probeAtMs = Number.POSITIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
 
@@ -63,7 +81,10 @@ export class Router {
     this.#http = http
   }
 
-  /** Why the router is of no use, such as "refused the connection". Undefined if it answers, and until the first probe has ended. */
+  /**
+   * Why the router is failing, such as "refused the connection". Undefined if the router answers, and before the first
+   * probe has finished.
+   */
   get problem(): string | undefined {
     return this.#problem
   }
@@ -110,10 +131,13 @@ export class Router {
     yield* parseProviders(text)
   }
 
-  /** The record is not validated. */
+  /**
+   * Requests the IPNS record of a name. Returns undefined if the router has none. The caller must validate the record.
+   */
   async getRecord(name: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const response = await this.#send(`ipns/${name}`, { accept: RECORD_TYPE }, signal)
-    // A router without the record may answer 200 with another type.
+    // The content type is checked, because a router that lacks the record may still answer with status 200 and another
+    // type.
     if (response?.headers['content-type']?.startsWith(RECORD_TYPE)) return await readBody(response, MAX_RECORD_BYTES)
     response?.destroy()
     return undefined
@@ -142,7 +166,7 @@ export class Router {
     } catch (error) {
       usable.throwIfAborted()
       if (isRateLimited(error)) this.#fail(error, true)
-      // The cause may be this one request, so the probe decides.
+      // The failure may be specific to this request, so a probe decides whether the router is failing.
       else if (this.#problem === undefined && (!signal.aborted || performance.now() - startMs > QUICK_FAILURE_MS))
         this.#probeIn(FIRST_PAUSE_MS)
       throw error
@@ -175,7 +199,7 @@ export class Router {
     this.#probeIn(this.#backoff.next())
   }
 
-  /** An earlier probe stays. */
+  /** Schedules a probe, unless one is running or is already scheduled for an earlier time. */
   #probeIn(ms: number): void {
     if (this.#stopped.signal.aborted || performance.now() + ms >= this.#probeAtMs) return
     this.#probeAtMs = performance.now() + ms
@@ -189,7 +213,10 @@ export class Router {
   }
 }
 
-/** Reads one record, or an object with a list of them. Leaves out the records and the addresses that are invalid. */
+/**
+ * Parses JSON that is either one provider record or an object with a list of records. Invalid records and invalid
+ * addresses are skipped.
+ */
 function parseProviders(text: string): PeerInfo[] {
   const answer = orUndefined(() => JSON.parse(text) as { Providers?: unknown } | null)
   const records = (Array.isArray(answer?.Providers) ? answer.Providers : [answer]) as { ID: string; Addrs?: string[] }[]

@@ -1,30 +1,48 @@
-/** Stores the state of the announcer in the database of the embedded node. Used by `node-routing.ts`. */
+/**
+ * Stores the state of the announcer (`announcer.ts`) in the database of the embedded node, so that a sweep can resume
+ * after a restart. A sweep is one pass that announces all content to the DHT. Used by `node-routing.ts`.
+ */
 
 import { ByteWriter, readWhole } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import type { BlockStore } from '../store/block-store.ts'
 
-/** Version 1 has the key `/announced`. It is ignored, because it may call a sweep complete that has reached only a few servers. */
+/**
+ * The database key of format version 2. A version 1 state, under the key `/announced`, is ignored, because it may mark
+ * a sweep as complete that reached only a few servers.
+ */
 const KEY = '/announced/2'
 
 export interface SweepState {
-  /** Of the last sweep. */
+  /** When the most recent sweep began, in ms since 1970. */
   readonly startedAtMs: number
-  /** All keys before this position were announced. `POSITIONS` after the sweep has reached the end. */
+  /**
+   * The progress of the sweep: all keys before this position in the key space have been announced. Equals `POSITIONS`
+   * when the sweep is complete.
+   */
   readonly position: number
-  /** Another sweep must follow, because records are missing. */
+  /** True if another sweep is needed because records are missing from the DHT. */
   readonly isOwed: boolean
-  /** New pins wait, and only the memory knows which. */
+  /**
+   * True if new pins are waiting to be announced. The queue of those pins exists only in memory, so a restart must make
+   * up for it with a sweep.
+   */
   readonly hasWaitingPins: boolean
-  /** The fewest servers that a lookup for a record has heard of since the sweep began, up to 20. */
+  /** The smallest number of closest servers that a lookup for a record has found since the sweep began, at most 20. */
   readonly fewestServers: number
-  /** The strategy and the addresses at the start of the sweep. */
+  /**
+   * The announce strategy and the node's addresses at the start of the sweep. A different strategy or a new address
+   * requires another sweep.
+   */
   readonly basis: readonly string[]
-  /** Some of the multihashes that were announced. */
+  /** A random sample of the announced multihashes, which the announcer looks up to check its records. */
   readonly sample: readonly Uint8Array[]
 }
 
-/** Undefined also if the state cannot be read, because a sweep replaces it. */
+/**
+ * Loads the saved state. Returns undefined if there is none or if it cannot be decoded, since a new sweep then simply
+ * replaces it.
+ */
 export function loadSweep({ db }: LevelDatastore): SweepState | undefined {
   const value = db.getSync(KEY)
   if (value === undefined) return undefined

@@ -1,6 +1,10 @@
 /**
- * Keeps room for new connections. libp2p refuses every connection at its limit, before it knows who dials, and never closes an idle one. So its
- * limits are set out of reach, and these apply only to strangers. Created by `network.ts`.
+ * Limits the connections with strangers (nodes that the cluster does not know), so that there is always room for new
+ * connections. Created by `network.ts`.
+ *
+ * libp2p's own limits are unsuitable. At its limit, libp2p refuses every connection before it knows who is dialling,
+ * and it never closes an idle connection. Its limits are therefore set too high to be reached, and the limits in this
+ * file apply instead. A *network* here is an IPv4 /24 or an IPv6 /48 (`ip-network.ts`).
  *
  * @see docs/decisions/0064-being-reached.md
  */
@@ -16,17 +20,25 @@ import { isPublicIp } from './address-guard.ts'
 import { networkOf } from './ip-network.ts'
 
 export interface Limits {
-  /** Connections that strangers have opened. */
+  /** Maximum number of inbound connections from strangers. */
   readonly inbound: number
-  /** When `inbound` is reached, a network with more connections than this gives one up for another network, even a busy one. */
+  /**
+   * The fair share of inbound connections for one network. When the `inbound` limit is reached, a network that exceeds
+   * its share loses a connection, even a busy one, to make room for another network.
+   */
   readonly networkShare: number
-  /** Above this number of connections to strangers, the unused ones are closed without waiting for `idleMs`. */
+  /** Above this number of outbound connections to strangers, unused ones are closed without waiting for `idleMs`. */
   readonly outbound: number
-  /** Inbound connections whose peer is not known yet. */
+  /**
+   * Maximum number of inbound connections that are still in their handshake, so that their peer ID is not known yet.
+   */
   readonly handshakes: number
-  /** Dials to strangers at a time. Four times as many may wait. */
+  /** Maximum number of concurrent dials to strangers. Four times as many dials may be queued. */
   readonly dials: number
-  /** Idle connections to DHT servers that stay, so that a lookup has a place to begin. */
+  /**
+   * The number of connections to DHT servers that are kept open even when idle, so that a lookup has servers to start
+   * from.
+   */
   readonly dhtServers: number
   /** A connection is idle if it has carried no request and no block for this long. */
   readonly idleMs: number
@@ -42,17 +54,22 @@ const LIMITS: Limits = {
   idleMs: 20_000
 }
 const CHECKS_PER_IDLE_TIME = 10
-/** How long a refusal is reported. */
+/** How long `isRefusing` stays true after a connection was refused. */
 const REFUSAL_MS = 5 * 60_000
-/** Requests, and answers without a block, are smaller. */
+/**
+ * Received data of at least this size counts as a block transfer. Requests, and responses without a block, are smaller.
+ */
 const TRANSFER_BYTES = 1024
-/** Every connection has these requests, whether it is used or not. */
+/**
+ * Matches the ping and identify protocols. They run on every connection, so they do not show that a connection is in
+ * use.
+ */
 const ROUTINE = /^\/ipfs\/(?:ping|id)\//
 
 export interface ConnectionLimitsComponents {
-  /** True for the peers that no limit applies to. */
+  /** Whether a peer is known, and therefore exempt from all limits. */
   readonly isKnown: (peer: string) => boolean
-  /** True for the outbound connections that stay although they are idle. */
+  /** Whether an outbound connection must stay open even when it is idle. */
   readonly isNeeded: (connection: Connection) => boolean
 }
 
@@ -60,7 +77,10 @@ interface Use {
   readonly peer: string
   isDhtServer: boolean
   readonly network: string
-  /** The times are those of `performance.now()`. A connection that a stranger opens is idle until the stranger asks for something. */
+  /**
+   * When the connection was last used, by `performance.now()`. An inbound connection counts as idle until the other
+   * node requests something.
+   */
   usedAtMs: number
   transferAtMs: number
   unsentBytes: number
@@ -69,9 +89,9 @@ interface Use {
 export class ConnectionLimits {
   readonly #components: ConnectionLimitsComponents
   readonly #limits: Limits
-  /** The oldest is first, as in `#handshakes`. */
+  /** The open connections, oldest first. */
   readonly #open = new Map<Connection, Use>()
-  /** With the network of each. */
+  /** The inbound sockets that are still in their handshake, oldest first, each with its network. */
   readonly #handshakes = new Map<MultiaddrConnection, string>()
   readonly #dialSlots: Semaphore
   #dialCount = 0
@@ -85,7 +105,7 @@ export class ConnectionLimits {
     this.#dialSlots = new Semaphore(this.#limits.dials)
   }
 
-  /** For the option `connectionGater` of libp2p. */
+  /** The hooks to pass to libp2p's `connectionGater` option. */
   readonly gater: ConnectionGater = {
     denyInboundConnection: (socket) => {
       if (isPublicIp(hostOf(socket.remoteAddr))) this.#arrivals++
@@ -101,17 +121,20 @@ export class ConnectionLimits {
     }
   }
 
-  /** The number of sockets that have arrived from the internet. A server of AutoNAT 1 often leaves before this end has completed the handshake. */
+  /**
+   * The number of incoming sockets from the internet so far. Sockets are counted instead of connections, because an
+   * AutoNAT v1 server often disconnects before this end has completed the handshake.
+   */
   get arrivals(): number {
     return this.#arrivals
   }
 
-  /** Whether a stranger was refused in the last minutes. */
+  /** Whether a connection from a stranger was refused in the last five minutes. */
   get isRefusing(): boolean {
     return performance.now() - this.#refusedAtMs < REFUSAL_MS
   }
 
-  /** Call this before the host starts. */
+  /** Starts tracking connections and closing idle ones. Call this before the libp2p host starts. */
   start(libp2p: Libp2p): void {
     libp2p.addEventListener('connection:open', ({ detail: connection }) => {
       if (connection.status !== 'open') return
@@ -143,7 +166,7 @@ export class ConnectionLimits {
     clearInterval(this.#timer)
   }
 
-  /** Wraps a transport, so that dials to strangers wait for each other, and dials to known peers for nothing. */
+  /** Wraps a transport to limit the number of concurrent dials to strangers. Dials to known peers are never queued. */
   watch<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
     return (components) => {
       const transport = make(components)
@@ -163,7 +186,11 @@ export class ConnectionLimits {
     return await this.#dialSlots.run(dial).finally(() => this.#dialCount--)
   }
 
-  /** The peer store is in memory, and a stranger can come with a new ID each time. The routing table needs the entries of DHT servers. */
+  /**
+   * Removes a stranger from the peer store after its inbound connection has closed. The store is in memory, and would
+   * otherwise grow without limit if a stranger used a new ID each time. DHT servers are kept, because the routing table
+   * needs their entries.
+   */
   async #forgetVisitor(libp2p: Libp2p, { direction, remotePeer }: Connection): Promise<void> {
     if (direction === 'outbound' || this.#components.isKnown(remotePeer.toString())) return
     const { protocols } = await libp2p.peerStore.get(remotePeer)
@@ -175,7 +202,8 @@ export class ConnectionLimits {
     const use = this.#open.get(connection)
     if (use === undefined) return
     use.usedAtMs = performance.now()
-    // The first listener gets the bytes that have arrived so far, so it must be that of the handler.
+    // This listener is added later than the protocol handler's. A stream delivers its buffered bytes to the first
+    // listener, and the handler must get them.
     setImmediate(() => {
       if (stream.listenerCount('message') === 0) return
       stream.addEventListener('message', ({ data }) => {
@@ -185,7 +213,11 @@ export class ConnectionLimits {
     })
   }
 
-  /** A member cannot be told from a stranger yet. So no new handshake is refused, and the network with the most of them loses its oldest. */
+  /**
+   * Tracks the handshake of a new inbound socket. A member cannot be distinguished from a stranger at this point, so no
+   * new handshake is refused. Above the limit, the oldest handshake of the network with the most handshakes is aborted
+   * instead.
+   */
   #beginHandshake(socket: MultiaddrConnection): void {
     if (socket.status !== 'open') return
     this.#handshakes.set(socket, networkOf(hostOf(socket.remoteAddr)))
@@ -196,7 +228,10 @@ export class ConnectionLimits {
     oldest.abort(new Error('too many handshakes are in progress'))
   }
 
-  /** Closes an inbound connection of a stranger if the limit is reached. False if all are in use. */
+  /**
+   * Makes room for a new inbound connection from `network`. If the limit is reached, one inbound connection of a
+   * stranger is closed. Returns false if none can be closed because all are in use.
+   */
   #makeRoom(network: string): boolean {
     const inbound = this.#ofStrangers('inbound')
     if (inbound.length < this.#limits.inbound) return true
@@ -221,7 +256,8 @@ export class ConnectionLimits {
     const kept = new Set<Connection>()
     for (const [connection, use] of this.#open) {
       const { streams } = connection
-      // A node that reads slowly may have nothing to say for a long time.
+      // A change in the amount of unsent data counts as activity, because a node that downloads slowly may send nothing
+      // itself for a long time.
       const unsentBytes = streams.reduce((sum, stream) => sum + stream.writeBufferLength, 0)
       if (unsentBytes !== use.unsentBytes) Object.assign(use, { unsentBytes, usedAtMs: nowMs, transferAtMs: nowMs })
       if (streams.some((stream) => isRequest(stream, idleMs))) use.usedAtMs = nowMs
@@ -232,7 +268,8 @@ export class ConnectionLimits {
     let excess = dialled.length - outbound
     for (const [connection, use] of dialled) {
       if (kept.has(connection)) continue
-      // A stream has no protocol until the other side has agreed to one. It may be a ping, so it only delays the closing.
+      // A new stream has no protocol until the other side has agreed to one. The stream may turn out to be just a ping,
+      // so it postpones the closing but does not count as use.
       if (connection.streams.some(({ direction, protocol }) => direction === 'outbound' && !protocol)) continue
       if (nowMs - use.usedAtMs <= idleMs && !(excess > 0 && this.#isSpare(use, nowMs))) continue
       this.#close(connection)
@@ -240,14 +277,19 @@ export class ConnectionLimits {
     }
   }
 
-  /** Whether a connection gives way at a limit although it is not idle. A fetch may ask every node, which must not make them all busy. */
+  /**
+   * Whether a connection that is not idle may still be closed when a limit is reached. That is the case if it has not
+   * transferred a block recently and has no open request. A fetch may query every connected node, and that must not
+   * protect all of those connections.
+   */
   #isSpare({ usedAtMs, transferAtMs }: Use, nowMs: number): boolean {
     const { idleMs } = this.#limits
-    // An open request is noticed only at each check.
+    // Open requests update `usedAtMs` only at each periodic check, so a connection counts as having one for two check
+    // intervals.
     return nowMs - transferAtMs > idleMs && nowMs - usedAtMs > (2 * idleMs) / CHECKS_PER_IDLE_TIME
   }
 
-  /** The one that was used longest ago is first. */
+  /** Returns the connections with strangers in one direction, least recently used first. */
   #ofStrangers(direction: Connection['direction']): [Connection, Use][] {
     return [...this.#open]
       .filter(([connection, { peer }]) => connection.direction === direction && !this.#components.isKnown(peer))
@@ -260,13 +302,19 @@ export class ConnectionLimits {
   }
 }
 
-/** Whether this node waits for an answer on the stream. The other side cannot make that last by leaving its end open. */
+/**
+ * Whether this node is waiting for a response on the stream. After this node has finished writing, the stream counts
+ * only until it is `idleMs` old, so the other side cannot keep a connection alive by leaving its end open.
+ */
 function isRequest({ direction, protocol, writeStatus, timeline }: Stream, idleMs: number): boolean {
   if (direction === 'inbound' || !protocol || ROUTINE.test(protocol)) return false
   return writeStatus === 'writable' || Date.now() - timeline.open < idleMs
 }
 
-/** Keeps the order of the items. Of groups with the same size, it returns the one that begins first. */
+/**
+ * Groups the items by key and returns the largest group, in the original order of the items. If several groups are
+ * equally large, the group whose first item comes earliest wins.
+ */
 function largestGroup<Item>(items: readonly Item[], keyOf: (item: Item) => string): Item[] {
   return [...Map.groupBy(items, keyOf).values()].reduce(
     (most, group) => (group.length > most.length ? group : most),

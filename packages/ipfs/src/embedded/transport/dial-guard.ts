@@ -1,4 +1,7 @@
-/** Applies `AddressGuard` to the dials of libp2p. Trust belongs to an exact address, because a stranger can put any peer ID behind any address. */
+/**
+ * Applies `AddressGuard` to the dials of libp2p. Trust is attached to exact addresses instead of peer IDs, because an
+ * untrusted node can append any peer ID to any address.
+ */
 
 import { isIP, type LookupFunction } from 'node:net'
 import type { Transport } from '@libp2p/interface'
@@ -9,19 +12,22 @@ import { type AddressGuard, AddressRefusedError, type Trust } from './address-gu
 export class DialGuard {
   readonly #guard: AddressGuard
   #ofOperator: ReadonlySet<string> = new Set()
-  /** How many running pins name each address. */
+  /** For each origin address, the number of running pins that name it. */
   readonly #origins = new Map<string, number>()
 
   constructor(guard: AddressGuard) {
     this.#guard = guard
   }
 
-  /** Replaces the addresses of the sources and the bootstrap nodes. */
+  /**
+   * Replaces the set of fully trusted addresses, which are the addresses of the cluster's known nodes and of the
+   * bootstrap nodes.
+   */
   trust(addresses: readonly Multiaddr[]): void {
     this.#ofOperator = new Set(addresses.map(withoutPeerId))
   }
 
-  /** Trusts the origins of a pin until the result is disposed of. */
+  /** Gives these addresses the trust level `origin` until the returned object is disposed of. */
   trustOrigins(origins: readonly Multiaddr[]): Disposable {
     const count = (change: number): void => {
       for (const key of origins.map(withoutPeerId)) {
@@ -34,23 +40,33 @@ export class DialGuard {
     return { [Symbol.dispose]: () => count(-1) }
   }
 
-  /** Whether a running pin names this address. */
+  /** Whether a running pin names this address as an origin. */
   isOrigin(address: Multiaddr): boolean {
     return this.#origins.has(withoutPeerId(address))
   }
 
-  /** False if a dial would be refused without resolving a name. */
+  /**
+   * A quick check that needs no DNS lookup. Returns false if a dial to this address would certainly be refused. An
+   * address with a DNS name always passes.
+   */
   mayAllow(address: Multiaddr): boolean {
     const host = hostOf(address)
     return host !== undefined && (isIP(host) === 0 || this.#guard.allows(host, this.#trustIn(address)))
   }
 
-  /** See `AddressGuard.lookupFor`. */
+  /**
+   * Returns the `lookup` option for a socket to this address, according to its trust level. See
+   * `AddressGuard.lookupFor`.
+   */
   lookupFor(address: Multiaddr, host: string): LookupFunction {
     return this.#guard.lookupFor(host, this.#trustIn(address))
   }
 
-  /** Wraps the TCP transport, which passes the options of a dial on to its socket. It would also dial Unix sockets. */
+  /**
+   * Wraps the TCP transport so that its dials are checked. The check is injected as the `lookup` option, which the
+   * transport passes on to its socket. Addresses without a host are refused unless they are fully trusted, because the
+   * transport would also dial Unix sockets.
+   */
   watch<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
     return (components) => {
       const transport = make(components)
@@ -71,7 +87,7 @@ export class DialGuard {
   }
 }
 
-/** Undefined unless the address begins with an IP address or a name. */
+/** Returns the IP address or DNS name at the start of a multiaddress, or undefined if it starts with anything else. */
 function hostOf(address: Multiaddr): string | undefined {
   const [first] = address.getComponents()
   return /^(?:ip[46]|dns(?:[46]|addr)?)$/.test(first?.name ?? '') && first?.value ? first.value : undefined

@@ -1,4 +1,7 @@
-/** HTTP requests to gateways and routers. It uses `node:http`, because `fetch` does not show the address that it connects to. */
+/**
+ * Sends HTTP requests to gateways and delegated routers, and applies `AddressGuard` to each connection. It uses
+ * `node:http`, because `fetch` does not expose the IP address that it connects to.
+ */
 
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
@@ -10,26 +13,29 @@ const REDIRECTS = [301, 302, 303, 307, 308]
 /** A request fails if nothing is received for this time. */
 const IDLE_TIMEOUT_MS = 15_000
 
-/** The answer of a server is of no use. The message contains no text of that server. */
+/** A server's response is unusable. The error message never contains text from that server. */
 export class BadAnswerError extends Error {
   static override readonly name = 'BadAnswerError'
   override readonly name = 'BadAnswerError'
   readonly code = 'bad-answer'
-  /** The HTTP status, if that is what was wrong with the answer. */
+  /** The HTTP status code, if the status is what made the response unusable. */
   status: number | undefined
 }
 
 export interface HttpRequest extends WebAddress {
   readonly trust: Trust
   readonly headers: Readonly<Record<string, string>>
-  /** With a body, the method is PUT. */
+  /** The request body. The method is PUT if there is a body, and GET otherwise. */
   readonly body?: Uint8Array
   readonly signal: AbortSignal
 }
 
 export class GuardedHttp {
   readonly #guard: AddressGuard
-  /** By trust and protocol, because an open connection is used again without a check. */
+  /**
+   * One agent for each trust level and protocol. Trust levels must not share an agent, because an agent reuses open
+   * connections without checking their address again.
+   */
   readonly #agents = new Map<string, Agent>()
 
   constructor(guard: AddressGuard) {
@@ -41,9 +47,9 @@ export class GuardedHttp {
   }
 
   /**
-   * Follows redirects. One to another server counts as the address of a stranger.
+   * Sends a request and follows redirects. A redirect to another server gets the lowest trust level, `stranger`.
    *
-   * @returns a successful response, which the caller must read or destroy. Undefined for status 404
+   * @returns a successful response, which the caller must read or destroy, or undefined for status 404
    * @throws {BadAnswerError} for any other status
    */
   async send(first: HttpRequest): Promise<IncomingMessage | undefined> {
@@ -79,14 +85,18 @@ export class GuardedHttp {
     })
     return new Promise((resolve, reject) => {
       outgoing.on('timeout', () => outgoing.destroy(new BadAnswerError('did not answer in time')))
-      // Without a response, as after status 101.
+      // The request can close without a response or an error, for example after status 101.
       outgoing.on('close', () => reject(new BadAnswerError('closed the connection')))
       outgoing.on('error', reject).on('response', resolve).end(body)
     })
   }
 }
 
-/** @throws {BadAnswerError} as soon as the body is longer than the limit */
+/**
+ * Reads the whole body of a response.
+ *
+ * @throws {BadAnswerError} as soon as the body exceeds `maxBytes`
+ */
 export async function readBody(response: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
   const parts: Buffer[] = []
   let bytes = 0
@@ -95,6 +105,7 @@ export async function readBody(response: IncomingMessage, maxBytes: number): Pro
     if (bytes > maxBytes) throw new BadAnswerError(`sent more than ${maxBytes} bytes`)
     parts.push(part)
   }
-  // A small `Buffer` shares its memory with others, so it could not be moved to another thread.
+  // The bytes are copied, because a small `Buffer` shares its memory with other buffers and so could not be transferred
+  // to another thread.
   return new Uint8Array(Buffer.concat(parts))
 }

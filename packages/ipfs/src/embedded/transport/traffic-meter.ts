@@ -1,4 +1,7 @@
-/** Counts the bytes of all sockets of this thread, which runs only the node. Node counts them for each socket, so a transfer costs nothing more. */
+/**
+ * Measures the network traffic of the embedded node by adding up the bytes of all sockets in its thread, which runs
+ * nothing else. Node.js already counts the bytes of each socket, so this adds no cost to a transfer.
+ */
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'

@@ -1,19 +1,24 @@
-/** Reads the multiaddresses of WebSockets and of HTTP gateways. */
+/** Converts the multiaddresses of WebSocket endpoints and HTTP gateways to URLs. */
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** An address with a path is not among them, because a stranger must not choose the path of a request. */
+/**
+ * Matches a WebSocket or HTTP multiaddress. Addresses with a path do not match, because an untrusted node must not be
+ * able to choose the path of a request.
+ */
 const WEB_ADDRESS =
   /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)(?:\/tcp\/(\d+))?(\/tls(?:\/sni\/([\w.-]+))?)?\/(ws|http)(s?)(?:\/p2p\/\w+)?$/
 
 export interface WebAddress {
-  /** Has no path. */
+  /** The URL of the server, without a path. */
   readonly url: URL
-  /** The name in the certificate, if it is not the host of the URL. */
+  /**
+   * The TLS server name (SNI) that the certificate must match, if the address specifies one separately from the host.
+   */
   readonly servername?: string | undefined
 }
 
-/** Undefined if the address is not one of this protocol. */
+/** Converts a multiaddress to a URL. Returns undefined if it is not an address of the given protocol. */
 export function webAddress(address: Multiaddr | string, protocol: 'ws' | 'http'): WebAddress | undefined {
   const [, host = '', port, tls, servername, found, secure] = WEB_ADDRESS.exec(address.toString()) ?? []
   if (found !== protocol) return undefined
@@ -22,5 +27,5 @@ export function webAddress(address: Multiaddr | string, protocol: 'ws' | 'http')
   return url === null ? undefined : { url, servername }
 }
 
-/** The host of a URL as a socket gets it. */
+/** Returns the host of a URL in the form that a socket expects, without the brackets around an IPv6 address. */
 export const socketHost = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')

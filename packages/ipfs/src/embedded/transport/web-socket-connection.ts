@@ -1,9 +1,12 @@
-/** A WebSocket as a connection of libp2p. */
+/** Adapts a WebSocket to libp2p's connection interface. */
 
 import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
 import type { WebSocket } from 'ws'
 
-/** A message is buffered whole, also before the sender is known. Other nodes send one frame of Noise or TLS in each, which has at most 64 KiB. */
+/**
+ * The options of every WebSocket. `maxPayload` is limited because each message is buffered completely, even before the
+ * sender is authenticated. Other nodes put one Noise or TLS frame of at most 64 KiB into each message.
+ */
 export const SOCKET_OPTIONS = { maxPayload: 1024 * 1024, perMessageDeflate: false, autoPong: false } as const
 const MAX_SENT_MESSAGE_BYTES = 256 * 1024
 const MAX_UNSENT_BYTES = 1024 * 1024
@@ -22,7 +25,8 @@ export class WebSocketConnection extends AbstractMultiaddrConnection {
         this.abort(error as Error)
       }
     })
-    // The answers to a node that sends pings and reads nothing must not pile up.
+    // Pings are answered only while the send buffer has room. Otherwise a node that sends pings and never reads could
+    // make the pongs pile up in memory.
     socket.on('ping', (data) => {
       if (socket.bufferedAmount < MAX_UNSENT_BYTES) socket.pong(data, undefined, this.#onSent)
     })

@@ -1,4 +1,4 @@
-/** Accepts WebSockets at one address, with TLS if the address says so. Created by `web-sockets.ts`. */
+/** Accepts WebSocket connections at one address, with TLS if the address specifies it. Created by `web-sockets.ts`. */
 
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -11,7 +11,7 @@ import { asError } from '@quorate/base'
 import { socketHost, webAddress } from './web-address.ts'
 import { SOCKET_OPTIONS, WebSocketConnection } from './web-socket-connection.ts'
 
-/** The paths of two PEM files. */
+/** The paths of the PEM files that contain a TLS certificate and its private key. */
 export interface CertificateFiles {
   readonly certFile: string
   readonly keyFile: string
@@ -19,7 +19,7 @@ export interface CertificateFiles {
 
 const MAX_SOCKETS = 1000
 const HANDSHAKE_TIMEOUT_MS = 10_000
-/** How often the files are read again, so that a renewed certificate needs no restart. */
+/** How often the certificate files are read again, so that a renewed certificate takes effect without a restart. */
 const CERTIFICATE_INTERVAL_MS = 60_000
 const TIMEOUTS = { requestTimeout: HANDSHAKE_TIMEOUT_MS, connectionsCheckingInterval: HANDSHAKE_TIMEOUT_MS }
 
@@ -82,7 +82,8 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
     const read = async () => ({ cert: await readFile(files.certFile), key: await readFile(files.keyFile) })
     const { createServer } = await import('node:https')
     const server = createServer({ ...TIMEOUTS, handshakeTimeout: HANDSHAKE_TIMEOUT_MS, ...(await read()) })
-    // Files that are being replaced may not match each other. The previous certificate then stays.
+    // While the files are being replaced, the certificate and the key may not match. That error is ignored, and the
+    // previous certificate stays in use.
     const renew = () => read().then((next) => server.setSecureContext(next))
     this.#renewal = setInterval(() => void renew().catch(() => undefined), CERTIFICATE_INTERVAL_MS).unref()
     return server

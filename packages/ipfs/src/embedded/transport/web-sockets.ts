@@ -1,6 +1,9 @@
 /**
- * The WebSocket transport of libp2p (https://github.com/libp2p/specs/tree/master/websockets), on the library `ws`, which is loaded at its first use.
- * `@libp2p/websockets` is not used, because it cannot check the address that a name resolves to, limit the size of a message, or pause a sender.
+ * The WebSocket transport for libp2p (https://github.com/libp2p/specs/tree/master/websockets). It is built on the
+ * library `ws`, which is loaded on first use.
+ *
+ * `@libp2p/websockets` is not used, because it cannot check the address that a name resolves to, limit the size of a
+ * message, or pause a sender.
  */
 
 import { once } from 'node:events'
@@ -13,7 +16,11 @@ import { SOCKET_OPTIONS, WebSocketConnection } from './web-socket-connection.ts'
 import { type CertificateFiles, WebSocketListener } from './web-socket-listener.ts'
 
 export interface WebSocketsInit {
-  /** The option `lookup` for a socket to this host. @throws if the address must not be dialled */
+  /**
+   * Returns the `lookup` option for a socket to this host.
+   *
+   * @throws if the address must not be dialled
+   */
   readonly lookupFor: (address: Multiaddr, host: string) => LookupFunction | undefined
   readonly certificate?: CertificateFiles | undefined
 }
@@ -42,7 +49,8 @@ export function webSockets(init: WebSocketsInit): (components: { logger: Compone
           ...(servername && { servername, headers: { host: servername } }),
           followRedirects: false
         })
-        // It listens from the start, because the first message can arrive together with the handshake.
+        // The connection object is created before the socket opens, because the first message can arrive together with
+        // the handshake and must not be missed.
         const connection = new WebSocketConnection(socket, { remoteAddr, direction: 'outbound', log })
         try {
           await once(socket, 'open', { signal: options.signal })
