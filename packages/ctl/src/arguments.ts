@@ -1,6 +1,6 @@
 /**
- * The options and operands of one command. yargs parses them, and each is checked when the command reads it. An error names the option, its
- * value and the allowed values.
+ * Parses the options and operands of one command with yargs. Each value is validated when the command reads it. An
+ * error message names the option, its value and the allowed values.
  */
 
 import { formatContentPath, parseContentPath, parseDuration } from '@quorate/client'
@@ -9,7 +9,7 @@ import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface ParseInit {
   readonly options: Readonly<Record<string, Options>>
-  /** The first lines of the help. */
+  /** The usage text at the top of the help. */
   readonly usage: string
   readonly io: Io
   /** Names and descriptions of commands, listed in the help. */
@@ -27,7 +27,11 @@ export class Arguments {
     this.#parser = parser
   }
 
-  /** @throws {CtlError} on an unknown option, or if a value is missing */
+  /**
+   * Parses the words that follow the name of a command.
+   *
+   * @throws {CtlError} if an option is unknown or its value is missing
+   */
   static async parse(words: readonly string[], init: ParseInit): Promise<Arguments> {
     const parser = yargs()
       .scriptName('')
@@ -51,7 +55,8 @@ export class Arguments {
     for (const [name, describe] of init.commands ?? []) parser.command(name, describe)
     let values: Record<string, unknown>
     try {
-      // The commands were added only for the help. `words` no longer contains their names.
+      // The commands above are registered only so that the help lists them. The command's own name has already been
+      // removed from `words`.
       values = await parser.parseAsync(withTwoDashes(words, init.options))
     } catch (error) {
       throw new CtlError(`${errorMessage(error)}. --help lists the options`, { cause: error })
@@ -63,7 +68,7 @@ export class Arguments {
     return await this.#parser.getHelp()
   }
 
-  /** The last value of an option; `''` if it is absent. */
+  /** Returns the last value given for an option, or `''` if the option is absent. */
   text(name: string): string {
     const value = this.#last(name)
     return typeof value === 'string' ? value : ''
@@ -77,7 +82,11 @@ export class Arguments {
     return this.#values[name] !== undefined
   }
 
-  /** The value of an option; 0 if it is absent. @throws {CtlError} if it is not an integer */
+  /**
+   * Returns the value of an option as an integer, or 0 if the option is absent.
+   *
+   * @throws {CtlError} if the value is not an integer
+   */
   integer(name: string): number {
     const text = this.text(name)
     if (text === '') return 0
@@ -86,7 +95,12 @@ export class Arguments {
     return value
   }
 
-  /** @param fallback - stands for an empty value. @throws {CtlError} if the value is none of the words */
+  /**
+   * Returns the value of an option, which must be one of `words`.
+   *
+   * @param fallback - used if the option is absent or empty
+   * @throws {CtlError} if the value is not one of `words`
+   */
   choice<const T extends string>(name: string, words: readonly T[], fallback?: T): T {
     const text = this.text(name) || (fallback ?? '')
     const word = words.find((known) => known === text)
@@ -94,13 +108,17 @@ export class Arguments {
     throw new CtlError(`option --${name} must be ${words.join(' or ')}, not ${JSON.stringify(text)}`)
   }
 
-  /** All values of an option that may be repeated. */
+  /** Returns all values of an option that may be repeated. */
   all(name: string): string[] {
     const value = this.#values[name]
     return (Array.isArray(value) ? value : value === undefined ? [] : [value]).map(String)
   }
 
-  /** Applies `parse` to the value of an option. @throws {CtlError} with the name of the option, if `parse` throws */
+  /**
+   * Applies `parse` to the value of an option.
+   *
+   * @throws {CtlError} if `parse` throws. The message names the option
+   */
   parsed<T>(name: string, parse: (text: string) => T): T {
     return parseOption(`--${name}`, this.text(name), parse)
   }
@@ -111,7 +129,11 @@ export class Arguments {
   }
 }
 
-/** Applies `parse` to a text. @throws {CtlError} with this name, if `parse` throws */
+/**
+ * Applies `parse` to the text of an option or operand.
+ *
+ * @throws {CtlError} if `parse` throws. The message includes `name`
+ */
 export function parseOption<T>(name: string, text: string, parse: (text: string) => T): T {
   try {
     return parse(text)
@@ -124,7 +146,11 @@ export function parseOption<T>(name: string, text: string, parse: (text: string)
   }
 }
 
-/** @throws {CtlError} */
+/**
+ * Converts `--expire-in` to an absolute time in milliseconds. Returns undefined if the option is absent.
+ *
+ * @throws {CtlError} if the value is not a duration of at least one second
+ */
 export function readExpiry(args: Arguments): number | undefined {
   if (!args.has('expire-in')) return undefined
   const ms = args.parsed('expire-in', parseDuration)
@@ -132,7 +158,11 @@ export function readExpiry(args: Arguments): number | undefined {
   return Date.now() + ms
 }
 
-/** Converts a CID or a path to a canonical path. @throws {CtlError} */
+/**
+ * Converts a CID or a content path to a canonical path.
+ *
+ * @throws {CtlError} if the text is neither
+ */
 export function readContent(text: string): string {
   if (text.includes('://')) {
     throw new CtlError(`${JSON.stringify(text)} is a link. Give its CID, or its path from /ipfs/ or /ipns/ on`)
@@ -142,13 +172,20 @@ export function readContent(text: string): string {
   )
 }
 
-/** @throws {CtlError} */
+/**
+ * Checks that a path can be followed, which requires an `/ipns/` path.
+ *
+ * @throws {CtlError} for any other path
+ */
 export function checkFollowed(path: string): void {
   if (!path.startsWith('/ipns/'))
     throw new CtlError(`only a path that begins with /ipns/ can be followed, not ${JSON.stringify(path)}`)
 }
 
-/** Users of `consul` write long options with one dash. yargs would read `-wan` as three short options. */
+/**
+ * Rewrites long options that were given with one dash, such as `-wan`, to use two dashes. Users of `consul` write
+ * options that way, and yargs would read `-wan` as three short options.
+ */
 function withTwoDashes(words: readonly string[], options: Readonly<Record<string, Options>>): string[] {
   const names = new Set(Object.entries(options).flatMap(([name, { alias = [] }]) => [name, alias].flat()))
   const end = words.includes('--') ? words.indexOf('--') : words.length

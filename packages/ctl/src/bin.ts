@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The entry of `quorate-ctl`. It enables Node's compile cache before it loads the rest, so that later starts use the
- * compiled code.
+ * The entry point of `quorate-ctl`. It enables Node's compile cache before it loads the other modules, so that later
+ * runs can reuse the compiled code.
  */
 
 process.getBuiltinModule('node:module').enableCompileCache()

@@ -1,21 +1,24 @@
 /**
- * Finds the commands. Each is declared once, in the file of its subject in `commands/`, and only that file is loaded to run it. The help loads the files
- * of all subjects. So a command that is long, or needs large libraries, has a file of its own, which its entry loads.
+ * Looks up commands by name.
+ *
+ * Each command is declared once, in the file for its group in `commands/`, and running a command loads only that
+ * group's file. The help, however, loads the files of all groups. A command that is long or needs large libraries is
+ * therefore implemented in a separate file, which its entry loads on demand.
  */
 
 import type { CommandEntry, FoundCommand } from './command.ts'
 
 interface Subject {
-  /** The first word of its commands. */
+  /** The first word of the commands in this group, such as `pin`. */
   readonly group: string
   readonly describe: string
   file(): Promise<{ readonly commands: readonly CommandEntry[] }>
 }
 
-/** Its commands have one word. */
+/** The single-word commands in `commands/node.ts`, which have no group prefix. */
 const node: Subject = { group: '', describe: '', file: () => import('./commands/node.ts') }
 
-/** In the order of the help. */
+/** All groups and standalone commands, in the order in which the help lists them. */
 const table: readonly (Subject | CommandEntry)[] = [
   node,
   { group: 'peers', describe: 'The members of the cluster.', file: () => import('./commands/peers.ts') },
@@ -105,7 +108,7 @@ const table: readonly (Subject | CommandEntry)[] = [
       await io.writeOut(found.map((word) => `${word}\n`).join(''))
     }
   },
-  // One name per line, for shell completion.
+  // Prints one command name per line, for shell completion.
   {
     name: 'commands',
     describe: 'List all commands',
@@ -117,12 +120,16 @@ const table: readonly (Subject | CommandEntry)[] = [
 const entriesOf = async (row: Subject | CommandEntry): Promise<readonly CommandEntry[]> =>
   'group' in row ? (await row.file()).commands : [row]
 
-/** The commands that the help lists. */
+/** Returns the commands that the help lists. */
 export async function visibleCommands(): Promise<readonly CommandEntry[]> {
   return (await Promise.all(table.map(entriesOf))).flat().filter(({ hidden }) => hidden !== true)
 }
 
-/** @returns undefined if no command starts with the first word */
+/**
+ * Finds the command or group of commands that the first words name, and loads it.
+ *
+ * @returns undefined if no command starts with the first word
+ */
 export async function findCommand(words: readonly string[]): Promise<FoundCommand | undefined> {
   const [first = ''] = words
   const row = table.find((row) => ('group' in row ? row.group : row.name) === first.split(' ')[0]) ?? node

@@ -7,25 +7,35 @@ import type { Context } from './context.ts'
 /** The options and operands that a command accepts, and the function that runs it. */
 export interface Command {
   readonly options?: Readonly<Record<string, Options>>
-  /** The operands after the options, as shown in the help. @default none */
+  /**
+   * The operands that the command accepts: their usage text for the help, and their minimum and maximum number.
+   *
+   * @default none
+   */
   readonly operands?: { readonly usage: string; readonly min: number; readonly max: number }
-  /** Whether `--dc` may name several datacenters. The results are kept in memory until they are printed. */
+  /**
+   * Whether `--dc` may name several datacenters for this command. Each datacenter's output is then buffered in memory
+   * before it is printed.
+   */
   readonly inSeveralDatacenters?: boolean
-  /** Whether the command reads `--owner` itself. Otherwise its requests act as that owner. */
+  /** True if the command interprets `--owner` itself. Otherwise, `--owner` makes all its requests act as that owner. */
   readonly readsOwner?: boolean
-  /** Runs the command. `reportFailure` prints the error if it throws. */
+  /** Runs the command. If it throws, `reportFailure` prints the error. */
   run(args: Arguments, context: Context): Promise<void>
 }
 
-/** A command as the help lists it. A large command has `load` instead, so that its file is only read when it runs. */
+/**
+ * A command together with its name and description for the help. A large command provides `load` instead of its
+ * implementation, so that its file is imported only when the command runs.
+ */
 export type CommandEntry = (Command | { load(): Promise<Command> }) & {
-  /** The words of the command, such as `pin add`. */
+  /** The full name of the command, such as `pin add`. */
   readonly name: string
   readonly describe: string
   readonly hidden?: boolean
 }
 
-/** The command or group of commands that a command line names. `rest` has the words that follow its name. */
+/** The command or group of commands that a command line names. `rest` contains the words that follow the name. */
 export type FoundCommand = { readonly name: string; readonly describe: string; readonly rest: readonly string[] } & (
   | { readonly type: 'command'; readonly command: Command }
   | { readonly type: 'group' }

@@ -1,5 +1,6 @@
 /**
- * Output and exit codes of `consul`, for the commands that have its names. Errors go to standard error, and the exit code is 1 for all of them.
+ * Reproduces the output format and exit codes of `consul` for the commands that are named after its commands. Errors
+ * are written to standard error, and always give exit code 1.
  */
 
 import { ApiError, type Codec, TransportError } from '@quorate/client'
@@ -9,7 +10,11 @@ import { exitCodes, QuietExit } from './io.ts'
 import { printable } from './layout.ts'
 import { withAdvice } from './report-failure.ts'
 
-/** Prints an error of the peer as `Error <doing>: <message>`. @param doing - such as `leaving` */
+/**
+ * Wraps a command so that API and connection errors are printed as `Error <doing>: <message>`.
+ *
+ * @param doing - describes the activity, for example `leaving`
+ */
 export function likeConsul(doing: string, run: Command['run']): Command['run'] {
   return async (args, context) => {
     try {
@@ -23,7 +28,7 @@ export function likeConsul(doing: string, run: Command['run']): Command['run'] {
 }
 
 /**
- * Prints a list as columns, or with `--enc=json` as one JSON document for each item.
+ * Prints a list as a table or, with `--enc=json`, as one JSON document per item.
  *
  * @param header - the titles of the columns that `row` returns
  */
@@ -38,7 +43,10 @@ export async function printColumns<T>(
   else await io.writeOut(`${layoutColumns([header, ...items.map(row)])}\n`)
 }
 
-/** Columns separated by two spaces, aligned to the left. Texts of peers cannot control the terminal. */
+/**
+ * Formats rows as left-aligned columns, separated by two spaces. Control characters are escaped, so that text from a
+ * peer cannot control the terminal.
+ */
 export function layoutColumns(texts: readonly (readonly string[])[]): string {
   const rows = texts.map((cells) => cells.map(printable))
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => (row[column] ?? '').length)))

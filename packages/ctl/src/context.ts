@@ -1,5 +1,6 @@
 /**
- * What each command receives: a client for the peer that the global options select, and functions to print results.
+ * Creates the context that each command receives: an API client for the peer that the global options select, and
+ * functions that print results.
  */
 
 import { type Codec, createClient, encodeJson, parseOwnerName, type QuorateClient } from '@quorate/client'
@@ -9,24 +10,26 @@ import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface Context {
   readonly client: QuorateClient
-  /** How often the client has waited for the rate limit of the peer. */
+  /** Returns how many times the API client has had to wait because of the peer's rate limit. */
   readonly rateLimitWaits: () => number
   readonly io: Io
   readonly json: boolean
   readonly signal: AbortSignal
-  /** Prints one result and a newline: as JSON indented by four spaces, or as text made by `layout`. */
+  /** Prints one result and a newline, either as JSON indented by four spaces or as the text that `layout` returns. */
   print<T>(codec: Codec<T>, value: T, layout: (value: T) => string): Promise<void>
   /** Prints each result as it arrives. */
   printEach<T>(codec: Codec<T>, values: AsyncIterable<T>, layout: (value: T) => string): Promise<void>
   warn(message: string): Promise<void>
 }
 
-/** Spaces by which IPFS Cluster indents its JSON. */
+/** The indentation of JSON output, which is the same as in IPFS Cluster. */
 export const jsonIndentSpaces = 4
 
 /**
- * @param datacenter - the one to ask; empty for that of the peer
- * @param actsAsOwner - whether the requests act as the owner of `--owner`
+ * Creates the context for a command.
+ *
+ * @param datacenter - the datacenter to query, or `''` for the peer's own
+ * @param actsAsOwner - whether requests act as the owner that `--owner` names
  * @throws {CtlError} if a global option is invalid
  */
 export function createContext(args: Arguments, io: Io, datacenter = args.text('dc'), actsAsOwner = true): Context {
@@ -48,12 +51,12 @@ export function createContext(args: Arguments, io: Io, datacenter = args.text('d
   }
 }
 
-/** After this time, the command reports the answer 429. */
+/** How long to retry a rate-limited request before reporting the 429 response. */
 const RATE_LIMIT_WAIT_MS = 30_000
-/** After this time, the command reports why a peer that is starting does not answer. */
+/** How long to wait for a peer that is still starting, before reporting why it is not ready. */
 const START_WAIT_MS = 10_000
 
-/** The URLs or multiaddrs of the peers to call. */
+/** Returns the URLs or multiaddrs of the peers to call. */
 export const hostsOf = (args: Arguments, io: Io): string[] =>
   (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
 
@@ -79,7 +82,7 @@ function connect(
     throw new CtlError(`option --timeout must be from 0 to 2000000 seconds, not ${seconds}`)
   }
   const basicAuth = args.text('basic-auth') || io.env.CLUSTER_CREDENTIALS || ''
-  // A file of variables with Windows line breaks leaves a carriage return at the end.
+  // Trim the token, because an environment file with Windows line endings leaves a carriage return at the end.
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
   const isSecret = basicAuth !== '' || (token !== '' && !hosts.every(isOnThisMachine))
   const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
@@ -90,7 +93,8 @@ function connect(
       ...(basicAuth === '' ? {} : { basicAuth }),
       ...(token === '' ? {} : { token }),
       ...(args.flag('debug') ? { log: (line: string) => void io.writeErr(`${line}\n`).catch(() => {}) } : {}),
-      // A password or token is sent unencrypted only if the user allows it.
+      // Use HTTPS for a password, or for a token that is sent to another machine, unless the user passes
+      // `--force-http`.
       https: args.flag('https') || (isSecret && !args.flag('force-http')),
       verifyCertificate: !args.flag('no-check-certificate'),
       connectLibp2p: async (address) => await (await import('./connect-libp2p.ts')).connectLibp2p(address),

@@ -1,6 +1,7 @@
 /**
- * Runs a command in several datacenters at the same time: `--dc dc1,dc2` or `--dc all`. The result of each is printed under its name, and a datacenter
- * that fails or does not answer does not keep the others from it. Called by `main.ts`.
+ * Runs a command in several datacenters concurrently, for `--dc dc1,dc2` or `--dc all`. Each result is printed under
+ * the name of its datacenter. If one datacenter fails or does not respond, the command still runs in the others. Called
+ * by `main.ts`.
  */
 
 import type { Arguments } from './arguments.ts'
@@ -21,7 +22,11 @@ async function datacentersOf(args: Arguments, io: Io): Promise<readonly string[]
   return [...new Set(names)]
 }
 
-/** @returns the exit code of the first datacenter that failed */
+/**
+ * Runs the command in each datacenter that `--dc` names, and prints the results.
+ *
+ * @returns the exit code of the first datacenter that failed, or 0 if none failed
+ */
 export async function runInEach(name: string, command: Command, args: Arguments, io: Io): Promise<ExitCode> {
   if (command.inSeveralDatacenters !== true || args.flag('watch')) {
     const what = args.flag('watch') ? `"${name}" with --watch` : `"${name}"`
@@ -54,7 +59,10 @@ export async function runInEach(name: string, command: Command, args: Arguments,
 
 const indent = (text: string, spaces: number): string => text.replaceAll(/^(?=.)/gm, ' '.repeat(spaces))
 
-/** Each text is one value as JSON. They are not parsed, because that could change large numbers. */
+/**
+ * Wraps the JSON results of one datacenter in an object. Each result is already JSON text and is inserted without
+ * parsing, because parsing could round large numbers.
+ */
 function layoutJson(datacenter: string, values: readonly string[]): string {
   const list = values.map((value) => indent(value.trimEnd(), 2 * jsonIndentSpaces)).join(',\n')
   const inner = ' '.repeat(jsonIndentSpaces)

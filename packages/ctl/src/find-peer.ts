@@ -1,4 +1,7 @@
-/** Reads an operand that names a member. Messages call peers by their names, so commands take these too. */
+/**
+ * Resolves an operand that identifies a member. Messages refer to peers by name, so commands accept names as well as
+ * peer IDs.
+ */
 
 import { type GroupMember, type PeerInfo, parsePeerId } from '@quorate/client'
 import { parseOption } from './arguments.ts'
@@ -7,9 +10,12 @@ import { CtlError } from './io.ts'
 import { describeMember, hasName, type NamedMember, namedMembers } from './namesakes.ts'
 
 /**
+ * Returns the peer ID of the member that `text` identifies.
+ *
  * @param text - a peer ID, or the name of a member
- * @param meant - which of the two the command means if a lost member and its replacement have the name. Without it, the name is refused
- * @throws {CtlError}
+ * @param meant - which member to choose if a lost member and its replacement share the name. Without it, an ambiguous
+ *   name is rejected
+ * @throws {CtlError} if the text identifies no member, or is ambiguous
  */
 export async function findPeer(context: Context, text: string, meant?: 'lost' | 'replacement'): Promise<string> {
   try {
@@ -27,7 +33,11 @@ export async function findPeer(context: Context, text: string, meant?: 'lost' | 
   }
 }
 
-/** A member of another role replaces nothing. Otherwise a client could have a stopped server removed in its place, by taking the server's name. */
+/**
+ * Recognises two members with the same name as a lost member and its replacement. Both must have the same role.
+ * Otherwise a client could take a stopped server's name, and a command to remove that client would remove the server
+ * instead.
+ */
 function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacement', NamedMember> | undefined {
   const lost = named.find(({ state }) => state === 'down')
   const replacement = named.find(({ state }) => state === 'alive')
@@ -45,12 +55,13 @@ async function membersNamed({ client, signal }: Context, text: string): Promise<
     (member) => hasName(member, text) || listed.some(({ id }) => id === member.id)
   )
   if (named.length > 1 && named.some(({ role }) => role === '')) {
-    // After a restart, gossip does not list the members that are down.
+    // After a restart, gossip does not list members that are down, so get their role from consensus.
     const servers = new Set<string>()
     for await (const { id } of client.peersRaft({ signal })) servers.add(id)
     return named.map((member) => ({ ...member, role: member.role || (servers.has(member.id) ? 'server' : 'client') }))
   }
   if (named.length > 0) return named
-  // A node that is not a member can still be taken off the list of gossip.
+  // Fall back to nodes that only gossip knows. Such a node is not a member, but can still be removed from the gossip
+  // list.
   return listed.map(({ id, name, role, status }) => ({ id, name, role, state: status === 'alive' ? 'alive' : 'down' }))
 }

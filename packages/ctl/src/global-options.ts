@@ -1,6 +1,6 @@
 /**
- * The options that all commands share. Their short forms are valid only before the command, because a command may use the same letter:
- * `-s` means `--https` before `add`, and `--chunker` after it.
+ * The options that all commands share. Their short forms are valid only before the command, because a command may use
+ * the same letter: `-s` means `--https` before `add`, and `--chunker` after it.
  */
 
 import type { Options } from 'yargs'
@@ -10,7 +10,7 @@ export const programName = 'quorate-ctl'
 export const defaultHost = '/ip4/127.0.0.1/tcp/9094'
 
 interface GlobalOption extends Options {
-  /** Other names. Single letters are valid only before the command. */
+  /** Alternative names of the option. Single-letter names are valid only before the command. */
   readonly alias?: string[]
   readonly type: 'string' | 'boolean'
 }
@@ -53,7 +53,11 @@ const globals: Readonly<Record<string, GlobalOption>> = {
   version: { alias: ['v'], type: 'boolean', describe: 'Show the version of this program' }
 }
 
-/** @param short - include the short forms, for options before the command */
+/**
+ * Returns the definitions of the global options for yargs.
+ *
+ * @param short - whether to include the single-letter forms, which are valid only before the command
+ */
 export function globalOptions({ short }: { readonly short: boolean }): Record<string, Options> {
   const group = 'Global options:'
   return Object.fromEntries(
@@ -69,7 +73,8 @@ function findGlobal(name: string): [string, GlobalOption] | undefined {
 }
 
 /**
- * Splits a command line into the global options and the command. Short forms of the options are replaced by the long ones.
+ * Splits a command line into the leading global options and the rest. Short forms of the global options are replaced by
+ * their long forms.
  *
  * @throws {CtlError} if an option is unknown or has no value
  */

@@ -1,6 +1,7 @@
 /**
- * Prints the graph of connections in the DOT language. The answering peer comes first, and each peer is followed by its IPFS node. Scripts
- * rely on the node names of IPFS Cluster: `C0` for the answering peer, `T1` and so on for other peers, `I0` and so on for IPFS nodes.
+ * Formats the graph of connections in the DOT language of Graphviz, with the queried peer first. Scripts rely on the
+ * node names that IPFS Cluster uses: `C0` for the queried peer, `T1` and so on for the other peers, and `I0` and so on
+ * for IPFS nodes.
  *
  * @see https://graphviz.org/doc/info/lang.html
  */
@@ -20,7 +21,11 @@ function node(name: string, label: string, id: string, look: string): string {
   )
 }
 
-/** @param allIpfsPeers - also show IPFS nodes that belong to no peer */
+/**
+ * Returns the graph as DOT text.
+ *
+ * @param allIpfsPeers - whether to also show IPFS nodes that belong to no peer of the cluster
+ */
 export function drawGraph(graph: ConnectGraph, allIpfsPeers: boolean): string {
   const peers = Object.keys(graph.clusterLinks).sort((a, b) =>
     a === graph.clusterId ? -1 : b === graph.clusterId ? 1 : a < b ? -1 : 1

@@ -1,5 +1,6 @@
 /**
- * `quorate-ctl`, the command line client of a Quorate peer, as a function that takes the words of a command line and returns an exit code.
+ * `quorate-ctl`, the command-line tool for a Quorate cluster. It is exported as a function that takes the command-line
+ * arguments and returns an exit code.
  *
  * @packageDocumentation
  */

@@ -1,52 +1,55 @@
 /**
- * The streams, environment and signals that commands use, and the errors and exit codes of `quorate-ctl`. `process-io.ts` implements `Io` for
- * the process. Tests implement it in memory.
+ * The streams, environment and signals that commands use, and the errors and exit codes of `quorate-ctl`.
+ * `process-io.ts` implements `Io` for the process. Tests implement it in memory.
  */
 
 export interface Io {
-  /** Writes results, and errors from a peer, to standard output. Rejects with {@link BrokenPipeError} if the reader has closed it. */
+  /**
+   * Writes to standard output, which receives results and the errors that a peer returns. Rejects with
+   * {@link BrokenPipeError} if the reader has closed the stream.
+   */
   writeOut(text: string): Promise<void>
-  /** Writes everything else to standard error. */
+  /** Writes to standard error, which receives warnings, progress and local errors. */
   writeErr(text: string): Promise<void>
-  /** Where a progress bar draws; used only if `stderrIsTty`. */
+  /** The stream on which a progress bar is drawn. Used only if `stderrIsTty` is true. */
   readonly stderr: NodeJS.WritableStream
   readonly env: Readonly<Record<string, string | undefined>>
   readonly stdoutIsTty: boolean
   readonly stderrIsTty: boolean
-  /** The current size of the terminal in characters. */
+  /** The current width of the terminal, in characters. */
   readonly columns: number
-  /** @default 40 */
+  /** The current height of the terminal, in lines. @default 40 */
   readonly rows?: number
-  /** Shows a question, and returns the line that the user types. Missing if standard input is not a terminal. */
+  /** Shows a question, and returns the line that the user types. Undefined if standard input is not a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined
-  /** Aborted when the user cancels. */
+  /** Aborted when the user cancels the command. */
   readonly signal: AbortSignal
 }
 
-/** The exit codes of `ipfs-cluster-ctl`, and two for backups. */
+/** The same exit codes as in `ipfs-cluster-ctl`, plus `incomplete` and `damaged` for backups. */
 export const exitCodes = {
   ok: 0,
-  /** No answer, bad arguments, a local failure. */
+  /** The peer did not respond, the arguments are invalid, or a local operation failed. */
   failed: 1,
   /** The peer answered with an error. */
   refused: 2,
   unknownCommand: 3,
-  /** A backup or a restore lacks some pins or their content. */
+  /** A backup or a restore is missing some pins or their content. */
   incomplete: 4,
   /** A file of a backup is damaged. */
   damaged: 5,
-  /** `--wait-timeout` ran out. */
+  /** The time given in `--wait-timeout` has elapsed. */
   timedOut: 62,
   cancelled: 125
 } as const
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes]
 
-/** Ends the command with the message `error <doing>: <message>` on standard error. */
+/** An error that stops the command and is printed to standard error as `error <doing>: <message>`. */
 export class CtlError extends Error {
   static override readonly name = 'CtlError'
   override readonly name = 'CtlError'
-  /** May be empty. */
+  /** The activity that failed, such as `pinning`. May be empty. */
   readonly doing: string
   readonly exitCode: ExitCode
 
@@ -57,7 +60,9 @@ export class CtlError extends Error {
   }
 }
 
-/** Ends the command with an exit code. The command has printed everything already. */
+/**
+ * Stops the command with an exit code and no message. Thrown by commands that have already printed their own output.
+ */
 export class QuietExit extends Error {
   static override readonly name = 'QuietExit'
   override readonly name = 'QuietExit'
@@ -69,13 +74,16 @@ export class QuietExit extends Error {
   }
 }
 
-/** The reader of standard output has closed it, as in `quorate-ctl … | head`. The command ends without an error. */
+/**
+ * Thrown when the reader of standard output has closed it, as in `quorate-ctl … | head`. The command then exits
+ * successfully.
+ */
 export class BrokenPipeError extends Error {
   static override readonly name = 'BrokenPipeError'
   override readonly name = 'BrokenPipeError'
 }
 
-/** The message of a caught value, which need not be an `Error`. */
+/** Returns the message of a caught value, which need not be an `Error`. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

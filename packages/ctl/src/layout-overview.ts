@@ -1,4 +1,4 @@
-/** Formats the overview of `top` as lines. Called by `commands/top.ts`. */
+/** Formats the cluster overview that `top` shows as lines of text. Called by `commands/top.ts`. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
@@ -15,15 +15,18 @@ import { layoutRelativeTime, printable } from './layout.ts'
 
 export interface Screen {
   readonly columns: number
-  /** The time of the last event. */
+  /** When the last event arrived from the peer. */
   readonly answeredMs: number
   readonly nowMs: number
 }
 
-/** The peer sends an event every two seconds. */
+/** The peer is shown as not responding after this long without an event. It normally sends one every two seconds. */
 const SILENCE_MS = 7_000
 const MAX_ALERTS = 5
-/** Of a line of the table without the name and the bar. The two share the rest of the terminal. */
+/**
+ * Width of a row in the table of peers, excluding the peer's name and the disk bar. These two share the remaining width
+ * of the terminal.
+ */
 const OTHER_COLUMNS = 57
 const MAX_BAR = 40
 const MAX_NAME = 32
@@ -32,7 +35,7 @@ const style = (code: number) => (text: string) => `\x1b[${code}m${text}\x1b[0m`
 const [bold, quiet, green, yellow, red] = [style(1), style(2), style(32), style(33), style(31)]
 const count = (value: number): string => Math.round(value).toLocaleString('en')
 
-/** @returns lines with styles. Long ones are cut by the terminal */
+/** Returns the lines of the overview, with ANSI styles. Long lines are left for the terminal to truncate. */
 export function layoutOverview(
   overview: ClusterOverview,
   history: readonly StatsEvent[],
@@ -132,7 +135,7 @@ function layoutDisk(disk: PeerStats['disk'], width: number): string {
   return `${bar} ${`${formatBytes(disk.usedBytes)} of ${formatBytes(disk.totalBytes)}`.padStart(16)}`
 }
 
-/** One character for each value; a space where nothing is known. */
+/** Draws a small chart with one character per value. An unknown value is drawn as a space. */
 function sparkline(values: readonly (number | undefined)[]): string {
   const top = Math.max(1e-9, ...values.map((value) => value ?? 0))
   return values.map((value) => (value === undefined ? ' ' : '▁▂▃▄▅▆▇█'[Math.round((7 * value) / top)])).join('')

@@ -1,5 +1,6 @@
 /**
- * Formats results as text, in the layouts of `ipfs-cluster-ctl`, because scripts parse them. The texts have no newline at the end.
+ * Formats results as text. The formats match those of `ipfs-cluster-ctl`, because scripts parse them. The returned
+ * strings have no trailing newline.
  */
 
 import { escapeBidi } from '@quorate/base/escape-bidi'
@@ -21,12 +22,12 @@ import {
   trackerStatuses
 } from '@quorate/client'
 
-/** Bytewise for ASCII, as Go sorts strings. */
+/** Sorts by code unit, which for ASCII gives the same order as Go's bytewise sorting in `ipfs-cluster-ctl`. */
 function sorted(items: Iterable<string>): string[] {
   return [...items].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))
 }
 
-/** Escapes control characters, because a peer's answer could otherwise control the terminal. */
+/** Escapes control characters, because text from a peer could otherwise control the terminal. */
 export function printable(text: string): string {
   return escapeBidi(text).replace(
     /\p{Cc}/gu,
@@ -47,7 +48,7 @@ export function layoutPeer(peer: PeerInfo): string {
   return lines.join('\n')
 }
 
-/** `27 seconds from now`, `1 minute ago`. */
+/** Formats a time relative to `nowMs`, for example `27 seconds from now` or `1 minute ago`. */
 export function layoutRelativeTime(ms: number, nowMs: number): string {
   const seconds = Math.round(Math.abs(ms - nowMs) / 1000)
   if (seconds === 0) return 'now'
@@ -85,7 +86,7 @@ export function layoutBandwidth(bandwidth: BandwidthByProtocol): string {
     .join('\n')
 }
 
-/** One block per member. The block of the leader also has a line for each follower. */
+/** Formats the consensus state of one member. For the leader, it adds a line for each follower. */
 export function layoutRaftPeer(peer: RaftPeer): string {
   const suffrage = peer.voice === '' ? 'no member' : peer.voice
   if (peer.error !== '') return `${peer.id} | ${suffrage} | ERROR: ${printable(peer.error)}`
@@ -133,7 +134,10 @@ export function layoutStatus(info: GlobalPinInfo): string {
   return lines.join('\n')
 }
 
-/** `PINNED 12 | PIN_ERROR 1`. States without copies are omitted. */
+/**
+ * Formats the number of copies in each status, for example `PINNED 12 | PIN_ERROR 1`. Statuses without copies are
+ * omitted.
+ */
 function layoutCopies(copies: StatusCounts): string {
   const present = trackerStatuses.filter((status) => (copies[status] ?? 0) > 0)
   return present.length === 0 ? 'no copies' : present.map((name) => `${name.toUpperCase()} ${copies[name]}`).join(' | ')
@@ -149,7 +153,7 @@ export function layoutCount({ pins, copies, peerMap }: GlobalStatusCount): strin
   return lines.join('\n')
 }
 
-/** The numbers of the whole cluster in one line. */
+/** Formats the cluster-wide counts of pins and copies as one line. */
 export function layoutCountLine({ pins, copies, peerMap }: GlobalStatusCount): string {
   const silent = Object.entries(peerMap).flatMap(([peer, { peername, error }]) =>
     error === '' ? [] : [peername || peer]
@@ -158,7 +162,7 @@ export function layoutCountLine({ pins, copies, peerMap }: GlobalStatusCount): s
   return `${pins} pins | ${layoutCopies(copies)}${missing}`
 }
 
-/** `YYYY-MM-DD HH:MM:SS` in UTC. */
+/** Formats a time as `YYYY-MM-DD HH:MM:SS` in UTC. */
 function layoutTime(ms: number): string {
   return new Date(ms).toISOString().slice(0, 19).replace('T', ' ')
 }

@@ -1,5 +1,6 @@
 /**
- * Runs a command line and returns its exit code. It loads only the file of the command, and prints errors like `ipfs-cluster-ctl`.
+ * Runs a command line and returns its exit code. Only the code of the requested command is loaded. Errors are printed
+ * in the format of `ipfs-cluster-ctl`.
  *
  * Global options have short forms only before the command, because commands use some of the same letters.
  */
@@ -14,8 +15,10 @@ import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
 import { reportFailure } from './report-failure.ts'
 
 /**
- * @param words - without the names of the interpreter and the program
- * @returns see {@link exitCodes}; never rejects
+ * Runs one command line. The returned promise never rejects.
+ *
+ * @param words - the arguments, without the paths of Node and of the program
+ * @returns one of {@link exitCodes}
  */
 export async function main(words: readonly string[], plain: Io): Promise<ExitCode> {
   const io = escaping(plain)
@@ -27,7 +30,10 @@ export async function main(words: readonly string[], plain: Io): Promise<ExitCod
   }
 }
 
-/** Layouts escape the texts that they know to be foreign. This covers all others, such as JSON and error messages. */
+/**
+ * Wraps `io` so that Unicode bidirectional control characters are escaped in all output. The layout functions escape
+ * only the fields that they know to be untrusted. This wrapper covers the rest, such as JSON and error messages.
+ */
 function escaping(io: Io): Io {
   const { ask } = io
   const own: Partial<Io> = {
@@ -35,7 +41,8 @@ function escaping(io: Io): Io {
     writeErr: (text) => io.writeErr(escapeBidi(text)),
     ask: ask && ((question) => ask(escapeBidi(question)))
   }
-  // The size of the terminal is a getter, which must stay one.
+  // Copy the property descriptors instead of the values, so that `columns` and `rows` remain getters for the current
+  // terminal size.
   return Object.assign(Object.defineProperties({}, Object.getOwnPropertyDescriptors(io)) as Io, own)
 }
 
@@ -60,7 +67,7 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
     usage: `${programName} ${name} ${operands.usage}\n\n${describe}`,
     io
   })
-  // Read first, so that errors in other options are already printed in this format.
+  // Read the output format first, so that errors in other options are printed in that format too.
   format.json = args.text('encoding') === 'json'
   if (asksHelp || args.flag('help')) {
     await io.writeOut(`${await args.help()}\n`)
@@ -104,7 +111,7 @@ async function printGroupHelp({ name, describe, rest: [next] }: FoundCommand, io
   return await printHelp(`${name} `, describe, io)
 }
 
-/** The help for the commands whose names begin with `prefix`. */
+/** Prints the help for the commands whose names begin with `prefix`. */
 async function printHelp(prefix: string, describe: string, io: Io): Promise<ExitCode> {
   const args = await Arguments.parse([], {
     options: globalOptions({ short: true }),

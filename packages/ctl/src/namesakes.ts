@@ -1,14 +1,17 @@
-/** Finds members that have the same name. This happens when a peer loses its folder and joins again with a new ID. */
+/**
+ * Identifies members that have the same name. This happens when a peer loses its data folder and joins again with a new
+ * ID.
+ */
 
 import type { GroupMember, PeerInfo } from '@quorate/client'
 
 export interface NamedMember {
   readonly id: string
-  /** As configured on the peer. Empty if it is unknown. */
+  /** The name configured on the peer. Empty if it is unknown. */
   readonly name: string
-  /** Empty if gossip does not list the member. */
+  /** The member's role. Empty if gossip does not list the member. */
   readonly role: GroupMember['role'] | 'storing member' | ''
-  /** `silent`: it did not answer, but gossip has not given it up, so it may only be busy. */
+  /** `silent` means that the member did not respond but gossip still considers it alive, so it may just be busy. */
   readonly state: 'alive' | 'silent' | 'down'
 }
 
@@ -16,14 +19,15 @@ export interface NamedMember {
 export function namedMembers(peers: readonly PeerInfo[], gossiped: readonly GroupMember[]): NamedMember[] {
   return peers.map(({ id, peername, error }) => {
     const node = gossiped.find((member) => member.id === id)
-    // Earlier releases do not name a member that is down. Gossip adds the end of its ID once another node has taken its name.
+    // Earlier releases report no name for a member that is down, so fall back to its name in gossip. Remove the ID
+    // suffix that gossip appends when another node has taken the name.
     const name = peername || (node?.name.replace(`~${id.slice(-6)}`, '') ?? '')
     const role = node?.storing === undefined ? (node?.role ?? '') : 'storing member'
     return { id, name, role, state: error === '' ? 'alive' : node?.status === 'alive' ? 'silent' : 'down' }
   })
 }
 
-/** Like gossip, this ignores case. */
+/** Compares a member's name case-insensitively, as gossip does. */
 export const hasName = (member: NamedMember, name: string): boolean =>
   name !== '' && member.name.toLowerCase() === name.toLowerCase()
 

@@ -62,7 +62,11 @@ export const waitFlags: Record<string, Options> = {
   }
 }
 
-/** The options of {@link pinFlags}. @throws {CtlError} */
+/**
+ * Reads the options defined in {@link pinFlags}.
+ *
+ * @throws {CtlError} if a value is invalid
+ */
 export function readPinFlags(args: Arguments): Partial<PinOptions> {
   const allocations = args.text('allocations')
   return {
@@ -79,14 +83,22 @@ export function readPinFlags(args: Arguments): Partial<PinOptions> {
   }
 }
 
-/** @throws {CtlError} */
+/**
+ * Splits a value of `--metadata` into its key and its value.
+ *
+ * @throws {CtlError} if the text does not have the form `key=value`
+ */
 export function splitMetadata(text: string): [string, string] {
   const at = text.indexOf('=')
   if (at < 1) throw new CtlError(`option --metadata must be key=value, not ${JSON.stringify(text)}`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-/** @throws {CtlError} */
+/**
+ * Returns `--wait-timeout` in milliseconds. 0 means no timeout.
+ *
+ * @throws {CtlError} if the value is invalid or out of range
+ */
 export function readWaitTimeout(args: Arguments): number {
   const ms = args.parsed('wait-timeout', parseDuration)
   if (ms < 0 || ms > 2 ** 31 - 1)
@@ -95,11 +107,13 @@ export function readWaitTimeout(args: Arguments): number {
 }
 
 /**
- * Waits for the copies. Unlike `ipfs-cluster-ctl`, this also respects timeouts of a second or less.
+ * Waits until the copies of a pin have the status `target`. Unlike in `ipfs-cluster-ctl`, timeouts of a second or less
+ * work too.
  *
- * @param limit - number of peers that must reach the status; 0 or less: all
- * @param timeoutMs - 0: none
- * @throws {CtlError} with exit code 62 after the timeout; {@link WaitFailedError} if the status can no longer be reached
+ * @param limit - the number of peers that must reach the status. If it is 0 or less, all must
+ * @param timeoutMs - the timeout, or 0 for none
+ * @throws {CtlError} with exit code 62 after the timeout
+ * @throws {WaitFailedError} if the status has become impossible to reach
  */
 export async function waitForCopies(
   context: Context,
@@ -114,7 +128,8 @@ export async function waitForCopies(
   const options = { status: target, limit, signal }
   try {
     const waiting = waitForStatus(context.client, cid, options)
-    // A user who has set a time limit waits that long, because the port may be opened meanwhile.
+    // Fail early on a blocked port only if there is no timeout. A user who has set a timeout gets the full wait,
+    // because the port may be opened in the meantime.
     const watching =
       target === 'pinned' ? [watchStuckCopies(context, cid, { ...options, mayFail: timeoutMs === 0 })] : []
     return await Promise.race([waiting, ...watching])
@@ -135,7 +150,10 @@ export async function waitForCopies(
   }
 }
 
-/** Finishes a command that changed a pin: waits if {@link waitFlags} ask for it, and prints the pin or the status of its copies. */
+/**
+ * Finishes a command that has changed a pin. Waits for the copies if `--wait` was given, and then prints the pin or the
+ * status of its copies.
+ */
 export async function finishChange(
   args: Arguments,
   context: Context,
@@ -158,7 +176,10 @@ const settleMs = 1000
 const settleIntervalMs = 100
 const settling: ReadonlySet<string> = new Set(['pinning', 'pin_queued', 'unpinning', 'unpin_queued'])
 
-/** Waits up to a second until no copy is in progress, and returns the status. Content on nearby nodes is usually pinned by then. */
+/**
+ * Waits up to a second for all copies to finish pinning or unpinning, and returns their status. Content from nearby
+ * nodes is usually pinned by then.
+ */
 async function settledStatus(context: Context, cid: string): Promise<GlobalPinInfo> {
   const { client, signal } = context
   for (let elapsedMs = 0; ; elapsedMs += settleIntervalMs) {

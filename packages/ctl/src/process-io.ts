@@ -7,7 +7,10 @@ import { isatty } from 'node:tty'
 import { expandLeadingFlags } from './global-options.ts'
 import { BrokenPipeError, type Io } from './io.ts'
 
-/** Resolves when the stream has accepted the text, so that unread output does not fill the memory. */
+/**
+ * Writes text and resolves once the stream has accepted it. This backpressure keeps unread output from piling up in
+ * memory.
+ */
 function writeTo(stream: NodeJS.WriteStream, text: string): Promise<void> {
   return new Promise((resolve, reject) => {
     stream.write(text, (error) => {
@@ -19,7 +22,10 @@ function writeTo(stream: NodeJS.WriteStream, text: string): Promise<void> {
   })
 }
 
-/** The terminal stays as it is, so it edits the line, and Ctrl-C is a signal. The end of the input is an empty answer. */
+/**
+ * Asks a question and reads one line. The terminal is not switched to raw mode, so it handles line editing itself and
+ * Ctrl-C still sends a signal. End of input is treated as an empty answer.
+ */
 async function askAtTerminal(question: string, signal: AbortSignal): Promise<string> {
   const { createInterface } = await import('node:readline')
   await writeTo(process.stderr, question)
@@ -34,14 +40,18 @@ function isBackup(words: readonly string[]): boolean {
   try {
     return expandLeadingFlags(words).rest[0] === 'backup'
   } catch {
-    // `main` reports it.
+    // `main` parses the options again and reports the error.
     return false
   }
 }
 
-/** Runs the command line of this process. The first SIGINT or SIGTERM cancels the command, the second one ends the process. */
+/**
+ * Runs the command line of this process. The first SIGINT or SIGTERM cancels the command, and a second one exits
+ * immediately.
+ */
 export async function runProcess(): Promise<void> {
-  // Without a listener, the error event of a broken pipe would end the process with a stack trace. The write reports the error.
+  // Without a listener, a broken pipe's error event would crash the process with a stack trace. `writeTo` reports the
+  // error instead.
   process.stdout.on('error', () => {})
   process.stderr.on('error', () => {})
   const controller = new AbortController()

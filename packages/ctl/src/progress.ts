@@ -1,14 +1,14 @@
 /**
- * The progress of `add`: a bar on a terminal, and a line from time to time in a pipe, with the rate and the time left. cli-progress is loaded only when a
- * bar is drawn.
+ * Shows the progress of an upload, with the transfer rate and the remaining time. A terminal gets a progress bar, and
+ * any other output gets a line every few seconds. `cli-progress` is loaded only when a bar is drawn.
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import type { Io } from './io.ts'
 
-/** Between two lines in a pipe. Short uploads print none. */
+/** Interval between progress lines when the output is not a terminal. An upload that finishes sooner prints none. */
 const LINE_INTERVAL_MS = 5_000
-/** The rate is that of about the last seconds, so that it follows the network. */
+/** The transfer rate is averaged over about this period, so that it reflects the current network speed. */
 const RATE_WINDOW_MS = 5_000
 
 export interface ProgressBar {
@@ -18,7 +18,11 @@ export interface ProgressBar {
   clear(): void
 }
 
-/** The caller must clear it at the end. @param totalBytes - 0 if unknown */
+/**
+ * Creates a progress bar on a terminal. The caller must call `clear` when the upload is finished.
+ *
+ * @param totalBytes - the size of the upload, or 0 if it is unknown
+ */
 export async function showProgress(stream: NodeJS.WritableStream, totalBytes: number): Promise<ProgressBar> {
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
@@ -49,7 +53,11 @@ export async function showProgress(stream: NodeJS.WritableStream, totalBytes: nu
   }
 }
 
-/** Writes plain lines. @param nowMs - of a clock that never goes back */
+/**
+ * Reports progress as plain lines, for output that is not a terminal.
+ *
+ * @param nowMs - returns the time of a monotonic clock
+ */
 export function showLines(io: Pick<Io, 'writeErr'>, totalBytes: number, nowMs = () => performance.now()): ProgressBar {
   const rate = new Rate()
   let lastMs = nowMs()
@@ -66,7 +74,7 @@ export function showLines(io: Pick<Io, 'writeErr'>, totalBytes: number, nowMs = 
   }
 }
 
-/** Measures how fast the bytes go. */
+/** Measures the transfer rate over a sliding window. */
 class Rate {
   readonly #samples: { readonly atMs: number; readonly bytes: number }[] = []
 
@@ -78,7 +86,7 @@ class Rate {
     while (this.#samples.length > 2 && atMs - this.#samples[1]!.atMs > RATE_WINDOW_MS) this.#samples.shift()
   }
 
-  /** 0 if unknown. */
+  /** The current rate, or 0 if there are too few samples. */
   get bytesPerSecond(): number {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)]
     if (first === undefined || last === undefined || last.atMs === first.atMs) return 0
@@ -86,7 +94,7 @@ class Rate {
   }
 }
 
-/** `24% | 12 MB of 50 MB | 3.4 MB/s | 11s left` */
+/** Formats the progress, for example `24% | 12 MB of 50 MB | 3.4 MB/s | 11s left`. */
 function describe(sentBytes: number, totalBytes: number, bytesPerSecond: number): string {
   const parts =
     totalBytes > 0
@@ -101,7 +109,7 @@ function describe(sentBytes: number, totalBytes: number, bytesPerSecond: number)
   return parts.join(' | ')
 }
 
-/** `11s`, `3m20s`, `2h05m` */
+/** Formats a duration, for example `11s`, `3m20s` or `2h05m`. */
 export function formatSeconds(seconds: number): string {
   const whole = Math.ceil(seconds)
   const two = (value: number): string => String(value).padStart(2, '0')

@@ -1,6 +1,7 @@
 /**
- * Prints errors like `ipfs-cluster-ctl`, so that existing scripts keep working. If the peer answers with an error or does not answer, this is
- * printed to standard output as `{code, message}` or as three lines. All other errors go to standard error.
+ * Prints errors in the format of `ipfs-cluster-ctl`, so that existing scripts keep working. If the peer returns an
+ * error or does not respond, the error is written to standard output, as the JSON object `{code, message}` or as three
+ * lines of text. All other errors are written to standard error.
  */
 
 import { ApiError, DecodeError, encodeJson, errorBodyCodec, TransportError, WaitFailedError } from '@quorate/client'
@@ -8,20 +9,24 @@ import { jsonIndentSpaces } from './context.ts'
 import { BrokenPipeError, CtlError, type ExitCode, errorMessage, exitCodes, type Io, QuietExit } from './io.ts'
 import { printable } from './layout.ts'
 
-/** The message of a peer or connection, and which option of this program may help. */
+/**
+ * Returns the message of an API or connection error, followed by a hint if an option or environment variable may fix
+ * it.
+ */
 export function withAdvice(error: ApiError | TransportError): string {
   if (error instanceof ApiError) {
     const isUnknown = error.code === 'unauthorized'
     return isUnknown ? `${error.message}. Set CLUSTER_CREDENTIALS=<user>:<password> or QUORATE_TOKEN` : error.message
   }
-  // The peer answered without TLS. Often only the password or token has turned on HTTPS.
+  // EPROTO means that the peer does not use TLS. Often HTTPS was only enabled implicitly, because a password or token
+  // was given.
   const isPlain = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EPROTO'
   return isPlain
     ? `${error.message}. To send a password or token without HTTPS, add --force-http before the command`
     : error.message
 }
 
-/** @returns the exit code; never rejects */
+/** Prints an error, and returns the exit code for it. The returned promise never rejects. */
 export async function reportFailure(error: unknown, io: Io, json: boolean): Promise<ExitCode> {
   try {
     return await report(error, io, json)

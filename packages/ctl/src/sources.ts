@@ -1,9 +1,9 @@
 /**
- * Turns the files, directories and URLs of `add` into the parts of an upload. A directory comes before its contents, names are in bytewise
- * order, and symbolic links are sent as links. Each file is read only when it is sent.
+ * Turns the files, directories and URLs given to `add` into the parts of an upload. A directory precedes its contents,
+ * names are in bytewise order, and symbolic links are sent as links. Each file is read only when it is sent.
  *
- * Folders and small files are read with synchronous calls, which cost a fraction of a round trip to the thread pool. No list of all files is kept,
- * so the memory does not depend on the size of the tree.
+ * Directories and small files are read with synchronous calls, which are much cheaper than a round trip to the thread
+ * pool. No list of all files is kept, so memory use does not grow with the size of the tree.
  */
 
 import {
@@ -27,7 +27,7 @@ export interface WalkOptions {
   readonly recursive: boolean
   /** Include names that begin with a dot. Paths on the command line are always included. */
   readonly hidden: boolean
-  /** Send the mode and the time of each entry, which costs a system call. */
+  /** Send each entry's permissions and modification time, which costs an extra system call per entry. */
   readonly withStats?: boolean
   readonly signal: AbortSignal
 }
@@ -37,18 +37,19 @@ function isUrl(path: string): boolean {
 }
 
 /**
- * The standard input, and what a shell passes for `<(command)`. These are links that only this process can follow, so what they lead to is added.
+ * True for `/dev/stdin`, and for the `/dev/fd/N` paths that a shell passes for `<(command)`. These are symbolic links
+ * that only this process can follow, so their content is added instead of the link.
  */
 function isOpenFile(path: string): boolean {
   return /^\/dev\/(?:stdin|fd\/\d+)$/.test(path)
 }
 
-/** The form in which the file system takes a path. */
+/** Converts a path for use in file system calls. A path that is not valid UTF-8 is passed as its original bytes. */
 const onDisk = (path: string): string | Buffer => (path.isWellFormed() ? path : bytesOfName(path))
 
 type Kind = Pick<Dirent, 'isFile' | 'isDirectory' | 'isSymbolicLink'>
 
-/** Names are read as bytes only if one of them is not UTF-8, because that is slower. */
+/** Lists a directory. Reading names as raw bytes is slower, so it is done only if a name is not valid UTF-8. */
 function listFolder(path: string): { name: string; kind: Kind }[] {
   const entries = path.isWellFormed() ? readdirSync(path, { withFileTypes: true }) : undefined
   if (entries?.every(({ name }) => !name.includes('\uFFFD'))) return entries.map((kind) => ({ name: kind.name, kind }))
@@ -63,7 +64,7 @@ function statPath(path: string): Stats {
   try {
     stats = lstatSync(onDisk(path))
   } catch (error) {
-    // Node replaces the bytes of an argument that are not UTF-8, and then does not find the file.
+    // Node replaces invalid UTF-8 in command-line arguments with U+FFFD, and then cannot find the file.
     const reason = path.includes('\uFFFD') ? 'its name is not UTF-8' : (error as Error).message
     throw new CtlError(`cannot add ${JSON.stringify(path)}: ${reason}`, { cause: error })
   }
@@ -71,17 +72,23 @@ function statPath(path: string): Stats {
   throw new CtlError(`cannot add ${JSON.stringify(path)}: it is neither a file, a directory nor a symbolic link`)
 }
 
-/** While sources are checked, the event loop gets a turn after this many entries, so that a signal can abort the walk. */
+/**
+ * While the paths are being checked, yield to the event loop after this many entries, so that a signal can abort the
+ * walk.
+ */
 const entriesPerTurn = 1024
 
 interface Entry {
   readonly path: string
-  /** Its path in the upload. */
+  /** The path of the entry within the upload. */
   readonly name: string
   readonly kind: Kind
 }
 
-/** Yields a path and all that is below it. The listing of a folder tells the kind of each entry, so usually no entry is looked up. */
+/**
+ * Yields a path and everything below it. A directory listing includes the type of each entry, so entries usually need
+ * no `lstat` call.
+ */
 function* walk(top: string, options: WalkOptions): Generator<Entry> {
   const stack: Entry[] = [{ path: top, name: nameOf(top), kind: statPath(top) }]
   for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
@@ -107,11 +114,13 @@ function* walk(top: string, options: WalkOptions): Generator<Entry> {
 }
 
 /**
- * Checks that all sources exist and have different names, because several sources are added to one directory.
+ * Checks that all paths exist, and adds up their sizes. It also checks that their names differ, because several paths
+ * are added to a single directory.
  *
- * @param withSizes - false saves a system call for each file
- * @returns the total size of all files in bytes, without URLs and the standard input. 0 without `withSizes`
- * @throws {CtlError} if a path does not exist, is a directory without `recursive`, or is neither a file, a directory nor a link
+ * @param withSizes - pass false to skip the sizes, which saves a system call per file
+ * @returns the total size of all files in bytes, excluding URLs and standard input. 0 if `withSizes` is false
+ * @throws {CtlError} if a path does not exist, is a directory without `recursive`, or is neither a file, a directory
+ *   nor a link
  */
 export async function measureSources(
   paths: readonly string[],
@@ -138,7 +147,11 @@ export async function measureSources(
   return bytes
 }
 
-/** @throws {CtlError} as {@link measureSources}, and when something cannot be read */
+/**
+ * Yields the parts of the upload for the given paths and URLs.
+ *
+ * @throws {CtlError} for the invalid paths that {@link measureSources} rejects, and if something cannot be read
+ */
 export function* openSources(paths: readonly string[], options: WalkOptions): Generator<AddSource> {
   const small = new SmallFiles()
   for (const top of paths) {
@@ -159,7 +172,7 @@ function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> 
   try {
     const { mode, mtimeNs } = lstatSync(onDisk(path), { bigint: true })
     const second = 1_000_000_000n
-    // The fraction is positive also before 1970.
+    // Keep the nanoseconds non-negative, even for times before 1970.
     const fraction = ((mtimeNs % second) + second) % second
     return { mode: Number(mode), mtime: Number((mtimeNs - fraction) / second), mtimeNsecs: Number(fraction) }
   } catch (error) {
@@ -170,11 +183,14 @@ function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> 
 const smallFileBytes = 256 * 1024
 const readBytes = 1024 * 1024
 
-/** Reads many files into one buffer. It does not ask for their sizes, which are also wrong for the files of `/proc`. */
+/**
+ * Reads small files into slices of a shared buffer. It reads to the end of each file instead of asking for its size,
+ * which would be wrong for files in `/proc` anyway.
+ */
 class SmallFiles {
   #free = Buffer.alloc(0)
 
-  /** Returns undefined if the file is not small. */
+  /** Returns the content of a file, or undefined if it has `smallFileBytes` or more. */
   read(path: string): Uint8Array | undefined {
     if (this.#free.length < smallFileBytes) this.#free = Buffer.allocUnsafe(readBytes)
     const buffer = this.#free
@@ -197,7 +213,7 @@ class SmallFiles {
   }
 }
 
-/** Opens the file only when it is sent, so that no file stays open if the upload ends early. */
+/** Streams a file. The file is opened only when it is sent, so that no file is left open if the upload stops early. */
 async function* read(path: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(onDisk(path), { highWaterMark: readBytes })
@@ -209,12 +225,13 @@ async function* read(path: string): AsyncGenerator<Uint8Array> {
 const readError = (path: string, cause: unknown): CtlError =>
   new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
 
-/** The name in the upload of a path or URL of the command line. */
+/** Returns the name that a path or URL from the command line gets in the upload. */
 function nameOf(path: string): string {
-  // Resolved, because `.` and `a/..` have names too.
+  // Resolve a path first, so that `.` and `a/..` get the name of the directory that they refer to.
   if (!isUrl(path)) {
     const name = basename(resolve(path))
-    // Node also replaces bytes in the path of the current folder.
+    // Node also replaces invalid UTF-8 in the path of the current directory. `statPath` throws a clear error in that
+    // case.
     if (name.includes('\uFFFD')) statPath(resolve(path))
     return name || 'root'
   }

@@ -1,6 +1,7 @@
 /**
- * Watches the copies while `--wait` waits for them. A peer that cannot reach the content stays in `pinning` until its attempt times out, which takes
- * minutes. This finds the blocked port instead. Called by `pin-flags.ts`.
+ * Detects stuck copies while `--wait` is waiting for a pin. A peer that cannot reach the content stays in `pinning`
+ * until its attempt times out, which takes minutes. This module notices that sooner, and looks for a blocked port as
+ * the cause. Called by `pin-flags.ts`.
  */
 
 import { pauseOrThrow } from '@quorate/base'
@@ -15,18 +16,24 @@ import {
 import type { Context } from './context.ts'
 import { printable } from './layout.ts'
 
-/** A copy counts as stuck if it is the same after this time. */
+/** A copy is considered stuck if it makes no progress for this long. */
 const STUCK_MS = 5_000
-/** The check makes all nodes dial each other, so it is not repeated sooner. */
+/** Minimum time between two health checks, which are expensive because all nodes dial each other. */
 const CHECK_PAUSE_MS = 30_000
 
-/** The peers that have received no block between two statuses. `next` has the number of blocks, also in earlier releases. */
+/**
+ * Returns the peers that have received no block between two status snapshots. Progress is detected through the text in
+ * `next`, which includes the number of blocks even in earlier releases.
+ */
 const stuckPeers = (before: GlobalPinInfo, after: GlobalPinInfo): string[] =>
   Object.entries(after.peerMap).flatMap(([peer, { status, next }]) =>
     status === 'pinning' && next === before.peerMap[peer]?.next ? [peer] : []
   )
 
-/** Why a peer gets nothing from any of the peers that have the content; undefined if it may. */
+/**
+ * Returns the connection failure that cuts a peer off from all peers that have the content. Returns undefined if at
+ * least one of them may be reachable.
+ */
 function blockerOf(peer: string, { peerMap }: GlobalPinInfo, checks: readonly NodeCheck[]): string | undefined {
   const failure = (from: string, to: string): string | undefined => {
     const node = checks.find(({ id }) => id === from)
@@ -39,7 +46,12 @@ function blockerOf(peer: string, { peerMap }: GlobalPinInfo, checks: readonly No
   return reasons.includes(undefined) ? undefined : reasons[0]
 }
 
-/** @returns the copies, in which those behind a blocked port have failed, and a warning for each that is stuck */
+/**
+ * Explains the copies that are stuck.
+ *
+ * @returns the status of all copies, in which copies behind a blocked port are changed to `pin_error`, and a warning
+ *   for each stuck copy
+ */
 function explainStuck(
   before: GlobalPinInfo,
   info: GlobalPinInfo,
@@ -57,9 +69,10 @@ function explainStuck(
 }
 
 /**
- * Warns once about each copy that is stuck. Never resolves, and rejects when the signal aborts.
+ * Prints one warning for each stuck copy. The promise never resolves, and rejects when the signal is aborted.
  *
- * @param options - `mayFail`: also rejects with a {@link WaitFailedError} if the target cannot be reached without the copies behind blocked ports
+ * @param options - if `mayFail` is true, the promise also rejects with a {@link WaitFailedError} when blocked ports
+ *   make the required number of copies impossible
  */
 export async function watchStuckCopies(
   { client, warn }: Context,
@@ -76,7 +89,7 @@ export async function watchStuckCopies(
     try {
       for await (const check of client.healthChecks({ signal })) checks.push(check)
     } catch {
-      // An earlier release has no checks. The warning is true without them.
+      // Earlier releases have no health checks. The warning is still valid without them.
     }
     const info = await client.status(cid, { signal })
     const { peerMap, warnings } = explainStuck(before, info, checks)
@@ -90,7 +103,7 @@ export async function watchStuckCopies(
   }
   for (;;) {
     signal.throwIfAborted()
-    // Other errors are left to the wait itself, which makes the same requests.
+    // Ignore other errors. `waitForStatus` makes the same requests and handles their failures.
     await look().catch((error: unknown) => {
       if (error instanceof WaitFailedError) throw error
     })

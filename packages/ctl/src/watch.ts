@@ -1,6 +1,6 @@
 /**
- * `status --watch`: requests the status repeatedly and prints the changes, until the user interrupts it. If the peer does not answer, this tries again,
- * so it continues after a restart of the peer.
+ * `status --watch`: polls the status and prints the changes until the user interrupts it. Connection failures are
+ * retried, so watching continues after the peer restarts.
  */
 
 import { pause } from '@quorate/base'
@@ -17,10 +17,16 @@ import type { Context } from './context.ts'
 import { layoutCountLine, layoutStatus } from './layout.ts'
 
 const INTERVAL_MS = 1_000
-/** The pause between requests is this many times the duration of the last request, so that a large pinset does not keep the peers busy. */
+/**
+ * The pause between requests is at least this many times the duration of the last request, so that a large pinset does
+ * not keep the peers busy.
+ */
 const PAUSE_PER_ANSWER = 4
 
-/** Prints the number of copies in each state, as one line for each change. On a terminal, each line replaces the last one. */
+/**
+ * Prints the number of copies in each status, and prints a new line whenever the numbers change. On a terminal, each
+ * line replaces the previous one.
+ */
 export async function watchCount(context: Context, local: boolean): Promise<void> {
   const { client, io, signal, json } = context
   const rewrite = io.stdoutIsTty && !json
@@ -37,7 +43,9 @@ export async function watchCount(context: Context, local: boolean): Promise<void
   if (rewrite) await io.writeOut('\n')
 }
 
-/** Prints each pin when a copy of it has changed its state, and once more when it no longer matches the filter. */
+/**
+ * Prints a pin whenever the status of one of its copies changes, and one last time when it stops matching the filter.
+ */
 export async function watchPins(context: Context, query: StatusAllOptions): Promise<void> {
   const { client, signal } = context
   const local = query.local ?? false
@@ -55,7 +63,9 @@ export async function watchPins(context: Context, query: StatusAllOptions): Prom
   })
 }
 
-/** Calls `ask` until the user interrupts. A peer that cannot be reached is reported once. */
+/**
+ * Calls `ask` repeatedly until the user interrupts. If the peer becomes unreachable, one warning is printed per outage.
+ */
 async function repeat({ signal, warn }: Context, ask: () => Promise<void>): Promise<void> {
   let reached = true
   while (!signal.aborted) {

@@ -1,16 +1,19 @@
-/** The client for the peer that serves this page. */
+/** The API client for the peer that serves the dashboard, and the functions that build links to content. */
 
 import { cidFromBytes, cidToBytes, createClient, type QuorateClient } from '@quorate/client'
 import { type Session, session, signOut, token } from './session.ts'
 
-/** The page is at `ui/` of the API, which a reverse proxy may serve under a path. Without a slash at the end. */
+/**
+ * The base URL of the API, without a trailing slash. The dashboard is served at `ui/` below it. A reverse proxy may add
+ * a path prefix, so the URL is derived from the page's own address.
+ */
 const baseUrl = location.origin + location.pathname.replace(/\/ui\/[^/]*$/, '')
 
-/** Like `fetch`, with the token of the user. It signs out if the peer refuses that token. */
+/** Wraps `fetch` to add the user's token. Signs the user out if the peer rejects the token. */
 async function send(url: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
   if (token === undefined) return await fetch(url, init)
   const response = await fetch(url, { ...init, headers: { ...init.headers, Authorization: `Bearer ${token}` } })
-  // A peer that is starting refuses every token.
+  // A peer that is still starting rejects every token, so sign out only if the peer is ready.
   if (response.status === 401 && (await fetch(`${baseUrl}/health/ready`)).ok) signOut(await reasonOf(response.clone()))
   return response
 }
@@ -20,7 +23,7 @@ async function reasonOf(response: Response): Promise<string> {
   return body.message ?? `the peer answers with status ${response.status}`
 }
 
-/** For the addresses for which the client has no method. */
+/** Sends a GET request to a path for which the API client has no method. */
 async function get(path: string): Promise<Response> {
   const response = await send(baseUrl + path)
   if (!response.ok) throw new Error(await reasonOf(response))
@@ -32,7 +35,7 @@ export const readContent = async (cid: string): Promise<Blob> => await (await ge
 
 export const client = createClient({ baseUrl, rateLimitWaitMs: 30_000, fetch: send })
 
-/** A client for one upload, which reports the progress. `fetch` cannot do that. */
+/** Creates an API client for one upload. It uses XMLHttpRequest, because `fetch` cannot report upload progress. */
 export function uploadClient(onProgress: (sentBytes: number, totalBytes: number) => void): QuorateClient {
   return createClient({
     baseUrl,
@@ -61,7 +64,10 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
   })
 }
 
-/** The origin of the gateway, if a browser on this machine can reach it. */
+/**
+ * Returns the origin of the peer's gateway. Returns undefined if there is no gateway, or if it listens only on loopback
+ * and this browser is on another machine.
+ */
 function gatewayOrigin(): string | undefined {
   const gateway = URL.parse(session.value?.gateway ?? '')
   if (gateway === null) return undefined
@@ -70,11 +76,14 @@ function gatewayOrigin(): string | undefined {
   return !isLocal.test(gateway.hostname) || isLocal.test(location.hostname) ? gateway.origin : undefined
 }
 
-/** The version and the codec with which a CID of version 0 becomes one of version 1. Only that fits a host name, which has no capitals. */
+/**
+ * The version and codec bytes that convert a CIDv0 to a CIDv1. A subdomain link needs a CIDv1, because host names are
+ * case-insensitive and a CIDv0 is not.
+ */
 const DAG_PB_PREFIX = [1, 0x70]
 const MAX_LABEL_CHARACTERS = 63
 
-/** @returns undefined if this browser cannot reach a gateway */
+/** Returns the gateway URL for a CID or an IPNS name, or undefined if this browser cannot reach a gateway. */
 function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
   const { url = gatewayOrigin(), hasSubdomains = false } = session.value?.publicGateway ?? {}
   if (url === undefined) return undefined
@@ -83,12 +92,21 @@ function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined
   return `${url}/${namespace}/${id}${namespace === 'ipns' ? '/' : ''}`
 }
 
-/** The address of the content for other people. The gateway shows files and directories. Without it, the API sends files as downloads. */
+/**
+ * Returns a shareable URL for content. It points to the gateway, which displays files and directories. If no gateway is
+ * reachable, it points to the API, which serves files as downloads.
+ */
 export const contentUrl = (cid: string): string => gatewayLink('ipfs', cid) ?? `${baseUrl}/ipfs/${cid}`
 
-/** A link cannot carry the token that the API needs. */
+/**
+ * True if content can be fetched only from the API with the user's token. A plain link then does not work, because it
+ * cannot carry the token.
+ */
 export const linksNeedToken = (): boolean =>
   token !== undefined && session.value?.publicGateway === undefined && gatewayOrigin() === undefined
 
-/** Only the gateway resolves names. */
+/**
+ * Returns the URL for an IPNS name. Returns undefined if no gateway is reachable, because only the gateway resolves
+ * names.
+ */
 export const nameUrl = (id: string): string | undefined => gatewayLink('ipns', id)

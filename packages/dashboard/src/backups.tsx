@@ -1,4 +1,7 @@
-/** The age of the last good scheduled backup, on the first page. Nothing without a schedule. */
+/**
+ * The section of the overview page that shows the age of the last successful scheduled backup. It is hidden if no
+ * backups are scheduled.
+ */
 
 import { backupScheduleIn, backupsFail, backupsMetric, describeBackups, nameOf, type PeerMetric } from '@quorate/client'
 import { useState } from 'preact/hooks'
@@ -17,7 +20,7 @@ export function Backups() {
     if (!document.hidden) setMetrics(await client.metrics(backupsMetric, { signal }))
   }
   useRead(read, [hasAlert], READ_INTERVAL_MS)
-  // The clock of the browser may be wrong.
+  // Prefer the peer's clock, because the browser's clock may be wrong.
   const nowMs = stats?.timeMs ?? Date.now()
   const schedule = backupScheduleIn(metrics, nowMs)
   if (schedule === undefined) return null

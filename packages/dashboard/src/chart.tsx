@@ -1,4 +1,4 @@
-/** A line chart of the last minutes. The charts share the cursor, and show the values under it. */
+/** A line chart of the last few minutes. All charts share one cursor, and each shows its value at the cursor. */
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import uPlot from 'uplot'
@@ -7,13 +7,16 @@ import { HISTORY_MS } from './live.ts'
 export interface ChartProps {
   readonly title: string
   readonly timesMs: readonly number[]
-  /** `null` where nothing is known. */
+  /** One value for each time in `timesMs`, or `null` if the value is unknown. */
   readonly values: readonly (number | null)[]
   readonly format: (value: number) => string
 }
 
 const HEIGHT = 88
-/** The window grows with the history, so that the first minute is not a dot at the edge. */
+/**
+ * The time spans that the chart can show. The span grows with the available history, so that the first minute of data
+ * is not squeezed against the edge.
+ */
 const WINDOWS_MS = [60_000, 120_000, HISTORY_MS]
 
 export function Chart({ title, timesMs, values, format }: ChartProps) {
@@ -23,7 +26,7 @@ export function Chart({ title, timesMs, values, format }: ChartProps) {
   const lastMs = timesMs.at(-1) ?? 0
   const windowMs = WINDOWS_MS.find((ms) => lastMs - (timesMs[0] ?? 0) <= ms) ?? HISTORY_MS
   const top = roundUp(Math.max(0, ...values.map(Number)))
-  // uPlot asks for them while it draws.
+  // Keep the axis ranges in a ref, because uPlot reads them through callbacks while it draws.
   const ranges = useRef({ windowMs, top })
   ranges.current = { windowMs, top }
   const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), [...values]]
@@ -99,7 +102,7 @@ export function Chart({ title, timesMs, values, format }: ChartProps) {
   )
 }
 
-/** @returns the next of 1, 2, 5, 10, 20, … */
+/** Rounds up to the next number in the sequence 1, 2, 5, 10, 20, 50 and so on. */
 function roundUp(value: number): number {
   if (value <= 0) return 1
   const power = 10 ** Math.floor(Math.log10(value))

@@ -1,4 +1,4 @@
-/** Manages the members: adds a machine, drains and removes one, and hands over leadership. */
+/** The page for managing members: inviting a machine, draining or removing a member, and transferring leadership. */
 
 import { type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
@@ -100,7 +100,7 @@ export function Cluster() {
   )
 }
 
-/** How many servers may fail before the cluster accepts no changes. */
+/** Returns a sentence that says how many servers can fail before the cluster stops accepting changes. */
 function describeQuorum(members: readonly EventMember[]): string {
   const servers = members.filter(({ role }) => role === 'server')
   const spare = Math.floor((servers.length - 1) / 2)
@@ -114,7 +114,7 @@ function describeQuorum(members: readonly EventMember[]): string {
   return `${more === 1 ? 'One' : more}${down > 0 ? ' more' : ''} of the ${servers.length} servers may fail without an interruption.`
 }
 
-/** The version and the address of each member that answers. */
+/** Loads the host address and the version of each member that responds, as display text keyed by peer ID. */
 function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string> {
   const [details, setDetails] = useState<ReadonlyMap<string, string>>(new Map())
   const version = members.map(({ id, status }) => `${id} ${status}`).join()
@@ -140,7 +140,7 @@ function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string
 
 function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: () => void }) {
   const name = nameOf(member)
-  // A lost peer and its replacement have the same name.
+  // Show the peer's state and the end of its ID, because a lost peer and its replacement can have the same name.
   const identity = (
     <p>
       This peer {member.status === 'alive' ? 'is running' : 'is down'}, and its ID ends in{' '}
@@ -190,7 +190,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
   )
 }
 
-/** Resolves when the peer drains. The cluster continues by itself. */
+/** Starts to drain a member, and resolves at the first progress report. The cluster continues the drain by itself. */
 async function startDrain(member: EventMember): Promise<void> {
   for await (const _ of client.peerDrain(member.id)) break
   tell(`The pins of ${nameOf(member)} move to other peers.`)

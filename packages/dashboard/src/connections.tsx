@@ -1,4 +1,4 @@
-/** Draws which peers are connected. Missing connections are also listed as text. */
+/** Draws the connections between peers as a graph. Missing connections are also listed as text. */
 
 import { type ConnectGraph, nameOf } from '@quorate/client'
 import { useState } from 'preact/hooks'
@@ -8,9 +8,12 @@ import { useRead } from './use-read.ts'
 
 const SIZE = 320
 const RADIUS = 100
-/** For names beside the circle. */
+/** Horizontal margin that leaves space for the names next to the circle of peers. */
 const MARGIN = 34
-/** Neither names nor all lines fit into a circle with more peers. */
+/**
+ * With more peers than this, the graph omits the names and draws only the missing connections, because the rest would
+ * not fit.
+ */
 const MAX_DETAILED = 16
 const MAX_LINES = 5
 
@@ -24,10 +27,10 @@ interface Point {
 export function Connections() {
   const { members, alerts, leader } = overview.value
   const [graph, setGraph] = useState<ConnectGraph | undefined>(undefined)
-  // Connections change together with the members and the alerts.
+  // Reload the graph when the members, alerts or leader change, because connections usually change at the same time.
   const version = JSON.stringify([members.map(({ id, status }) => [id, status]), alerts.length, leader])
   useRead((signal) => client.healthGraph({ signal }).then(setGraph), [version])
-  // The drawing has its final size before the peers have answered.
+  // Until the graph has loaded, use the member list, so that the drawing already has its final size.
   const ids = graph === undefined ? members.map(({ id }) => id) : Object.keys(graph.clusterLinks)
   const names = new Map(members.map((member) => [member.id, nameOf(member)]))
   if (ids.length < 2) return <p class="quiet">This peer is alone. Its connections appear here when others join.</p>

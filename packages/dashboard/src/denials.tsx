@@ -1,4 +1,4 @@
-/** The page on which an admin denies content, and allows it again. */
+/** The page on which an admin blocks content by adding it to the list of denied content, or allows it again. */
 
 import type { Denial } from '@quorate/client'
 import { useState } from 'preact/hooks'

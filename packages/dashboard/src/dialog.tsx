@@ -1,4 +1,4 @@
-/** Dialogs, and messages about what the user has done. */
+/** Modal dialogs, and notices that tell the user the result of an action. */
 
 import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
@@ -13,17 +13,21 @@ interface Notice {
 const notice = signal<Notice | undefined>(undefined)
 let hiding: ReturnType<typeof setTimeout> | undefined
 
+/** Shows a notice to the user, replacing any previous notice. */
 export function tell(text: string, isError = false): void {
   notice.value = { text, isError }
   clearTimeout(hiding)
-  // Errors stay until they are closed, because they are longer.
+  // An error stays visible until the user closes it, because error messages take longer to read.
   if (!isError) hiding = setTimeout(() => (notice.value = undefined), 5_000)
 }
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 export const tellError = (error: unknown): void => tell(messageOf(error), true)
 
-/** Lets a read show why it has failed. `setError` gets the empty text after a success. */
+/**
+ * Wraps a function that loads data, so that its error message is passed to `setError`. After a successful load,
+ * `setError` receives an empty string.
+ */
 export const reporting =
   (setError: (text: string) => void, read: (signal: AbortSignal) => Promise<void>) =>
   (signal: AbortSignal): Promise<void> =>
@@ -53,10 +57,13 @@ export const textOf = (values: FormData, field: string): string => String(values
 export interface DialogProps {
   readonly title: string
   readonly children: ComponentChildren
-  /** The label of the button that runs `onSubmit`. Without it there is only a button to close the dialog. */
+  /** The label of the button that runs `onSubmit`. If it is omitted, the dialog has only a Close button. */
   readonly action?: string
   readonly isDangerous?: boolean
-  /** The dialog closes when this resolves, unless the result is `stay`. Errors are shown in the dialog. */
+  /**
+   * Called when the user submits the dialog. The dialog closes when the promise resolves, unless the result is
+   * `'stay'`. An error is shown inside the dialog.
+   */
   readonly onSubmit?: (values: FormData) => Promise<unknown>
   readonly onClose: () => void
 }
@@ -105,25 +112,26 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
   )
 }
 
-/** The browser may read the file after the click has returned. */
+/** How long a download's object URL stays valid. The browser may read it well after `click()` has returned. */
 const DOWNLOAD_MS = 60_000
 
 export function saveFile(name: string, content: BlobPart): void {
   const link = document.createElement('a')
-  // With its own type, the content of a user could run as a page of this origin.
+  // Force a generic MIME type. With its original type, user content could run as a page in the dashboard's origin.
   link.href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
   link.download = name
   link.click()
   setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
 }
 
-/** Copies a text, and says so. */
+/** Copies text to the clipboard, and shows a notice that it was copied. */
 export async function copyText(text: string, what: string): Promise<void> {
   try {
     await navigator.clipboard.writeText(text)
     tell(`${what} copied`)
   } catch {
-    // Browsers allow this only over HTTPS and on this machine.
+    // Browsers allow clipboard access only over HTTPS or on localhost. Show the text instead, so that the user can copy
+    // it by hand.
     tell(text)
   }
 }

@@ -1,4 +1,4 @@
-/** The frame of the pages of owners and tokens: a table with a search, which renders a part of its rows at a time. */
+/** The shared layout of the pages for owners, tokens and denials: a searchable, sortable and paginated table. */
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
@@ -9,31 +9,34 @@ import { route } from './route.ts'
 import { useRead } from './use-read.ts'
 
 const PAGE_ROWS = 50
-/** No event tells of a change, and the list may be long. */
+/**
+ * Polling interval. Polling is needed because no event reports changes to these lists. The interval is long because a
+ * list may be large.
+ */
 const ASK_AGAIN_MS = 30_000
 
 export interface Column<T> {
   readonly title: string
   readonly cell: (row: T) => ComponentChildren
-  /** With it, the title is a button that sorts the rows. */
+  /** Sort order of the column. If it is set, the column's title becomes a button that sorts the rows. */
   readonly compare?: (a: T, b: T) => number
 }
 
 interface DirectoryProps<T> {
-  /** In the plural. */
+  /** The title of the page, as a plural noun such as "Tokens". */
   readonly title: string
-  /** Shown while there are no rows. */
+  /** Explanatory text that is shown when the list is empty. */
   readonly introduction: string
-  /** Shown above the table. */
+  /** A warning to show above the table. */
   readonly warning?: string
   readonly list: (signal: AbortSignal) => AsyncIterable<T>
   readonly keyOf: (row: T) => string
-  /** What the search looks at. */
+  /** Returns the text of a row that the search field matches against. */
   readonly textOf: (row: T) => string
   readonly columns: readonly Column<T>[]
-  /** The buttons of a row. */
+  /** Renders the buttons of a row. */
   readonly actions: (row: T) => ComponentChildren
-  /** The buttons of the page, and its dialogs. */
+  /** The page's own buttons and dialogs. */
   readonly children: ComponentChildren
 }
 

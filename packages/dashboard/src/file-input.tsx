@@ -1,4 +1,6 @@
-/** The files and folders that the user drops or chooses. `uploads.tsx` sends them. */
+/**
+ * Collects the files and folders that the user drops on the page or picks in a file dialog. `uploads.tsx` uploads them.
+ */
 
 import { type AddSource, routes } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
@@ -7,7 +9,7 @@ import { tell, tellError } from './dialog.tsx'
 import { may } from './session.ts'
 import { enqueue } from './uploads.tsx'
 
-/** The files of a folder, with their paths. */
+/** Recursively lists a dropped file or folder as the parts of an upload. */
 async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly AddSource[]> {
   if (entry.isFile) {
     const content = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))
@@ -16,17 +18,20 @@ async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly
   const reader = (entry as FileSystemDirectoryEntry).createReader()
   const found: (readonly AddSource[])[] = [[{ path, type: 'directory' }]]
   for (;;) {
-    // Returns some of the entries at a time.
+    // `readEntries` returns only one batch per call, so call it until it returns none.
     const entries = await new Promise<readonly FileSystemEntry[]>((resolve, reject) =>
       reader.readEntries(resolve, reject)
     )
     if (entries.length === 0) return found.flat()
-    // The browser takes milliseconds for each file, and works on many at the same time.
+    // Read the entries concurrently, because the browser takes milliseconds for each file.
     found.push(...(await Promise.all(entries.map((child) => sourcesOf(child, `${path}/${child.name}`)))))
   }
 }
 
-/** The label of the name to which an element belongs, if the user may publish there. */
+/**
+ * Returns the label of the IPNS name whose entry on the Names page contains this element. Returns undefined if there is
+ * none, or if the user may not publish to that name.
+ */
 const siteAt = (target: EventTarget | null): string | undefined =>
   target instanceof Element ? target.closest<HTMLElement>('[data-site]')?.dataset.site : undefined
 
@@ -48,12 +53,13 @@ export function DropZone() {
       if (event.dataTransfer?.types.includes('Files') !== true) return
       event.preventDefault()
       setOver({ site: siteAt(event.target) })
-      // `dragleave` also fires between the elements of the page, so the end is the absence of `dragover`.
+      // Detect the end of a drag by the absence of `dragover` events. `dragleave` is unsuitable, because it also fires
+      // between elements of the page.
       clearTimeout(leaving)
       leaving = setTimeout(() => setOver(undefined), 200)
     }
     const onDrop = (event: DragEvent): void => {
-      // The browser puts a dropped text into the text field.
+      // Leave dropped text to the browser, which inserts it into the text field.
       if (event.dataTransfer?.types.includes('Files') !== true) return
       event.preventDefault()
       setOver(undefined)
@@ -63,7 +69,7 @@ export function DropZone() {
         siteAt(event.target)
       )
     }
-    // Both must be prevented, otherwise the browser refuses the drop.
+    // The default action of both `dragenter` and `dragover` must be prevented, or the browser rejects the drop.
     addEventListener('dragenter', onOver)
     addEventListener('dragover', onOver)
     addEventListener('drop', onDrop)
@@ -78,15 +84,15 @@ export function DropZone() {
 }
 
 interface ChooserProps {
-  /** Of the hidden field. */
+  /** The accessible label of the hidden file input. */
   readonly label: string
   readonly isFolder?: boolean
-  /** The name under which the folder is published. */
+  /** If set, the folder is published as a new version of the IPNS name with this label. */
   readonly site?: string
   readonly children: ComponentChildren
 }
 
-/** A button that opens the browser's dialog for some files, or for one folder. */
+/** A button that opens the browser's file picker, for several files or for one folder. */
 export function FileChooser({ label, isFolder = false, site, children }: ChooserProps) {
   const input = useRef<HTMLInputElement>(null)
   const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {

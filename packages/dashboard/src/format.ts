@@ -1,4 +1,4 @@
-/** Numbers, sizes and times for people. */
+/** Formats numbers, times, CIDs and names for display. */
 
 const whole = new Intl.NumberFormat('en')
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 })
@@ -19,19 +19,22 @@ export function formatAgo(ms: number, nowMs = Date.now()): string {
 export const formatDate = (ms: number): string =>
   new Date(ms).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
 
-/** The beginning and the end of a CID, which differ from those of other CIDs. */
+/** Shortens a CID to its first and last eight characters, which are enough to tell CIDs apart. */
 export const shortCid = (cid: string): string => (cid.length <= 20 ? cid : `${cid.slice(0, 8)}…${cid.slice(-8)}`)
 
-/** The beginning of a name that would fill the screen. Names of pins may have thousands of characters. */
+/** Truncates a name to 200 characters. A pin's name can have thousands of characters, which would fill the screen. */
 export const shortName = (name: string): string => (name.length <= 200 ? name : `${name.slice(0, 199)}…`)
 
-/** Without the date if it is today. */
+/** Formats a time, and omits the date if it is today. */
 export function formatTime(ms: number): string {
   const date = new Date(ms)
   return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : formatDate(ms)
 }
 
-/** What a peer says about a copy, with times of this place, and without commands for which this page has a button. */
+/**
+ * Adapts a peer's message about a copy for the dashboard. It converts timestamps to local time, and removes the hint
+ * about the `recover` command, for which the dashboard has a button.
+ */
 export const explain = (text: string): string =>
   text
     .replace(/; "recover" .*$/, '')

@@ -1,14 +1,14 @@
-/** Marks the content to which a name leads. */
+/** Shows a "Live" badge on the pins that one of the cluster's IPNS names currently points to. */
 
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { changes } from './live.ts'
 import { useRead } from './use-read.ts'
 
-/** A change of a name causes no event. */
+/** Polling interval for the names. No event reports changes to them. */
 const ASK_AGAIN_MS = 5_000
 
-/** The labels of the names that lead to a CID, or into it. */
+/** Returns a map from each CID to the labels of the names that point to that CID or to a path below it. */
 export function useLiveNames(): ReadonlyMap<string, readonly string[]> {
   const [labels, setLabels] = useState<ReadonlyMap<string, readonly string[]>>(new Map())
   const read = async (signal: AbortSignal): Promise<void> => {

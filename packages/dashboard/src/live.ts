@@ -1,4 +1,4 @@
-/** What the page shows of the cluster, kept up to date by the event stream of the peer. */
+/** The cluster state that the dashboard shows, kept up to date from the peer's event stream. */
 
 import { computed, signal } from '@preact/signals'
 import {
@@ -16,40 +16,54 @@ import { isOperator, session } from './session.ts'
 export const overview = signal<ClusterOverview>(emptyOverview)
 export const summary = computed(() => summarize(overview.value))
 
-/** `connecting`: nothing is known yet. `lost`: the peer has stopped answering, and what the page shows is old. */
+/**
+ * The state of the connection to the peer. `connecting`: no data has arrived yet. `lost`: the peer has stopped
+ * responding, so the displayed data is stale.
+ */
 export const connection = signal<'connecting' | 'live' | 'lost'>('connecting')
-/** Why the peer refuses the events. Otherwise empty. */
+/** The error message of the last failed attempt to get updates from the peer. Empty if there was no failure. */
 export const refusal = signal('')
 
-/** What the charts show of a `stats` event. */
+/** The values from one `stats` event that the charts show. */
 export interface Sample {
   readonly timeMs: number
   readonly pinsPerSecond: number
-  /** `null`: there was no change. */
+  /** The time to commit a change, or `null` if nothing was committed in this interval. */
   readonly commitLatencyMs: number | null
   readonly usedBytes: number
 }
 
 export const HISTORY_MS = 300_000
-/** Under this name, the samples survive a reload of the page. */
+/** The `sessionStorage` key under which the samples are saved, so that they survive a page reload. */
 const STORED_SAMPLES = 'samples'
-/** Of the last five minutes, the oldest first. */
+/** The samples from the last five minutes, oldest first. */
 export const samples = signal<readonly Sample[]>(readSamples())
 
-/** Increases when the user has changed something. */
+/** A counter that is incremented whenever the user changes something, so that components can reload their data. */
 export const changes = signal(0)
-/** Increases when copies have changed, or may have. */
+/** A counter that is incremented whenever the copies of pins may have changed. */
 const copiesVersion = signal(0)
-/** When `stats` increased it last. */
+/** When a `stats` event last incremented `copiesVersion`. */
 let copiesChangedMs = 0
 
-/** The changes of single pins are left out, because there may be thousands in a second. `stats` tells that there were some. */
+/**
+ * The event types to subscribe to. Events about individual pins are left out, because there can be thousands per
+ * second. `stats` events show that such changes have happened.
+ */
 const TYPES: readonly EventType[] = ['state', 'member', 'leader', 'alert', 'stats']
-/** The peer sends `stats` every two seconds. */
+/**
+ * The connection is considered lost after this long without an event. The peer normally sends `stats` every two
+ * seconds.
+ */
 const SILENCE_MS = 7_000
-/** The peers try failed pins again, and no event says how often and when. */
+/**
+ * How often to reload the copies while some have failed. Peers retry failed pins, and no event reports these attempts.
+ */
 const FAILED_READ_MS = 10_000
-/** A page in the background lets the peer rest, and keeps none of the few connections that a browser opens to it. */
+/**
+ * The event stream is closed after the tab has been hidden for this long. That reduces the load on the peer, and frees
+ * one of the few connections that a browser allows per host.
+ */
 const HIDDEN_MS = 60_000
 
 let running: AbortController | undefined
@@ -64,7 +78,9 @@ function readSamples(): readonly Sample[] {
   }
 }
 
-/** Finds out who the user is, and keeps up to date what that user may see. */
+/**
+ * Loads the user's session, and then starts live updates: by events for an operator, and by polling for any other user.
+ */
 export async function start(): Promise<void> {
   try {
     session.value = await readSession()
@@ -84,7 +100,10 @@ function lose(error: unknown): void {
   refusal.value = error instanceof Error ? error.message : String(error)
 }
 
-/** Only operators get `stats`. The page of another user asks again, and soon after a change. */
+/**
+ * The polling interval for users who are not operators, because only operators receive `stats` events. The interval
+ * doubles from `first` to `longest`, and is reset when the user changes something.
+ */
 const POLL_MS = { first: 1_000, longest: 8_000 }
 let pollMs = POLL_MS.first
 let polling: ReturnType<typeof setTimeout> | undefined
@@ -104,7 +123,7 @@ async function poll(): Promise<void> {
   pollMs = Math.min(2 * pollMs, POLL_MS.longest)
 }
 
-/** Reads again what the page shows, after the user has changed something. */
+/** Reloads the displayed data. Call it after the user has changed something. */
 export function refresh(): void {
   changes.value++
   pollMs = POLL_MS.first
@@ -119,7 +138,8 @@ function startEvents(): void {
     if (document.hidden) hidden = setTimeout(() => running?.abort(), HIDDEN_MS)
     else if (running?.signal.aborted !== false) void follow()
   })
-  // A tab that opens in the background waits until somebody looks at it. Otherwise a few of them would take all connections.
+  // A tab that is opened in the background connects only when it becomes visible. Otherwise a few such tabs would use
+  // up the browser's connections to the peer.
   if (!document.hidden) void follow()
 }
 
@@ -133,14 +153,14 @@ async function follow(): Promise<void> {
       connection.value = 'live'
       refusal.value = ''
       if (event.type === 'stats') onStats(event)
-      // The first event after an interruption. What was loaded before may have failed, or be old.
+      // `state` is the first event after a reconnection. Reload, because earlier loads may have failed or be stale.
       if (event.type === 'state') copiesVersion.value++
       overview.value = updateOverview(overview.value, event)
     }
   } catch (error) {
     if (signal.aborted) return
     lose(error)
-    // The peer may answer differently after a restart or a new configuration.
+    // Try again, because the peer may accept the request after a restart or a configuration change.
     setTimeout(() => void follow(), SILENCE_MS)
   } finally {
     clearTimeout(silence)
@@ -169,10 +189,11 @@ function onStats(event: StatsEvent): void {
 }
 
 /**
- * Loads something that depends on the copies of pins: at once, and again when copies have changed. One call runs at a time, so a slow peer gets fewer.
+ * Keeps data that depends on the copies of pins up to date. It calls `load` immediately, and again whenever copies may
+ * have changed. Calls never overlap, so a slow peer gets fewer requests.
  *
- * @param load - handles its own errors
- * @returns ends it
+ * @param load - loads the data, and must handle its own errors
+ * @returns a function that stops the updates
  */
 export function followCopies(load: (signal: AbortSignal) => Promise<void>): () => void {
   const ending = new AbortController()

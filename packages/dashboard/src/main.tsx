@@ -1,4 +1,7 @@
-/** The frame of the web page. `build.ts` bundles this file, and the peer serves it at `/ui/`. */
+/**
+ * The dashboard's entry point, with its header and navigation. `build.ts` bundles this file, and the peer serves the
+ * result at `/ui/`.
+ */
 
 import { computed, effect } from '@preact/signals'
 import { emptyOverview, nameOf, routes } from '@quorate/client'
@@ -40,7 +43,7 @@ const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
 }
 
 const allowed = computed(() => (Object.keys(pages) as PageRoute['page'][]).filter((name) => pages[name].isAllowed()))
-/** The first allowed page takes the place of one that the user may not see. */
+/** The page to show. If the user may not see the requested page, this is the first page that they may see. */
 const shown = computed(() => allowed.value.find((name) => name === route.value.page) ?? allowed.value[0])
 
 function App() {
@@ -77,7 +80,7 @@ function App() {
   )
 }
 
-/** Says whether the page is up to date, and which peer serves it. */
+/** Shows the state of the connection, and the name of the peer that serves the dashboard. */
 function Connection() {
   const state = connection.value
   const [name, setName] = useState('')
@@ -90,10 +93,13 @@ function Connection() {
   )
 }
 
-/** There are no events before the peer belongs to a cluster. */
+/** Polling interval of the start screen. A peer sends no events until it belongs to a cluster. */
 const ASK_AGAIN_MS = 5_000
 
-/** Before the first event. A peer without a cluster says what it waits for. */
+/**
+ * The screen shown until the first event arrives. If the peer has no cluster yet, it shows what the peer is waiting
+ * for.
+ */
 function Start() {
   const [reason, setReason] = useState('')
   const isLost = connection.value === 'lost'
@@ -119,7 +125,7 @@ function Start() {
   )
 }
 
-// The state is visible in the tab, too.
+// Prefix the tab's title with "!" if the cluster has a problem, so that this is visible from other tabs.
 effect(() => {
   const isGood = !isOperator() || summary.value.level === 'good' || summary.value.level === 'busy'
   document.title = `${connection.value === 'live' && !isGood ? '! ' : ''}${needsToken ? 'Sign in' : pages[shown.value ?? 'overview'].title} – Quorate`

@@ -1,4 +1,4 @@
-/** The dialogs that change a name, or move its key. */
+/** The dialogs that create, publish and remove an IPNS name, and that import or export its key. */
 
 import { type ClusterName, maxKeyFileBytes } from '@quorate/client'
 import { client } from './api.ts'

@@ -1,4 +1,7 @@
-/** The dialog with the versions that the cluster keeps of a name. It goes back to one of them. */
+/**
+ * The dialog that lists the versions which the cluster keeps for an IPNS name, and lets the user switch the name to one
+ * of them.
+ */
 
 import { type NameVersion, routes } from '@quorate/client'
 import { useState } from 'preact/hooks'

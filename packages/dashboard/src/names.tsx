@@ -1,4 +1,4 @@
-/** The page of the cluster's own IPNS names. */
+/** The page that lists the cluster's own IPNS names. */
 
 import { type ClusterName, type NameAnnouncement, routes } from '@quorate/client'
 import type { ComponentType } from 'preact'
@@ -13,7 +13,7 @@ import { Versions } from './name-versions.tsx'
 import { may } from './session.ts'
 import { useRead } from './use-read.ts'
 
-/** A change of a name causes no event. */
+/** Polling interval for the names. No event reports changes to them. */
 const ASK_AGAIN_MS = 5_000
 
 const actions: readonly (readonly [string, ComponentType<NameDialogProps>, Parameters<typeof may>[0]])[] = [

@@ -1,4 +1,4 @@
-/** The first page: how the cluster is, and what needs attention. */
+/** The overview page, which shows the health of the cluster and anything that needs attention. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
@@ -72,17 +72,20 @@ export function Overview() {
   )
 }
 
-/** A change of a name causes no event. */
+/** Polling interval for the names. No event reports changes to them. */
 const NAMES_AGAIN_MS = 10_000
 
-/** The names whose content the cluster does not keep. */
+/** Returns the IPNS names that point to content which the cluster does not keep. */
 function useDeadNames(): readonly ClusterName[] {
   const [names, setNames] = useState<readonly ClusterName[]>([])
   useRead((signal) => client.names.list({ signal }).then(setNames), [], NAMES_AGAIN_MS)
   return names.filter(({ content }) => content?.state === 'not-kept')
 }
 
-/** Without `cluster_error`, which says that nothing is known of a copy. */
+/**
+ * Returns the number of failed copies. `cluster_error` is excluded, because it only means that the status of a copy is
+ * unknown.
+ */
 const failedIn = (stats: StatsEvent | undefined): number =>
   groupCopies(stats?.copies ?? {}).failed - (stats?.copies.cluster_error ?? 0)
 
@@ -93,7 +96,8 @@ function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
     ({ id, status }) => status === 'failed' || stats?.peers.some((peer) => peer.id === id && peer.error !== '')
   )
   const isShort = silent.length === 0 && alerts.some(({ name }) => name === 'missing_copies')
-  // The number of these copies is not known, so each silent peer gets the share of an average one.
+  // The number of copies on a peer that does not respond is unknown. In the bar, give each such peer the average of the
+  // responding peers.
   const share = Math.max(1, (pinned + pending + failed) / Math.max(1, members.length - silent.length))
   const unknownShare = stats === undefined || stats.pins === 0 ? 0 : share * (silent.length || Number(isShort))
   const parts: readonly { name: string; count: number; filter: string; tone: Tone }[] = [
@@ -147,7 +151,10 @@ function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
 
 const MAX_SHOWN = 4
 
-/** Alerts, names without content, and the first pins without all their copies. */
+/**
+ * The "Needs attention" section. It lists alerts, names whose content is not kept, and the first few pins with failed
+ * copies.
+ */
 function Attention({ deadNames }: { readonly deadNames: readonly ClusterName[] }) {
   const { alerts, members, stats } = overview.value
   const [pins, setPins] = useState<readonly GlobalPinInfo[] | undefined>(undefined)
@@ -211,7 +218,10 @@ function FailedPin(pin: GlobalPinInfo) {
   )
 }
 
-/** @returns one more than are shown, if there are as many */
+/**
+ * Loads the status of the first failed pins. It returns up to `MAX_SHOWN + 1` pins, so that the caller can tell whether
+ * there are more than it shows.
+ */
 async function firstFailed(signal: AbortSignal): Promise<readonly GlobalPinInfo[]> {
   const { value } = await readPins({ search: '', filter: 'failed' }, signal).next()
   const cids = ((value ?? []) as readonly Pin[]).slice(0, MAX_SHOWN + 1).map(({ cid }) => cid)
@@ -224,7 +234,7 @@ interface PeersProps {
   readonly stats: readonly PeerStats[]
 }
 
-/** More peers are shown on request, those with problems first. */
+/** Number of peers shown until the user asks for all. If the list is shortened, peers with problems come first. */
 const MAX_PEERS = 12
 
 function Peers({ members, leader, stats }: PeersProps) {
@@ -324,7 +334,7 @@ function Disk({ usedBytes, totalBytes }: { readonly usedBytes: number; readonly 
   )
 }
 
-/** Only if there are several. */
+/** The table of datacenters. It is hidden unless there are at least two. */
 function Datacenters() {
   const [datacenters, setDatacenters] = useState<readonly DatacenterInfo[]>([])
   useRead(async (signal) => {

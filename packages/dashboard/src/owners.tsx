@@ -116,7 +116,7 @@ function LimitFields({ quotaBytes = 0, maxPins = 0, maxCopies = 0 }: Partial<Own
 function limitsOf(values: FormData): OwnerLimits {
   const numberOf = (field: string): number => Number(textOf(values, field))
   const bytes = numberOf('quota') * numberOf('unit')
-  // A tiny quota must not be rounded to 0, which is no limit.
+  // Do not round a tiny quota down to 0, because 0 means no limit.
   const quotaBytes = bytes > 0 ? Math.max(1, Math.round(bytes)) : 0
   return { quotaBytes, maxPins: numberOf('pins'), maxCopies: numberOf('copies') }
 }
@@ -139,7 +139,7 @@ function CreateOwner({ onClose }: Pick<OwnerDialogProps, 'onClose'>) {
 
 function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
   const change = async (values: FormData): Promise<void> => {
-    // Another admin may have changed the other limits meanwhile.
+    // Send only the limits that were edited, because another admin may have changed the others in the meantime.
     const changed = Object.entries(limitsOf(values)).filter(([key, value]) => value !== owner[key as keyof OwnerLimits])
     if (changed.length === 0) return
     await client.ownerSet(owner.name, Object.fromEntries(changed))

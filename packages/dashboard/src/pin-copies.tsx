@@ -1,4 +1,4 @@
-/** The dialog that changes the number of copies of a pin, and none of its other options. */
+/** The dialog that changes the replication factor of a pin, and leaves its other options unchanged. */
 
 import type { Pin, PinClaim } from '@quorate/client'
 import { useState } from 'preact/hooks'
@@ -11,7 +11,7 @@ export const copiesWanted = ({ replicationFactorMin: min, replicationFactorMax: 
 
 interface ChangeCopiesProps {
   readonly pin: Pin
-  /** Empty unless the user is an operator. */
+  /** The claims on the pin's CID. Empty unless the user is an operator. */
   readonly claims: readonly PinClaim[]
   readonly onClose: () => void
 }
@@ -23,12 +23,14 @@ export function ChangeCopies({ pin, claims, onClose }: ChangeCopiesProps) {
   const change = async (values: FormData): Promise<void> => {
     const [min, max] = isEverywhere ? [-1, -1] : [Number(textOf(values, 'min')), Number(textOf(values, 'max'))]
     if (min > max) throw new Error(`at least ${min} copies are more than at most ${max}`)
-    // Fails if somebody has unpinned it meanwhile. The next request would pin it again.
+    // Read the pin first, which fails if somebody has unpinned it in the meantime. The request below would otherwise
+    // pin it again.
     const { name } = (await client.allocation(cid)).pin
-    // The version of an owner would lose its name, because the owner's new claim hides it.
+    // For an owner, send the name too. If the pin is a version of the owner's site, this request creates a new claim
+    // that hides the version's claim, and the name would be lost.
     const request = { cid, replicationFactorMin: min, replicationFactorMax: max, ...(!isOperator() && { name }) }
     for await (const { error } of client.pinMany([request], { merge: true })) if (error !== '') throw new Error(error)
-    // Another claim or a limit may lead to another number.
+    // Read the result back, because another claim or a limit can make it differ from the request.
     tell(`Copies wanted: ${copiesWanted((await client.allocation(cid)).pin)}`)
   }
   const field = (label: string, name: string, value: number) => (

@@ -1,3 +1,5 @@
+/** The panel with the details of one pin: its copies, its properties, and the actions on it. */
+
 import { type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client, contentUrl, linksNeedToken, readContent } from './api.ts'

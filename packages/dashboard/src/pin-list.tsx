@@ -1,4 +1,4 @@
-/** The list of pins. It loads while the user scrolls, and renders only the visible rows. */
+/** The list of pins. It loads more pins as the user scrolls, and renders only the visible rows. */
 
 import { pause } from '@quorate/base/pause'
 import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
@@ -13,11 +13,11 @@ import { linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { State } from './status.tsx'
 
-/** As in `style.css`. */
+/** The height of a row in pixels. It must match `style.css`. */
 const ROW_HEIGHT = 44
-/** Rows that are rendered above and below the visible ones. */
+/** Number of extra rows rendered above and below the visible ones. */
 const EXTRA_ROWS = 8
-/** Beyond this, a search finds a pin sooner than scrolling. */
+/** Maximum number of pins to load. In a longer list, searching is faster than scrolling. */
 const MAX_ROWS = 100_000
 
 interface Loaded {
@@ -25,14 +25,15 @@ interface Loaded {
   readonly state: 'reading' | 'some' | 'all'
 }
 
-/** Mounted again for another search or filter. */
+/** Shows the pins that match a search and a filter. The parent must remount this component when either changes. */
 export function PinList({ search, filter }: { readonly search: string; readonly filter: string }) {
   const reader = useRef<AsyncGenerator<readonly Pin[]> | undefined>(undefined)
   const [{ rows, state }, setLoaded] = useState<Loaded>({ rows: [], state: 'reading' })
   const [error, setError] = useState('')
   const [attempt, setAttempt] = useState(0)
 
-  // When pins or copies change, the list is read again if the user is at its beginning. Otherwise its rows stay where they are.
+  // When pins or copies change, reload the list only if it is scrolled to the top, so that rows do not move while the
+  // user reads them. Otherwise mark it as outdated.
   const isAtTop = useRef(true)
   const isOld = useRef(false)
 
@@ -45,7 +46,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
   }
   const fail = (failure: unknown): void => {
     setError(messageOf(failure))
-    // The message takes the place of the list.
+    // The error message replaces the list, which resets the scroll position.
     isAtTop.current = true
   }
   useEffect(() => {
@@ -56,12 +57,13 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       const beganMs = performance.now()
       try {
         const first = await pages.next()
-        // The user may have scrolled meanwhile.
+        // Check again, because the user may have scrolled during the request.
         isOld.current = !isAtTop.current
         if (signal.aborted || isOld.current) return
         reader.current = pages
         show(first, true)
-        // Every holder reads all of its sizes for this list, so a busy cluster is not asked again at once.
+        // This list is expensive, because every peer reads the sizes of all its copies. Wait 20 times as long as the
+        // request took before reloading it.
         if (filter === 'largest') await pause(20 * (performance.now() - beganMs))
       } catch (failure) {
         if (!signal.aborted) fail(failure)
@@ -110,7 +112,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       </>
     )
   const { pins } = overview.value
-  // Only operators know the number of pins.
+  // Show the total only to operators, because other users do not receive the number of pins.
   const isWhole = isOperator() && search === '' && filter === ''
   return (
     <>
@@ -129,9 +131,9 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
 interface TableProps {
   readonly rows: readonly Pin[]
   readonly isComplete: boolean
-  /** @param top - the position in pixels */
+  /** Called with the vertical scroll position, in pixels. */
   readonly onScroll: (top: number) => void
-  /** Called once for each `rows`. */
+  /** Called when the user has scrolled close to the last loaded row, so that more rows can be loaded. */
   readonly onNearEnd: () => void
 }
 
@@ -149,7 +151,8 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
   useEffect(() => {
     const element = scroller.current!
     const measure = (): void => {
-      // On a narrow screen, an open pin hides the list, which keeps its position.
+      // On a narrow screen, the details of a pin hide the list. Ignore that state, so that the list keeps its scroll
+      // position.
       if (element.clientHeight === 0) return
       setView({ top: element.scrollTop, height: element.clientHeight })
       onScroll(element.scrollTop)
@@ -224,7 +227,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
   )
 }
 
-/** Takes the place of rows that are not rendered. */
+/** An empty spacer with the height of the rows that are not rendered. */
 const Space = ({ rows }: { readonly rows: number }) =>
   rows > 0 ? (
     <tbody aria-hidden="true">
@@ -260,7 +263,7 @@ function Copies({ pin }: { readonly pin: GlobalPinInfo | undefined }) {
   return <State tone={isUnknown ? 'warning' : 'busy'}>{`${pinned} of ${copies.length}`}</State>
 }
 
-/** The states of the copies of the visible rows. */
+/** Loads the status of the copies of the given pins, and keeps it up to date. */
 function useStatuses(rows: readonly Pin[]): ReadonlyMap<string, GlobalPinInfo> {
   const [statuses, setStatuses] = useState<ReadonlyMap<string, GlobalPinInfo>>(new Map())
   const key = rows.map(({ cid }) => cid).join()
@@ -268,10 +271,10 @@ function useStatuses(rows: readonly Pin[]): ReadonlyMap<string, GlobalPinInfo> {
     if (key === '') return
     const cids = key.split(',')
     const read = async (signal: AbortSignal): Promise<void> => {
-      // While the user scrolls, each position is shown only for a moment.
+      // Wait briefly, so that no request is sent for rows that the user only scrolls past.
       await pause(80)
       if (signal.aborted) return
-      // After a failure, the row shows that its state is unknown. The next change of copies tries again.
+      // If the request fails, rows without a status keep their placeholder. It is retried at the next change of copies.
       const found = await readStatuses(cids, signal).catch(() => undefined)
       if (found !== undefined) setStatuses((known) => new Map([...known, ...found]))
     }

@@ -1,4 +1,4 @@
-/** Reads the list of pins page by page, in the order of the peer. */
+/** Reads the list of pins page by page, in the order in which the peer returns them. */
 
 import { signal as signalOf } from '@preact/signals'
 import {
@@ -12,13 +12,13 @@ import {
 } from '@quorate/client'
 import { client } from './api.ts'
 
-/** The filters of the page by their name in its address. */
+/** The filters of the pin list, keyed by their name in the dashboard's URL. */
 export const pinFilters: Readonly<
   Record<string, { readonly label: string; readonly statuses: readonly TrackerStatus[] }>
 > = {
   '': { label: 'All', statuses: [] },
   pending: { label: 'Pending', statuses: ['pinning', 'pin_queued'] },
-  // A copy that has failed is being pinned while the peer tries again.
+  // `pinning` is included because a failed copy has that status while the peer retries it.
   failed: { label: 'Failed', statuses: ['pin_error', 'unexpectedly_unpinned', 'pinning'] },
   removing: { label: 'Removing', statuses: ['unpinning', 'unpin_queued', 'unpin_error'] },
   largest: { label: 'Largest', statuses: [] }
@@ -26,10 +26,10 @@ export const pinFilters: Readonly<
 
 const LARGEST_PINS = 100
 
-/** Why the list of the largest pins may lack some. */
+/** The peers whose pins may be missing from the list of the largest pins, each with the reason. */
 export const sizeGaps = signalOf<readonly SizeGap[]>([])
 
-/** Yields the pins that match, a page at a time. `search` is a part of the name, or a CID. */
+/** Yields the matching pins, one page at a time. `search` is either a CID or a part of a pin's name. */
 export async function* readPins(
   { search, filter }: { readonly search: string; readonly filter: string },
   signal: AbortSignal
@@ -56,7 +56,7 @@ export async function* readPins(
   do {
     const { pins, next } = await client.searchPins({ ...query, after }, { signal })
     const found = filter === 'failed' ? await withErrors(pins, signal) : pins
-    // A page may be empty although others follow.
+    // Skip an empty page if more pages follow.
     if (found.length > 0 || next === undefined) yield found
     after = next
   } while (after !== undefined)
@@ -72,20 +72,23 @@ async function withErrors(pins: readonly Pin[], signal: AbortSignal): Promise<re
 
 export type Copy = PinInfoShort & { readonly peer: string }
 
-/** The copies of a pin, also those that are still missing, without the peers that need none. */
+/** Returns the copies of a pin, including those that are not complete yet. Peers that need no copy are left out. */
 export const copiesOf = (pin: GlobalPinInfo | undefined): readonly Copy[] =>
   Object.entries(pin?.peerMap ?? {})
     .map(([peer, copy]) => ({ ...copy, peer }))
     .filter(({ status }) => !['remote', 'unpinned', 'sharded'].includes(status))
 
-/** The copies that failed. Nothing is known about those of a peer that does not answer. */
+/**
+ * Returns the failed copies of a pin. A copy on a peer that does not respond is not included, because its status is
+ * unknown.
+ */
 export const failuresOf = (pin: GlobalPinInfo | undefined): readonly Copy[] =>
   copiesOf(pin).filter(({ status, error }) => error !== '' && status !== 'cluster_error')
 
-/** A request line has a limit. */
+/** Maximum number of CIDs in one request. The CIDs are sent in the URL, whose length is limited. */
 export const CIDS_PER_REQUEST = 40
 
-/** Reads the copies of some pins. */
+/** Loads the status of the given pins' copies, keyed by CID. */
 export async function readStatuses(
   cids: readonly string[],
   signal: AbortSignal

@@ -1,4 +1,4 @@
-/** The sizes of pins, in the list and in the open pin. */
+/** Loads and shows the sizes of pins, for the pin list and the details panel. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { pause } from '@quorate/base/pause'
@@ -9,10 +9,10 @@ import { formatCount } from './format.ts'
 import { followCopies } from './live.ts'
 import { CIDS_PER_REQUEST } from './pin-pages.ts'
 
-/** A holder may measure a pin some time after it has made its copy. */
+/** How soon to ask again for unknown sizes. A peer may measure a pin only some time after it has made its copy. */
 const ASK_AGAIN_MS = 5000
 
-/** The sizes of some pins, by CID. A pin is missing until the peer has answered. */
+/** Loads the sizes of the given pins, keyed by CID. A pin is absent from the map until the peer has responded. */
 export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
   const [sizes, setSizes] = useState<ReadonlyMap<string, SizedPin>>(new Map())
   const [attempt, setAttempt] = useState(0)
@@ -24,7 +24,7 @@ export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
     let timer: ReturnType<typeof setTimeout> | undefined
     const stop = followCopies(async (signal) => {
       clearTimeout(timer)
-      // While the user scrolls, each position is shown only for a moment.
+      // Wait briefly, so that no request is sent for rows that the user only scrolls past.
       await pause(80)
       const found = new Map(unknown.map((pin): [string, SizedPin] => [pin.cid, { pin, bytes: undefined }]))
       try {
@@ -33,7 +33,7 @@ export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
           for await (const sized of client.sizes.list({ cids, signal })) found.set(sized.pin.cid, sized)
         }
       } catch {
-        // These sizes are shown as unknown.
+        // The sizes that could not be loaded are shown as unknown.
       }
       if (signal.aborted) return
       setSizes((known) => new Map([...known, ...found]))

@@ -1,4 +1,4 @@
-/** The page of the pins: the search, the list, and the open pin beside it. */
+/** The Pins page: a search field, the list of pins, and a panel with the details of the selected pin. */
 
 import { routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
@@ -16,7 +16,7 @@ import { Usage } from './usage.tsx'
 export function Pins() {
   const { cid, search, filter } = route.value
   const [isPinning, setPinning] = useState(false)
-  // The field keeps its spaces, because the user may still be typing.
+  // Trim only the text that is searched for. The input keeps its spaces, because the user may still be typing.
   const wanted = search.trim()
   return (
     <main class={cid === '' ? 'pins' : 'pins open'}>

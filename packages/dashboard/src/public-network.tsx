@@ -1,4 +1,7 @@
-/** Whether the public IPFS network can find the content, on the first page. Nothing for a private cluster. */
+/**
+ * The section of the overview page that shows whether the public IPFS network can find the cluster's content. It is
+ * hidden for a private cluster.
+ */
 
 import {
   nameOf,

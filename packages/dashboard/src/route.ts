@@ -1,4 +1,7 @@
-/** The part of the page that is shown. It is in the hash of the address, so that links and the buttons of the browser work. */
+/**
+ * Tracks which view of the dashboard is shown. The route is stored in the URL's hash, so that links and the browser's
+ * Back and Forward buttons work.
+ */
 
 import { signal } from '@preact/signals'
 
@@ -6,9 +9,9 @@ const pageNames = ['overview', 'pins', 'names', 'trash', 'cluster', 'owners', 't
 
 export interface PageRoute {
   readonly page: (typeof pageNames)[number]
-  /** The open pin. */
+  /** The CID of the pin whose details are open, or an empty string. */
   readonly cid: string
-  /** Of the list. */
+  /** The search text of the page's list. */
   readonly search: string
   readonly filter: string
 }
@@ -34,13 +37,21 @@ export function linkTo({ page, cid = '', search = '', filter = '' }: Partial<Pag
   return `#/${path}${cid === '' ? '' : `/${cid}`}${query.size === 0 ? '' : `?${query}`}`
 }
 
-/** Sets the search of a page, unless the user has left it. This reads the address, because `route` follows it a moment later. */
+/**
+ * Sets the search text of a page, unless the user has already left that page. It reads the URL directly, because
+ * `route` is updated only after the `hashchange` event.
+ */
 export function searchIn(page: PageRoute['page'], search: string): void {
   const now = read()
   if (now.page === page) go({ ...now, search }, { replace: true })
 }
 
-/** @param options - `replace`: without a step in the history of the browser */
+/**
+ * Navigates to a view.
+ *
+ * @param options - with `replace`, the current entry in the browser's history is replaced instead of a new one being
+ *   added
+ */
 export function go(to: Partial<PageRoute>, { replace = false } = {}): void {
   if (replace) {
     history.replaceState(null, '', linkTo(to))

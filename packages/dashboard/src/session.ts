@@ -1,38 +1,47 @@
-/** Who uses the page, and which requests the peer allows to that user. */
+/** Tracks who is using the dashboard, and which requests the peer allows that user to make. */
 
 import { signal } from '@preact/signals'
 import { type AccessRole, accessRoles, type Route } from '@quorate/client'
 
-/** The answer to `ui/session`. */
+/** The response of `GET /ui/session`. */
 export interface Session {
-  /** Empty without credentials. */
+  /** The name of the user or token. Empty if the request had no credentials. */
   readonly name: string
   readonly role: AccessRole
   readonly tokenId?: string
   readonly owner?: string
-  /** Set if the user may only publish these names. */
+  /** Set if the user is restricted to publishing these IPNS names. */
   readonly names?: readonly string[]
-  /** The URL of the gateway, or the empty text. */
+  /** The URL of the peer's gateway, or an empty string if there is none. */
   readonly gateway: string
-  /** Set if the operator has given the gateway a public URL. All links then lead there. */
+  /** Set if the operator has configured a public URL for the gateway. All links to content then use that URL. */
   readonly publicGateway?: { readonly url: string; readonly hasSubdomains: boolean }
 }
 
-/** Undefined until the peer has answered. */
+/** The current session. Undefined until the peer has responded. */
 export const session = signal<Session | undefined>(undefined)
 
-/** Only this tab has the token, and forgets it when it is closed. Two peers may be under different paths of one origin. */
+/**
+ * The `sessionStorage` key of the token. Session storage keeps the token private to this tab, and discards it when the
+ * tab is closed. The key includes the path, because two peers may be served under different paths of one origin.
+ */
 const STORED_TOKEN = `token ${new URL('.', location.href).pathname}`
 const STORED_REFUSAL = 'refusal'
 
-/** From the form. Without it, the browser sends the password that it has asked for, if any. */
+/**
+ * The access token that the user entered in the sign-in form. Without a token, the browser sends its HTTP Basic
+ * credentials, if it has any.
+ */
 export const token = sessionStorage.getItem(STORED_TOKEN) ?? undefined
 export const needsToken = token === undefined && 'needsToken' in document.documentElement.dataset
-/** Why the peer has ended the last session. */
+/** The reason why the peer rejected the previous session's token. Empty if it did not. */
 export const lastRefusal = sessionStorage.getItem(STORED_REFUSAL) ?? ''
 sessionStorage.removeItem(STORED_REFUSAL)
 
-/** Loads the page again, so that nothing of the previous user remains. At this address, the browser asks for no password. */
+/**
+ * Reloads the dashboard, so that no state of the previous user remains. It uses the URL `sign-in`, at which the browser
+ * is not prompted for a password.
+ */
 function restart(hash: string): void {
   history.replaceState(null, '', `sign-in${hash}`)
   location.reload()
@@ -49,11 +58,14 @@ export function signOut(refusal = ''): void {
   restart('')
 }
 
-/** Whether the user may see the cluster as a whole. */
+/**
+ * True if the user may see the whole cluster, which means that they are neither an owner nor restricted to certain
+ * names.
+ */
 export const isOperator = (): boolean =>
   session.value !== undefined && session.value.owner === undefined && session.value.names === undefined
 
-/** Whether the peer accepts a request for this route from the user. */
+/** Returns whether the user has permission to call this API route. */
 export function may(route: Pick<Route<never, never, never, never>, 'role' | 'ownerRole' | 'forNames'>): boolean {
   const user = session.value
   if (user === undefined || (user.names !== undefined && route.forNames !== true)) return false

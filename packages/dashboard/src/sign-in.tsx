@@ -1,11 +1,14 @@
-/** The form for an access token, and the user in the header. */
+/** The sign-in form for an access token, and the part of the header that shows the current user. */
 
 import { useState } from 'preact/hooks'
 import { textOf } from './dialog.tsx'
 import { shortName } from './format.ts'
 import { lastRefusal, session, signIn, signOut, token } from './session.ts'
 
-/** The peer takes any other text for a request without a token. */
+/**
+ * The format of an access token. It is checked here, because the peer would treat any other text as if no token had
+ * been sent.
+ */
 const TOKEN = /^quorate_[\da-f]{12}_[\w-]{43}$/
 
 export function SignIn() {
@@ -42,7 +45,10 @@ export function SignIn() {
   )
 }
 
-/** A page cannot make the browser forget a password, so only a token from the form can be signed out. */
+/**
+ * Shows the current user in the header. "Sign out" is offered only for a token, because a page cannot make the browser
+ * forget an HTTP Basic password.
+ */
 export function User() {
   const name = session.value?.owner ?? session.value?.name ?? ''
   return (

@@ -1,4 +1,7 @@
-/** States as a word and a shape, so that nobody depends on the colour. */
+/**
+ * Status indicators. Each state has a label and a distinct shape, so that it can be recognised without relying on
+ * colour.
+ */
 
 import type { TrackerStatus } from '@quorate/client'
 
@@ -23,7 +26,7 @@ export function Mark({ tone }: { readonly tone: Tone }) {
 export interface StateProps {
   readonly tone: Tone
   readonly children: string
-  /** More, for those who point at it. */
+  /** Additional details, shown as a tooltip. */
   readonly title?: string
 }
 

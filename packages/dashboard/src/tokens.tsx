@@ -125,7 +125,7 @@ export function CreateToken({ owner = '', onClose }: { readonly owner?: string; 
 function Secret({ text }: { readonly text: string }) {
   const [note, setNote] = useState('')
   const copy = async (): Promise<void> => await navigator.clipboard.writeText(text)
-  // A notice would be behind the dialog.
+  // Show the result inside the dialog, because a notice would be hidden behind it.
   const onClick = (): void =>
     void copy().then(
       () => setNote('Copied'),

@@ -1,4 +1,4 @@
-/** The page of the removed pins, which brings them back. */
+/** The Trash page, which lists removed pins and restores them. */
 
 import { type RemovedPin, routes, type TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
@@ -10,7 +10,7 @@ import { linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { Usage } from './usage.tsx'
 
-/** Only the newest are shown. All are counted, and can be restored. */
+/** Maximum number of rows. Only the most recently removed pins are shown, but all are counted and can be restored. */
 const MAX_ROWS = 200
 
 const periods: readonly { readonly name: string; readonly label: string; readonly ms?: number }[] = [
@@ -56,7 +56,10 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
   tell(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
 }
 
-/** For owners, because content that the trash keeps counts for their quota. */
+/**
+ * Permanently deletes all pins in the trash. Owners need this, because content that the trash keeps counts towards
+ * their quota.
+ */
 async function empty(): Promise<void> {
   let count = 0
   for await (const _removed of client.purgePins({ all: true })) count++

@@ -1,4 +1,4 @@
-/** Sends each file or folder as one pin, or as the next version of a name, and shows the progress. */
+/** Uploads each file or folder, either as one pin or as the next version of an IPNS name, and shows the progress. */
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
@@ -15,11 +15,11 @@ interface Upload {
   readonly id: number
   readonly name: string
   readonly sources: readonly AddSource[]
-  /** The label of the name that is switched to it. */
+  /** The label of the IPNS name to publish this upload under. Undefined for an ordinary pin. */
   readonly site: string | undefined
-  /** The number of files that are left out. */
+  /** The number of hidden files that were left out. */
   readonly hidden: number
-  /** Set once the name leads to it. */
+  /** The version number. Set once the name points to this upload. */
   readonly version?: number | undefined
   readonly bytes: number
   readonly sentBytes: number
@@ -38,17 +38,20 @@ const change = (id: number, values: Partial<Upload>): void => {
   uploads.value = uploads.value.map((upload) => (upload.id === id ? { ...upload, ...values } : upload))
 }
 
-/** Like `quorate-ctl publish`, the page leaves these out of a site, because `.git` and `.env` must not become public. */
+/**
+ * True for hidden files and everything in hidden folders. As in `quorate-ctl publish`, they are left out of a site,
+ * because `.git` and `.env` must not become public.
+ */
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
-/** Uploads run one after the other. */
+/** Adds an upload to the queue. Uploads run one at a time. */
 export function enqueue(name: string, all: readonly AddSource[], site?: string): void {
   const sources = site === undefined ? all : all.filter((source) => !isHidden(source))
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
   const files = filesOf(sources)
   const hidden = filesOf(all).length - files.length
-  // A build that has failed must not replace the site.
+  // Reject an empty folder, so that a failed build does not replace the site.
   if (site !== undefined && files.length === 0) {
     tell(`${name} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
     return
@@ -64,7 +67,7 @@ async function send({ id, name, sources, site, controller: { signal } }: Upload)
   if (signal.aborted) return
   try {
     const sender = uploadClient((sentBytes) => change(id, { sentBytes }))
-    // The answer comes at once at the end, with a status that tells about errors.
+    // Do not stream the response. It then arrives in one piece at the end, with an HTTP status that reflects any error.
     const options = { cidVersion: 1, streamChannels: false } as const
     const entries =
       site === undefined

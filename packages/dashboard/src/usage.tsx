@@ -1,4 +1,4 @@
-/** What an owner uses of its limits. */
+/** Shows an owner's usage compared with their limits. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import type { Owner } from '@quorate/client'
@@ -11,7 +11,7 @@ import { Mark } from './status.tsx'
 
 interface ShareProps {
   readonly used: number
-  /** 0: none. */
+  /** The limit, or 0 if there is none. */
   readonly limit: number
   readonly format: (value: number) => string
 }
@@ -32,7 +32,7 @@ export function Share({ used, limit, format }: ShareProps) {
   )
 }
 
-/** Nothing unless the user is an owner. */
+/** Shows the signed-in owner's storage and pin usage. Renders nothing if the user is not an owner. */
 export function Usage() {
   const [owner, setOwner] = useState<Owner | undefined>(undefined)
   const read = (signal: AbortSignal) => client.ownOwner({ signal }).then(setOwner, () => undefined)

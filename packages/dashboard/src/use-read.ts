@@ -1,11 +1,12 @@
-/** Reads from the peer while a component is shown. */
+/** A hook that loads data from the peer while a component is mounted. */
 
 import { useEffect } from 'preact/hooks'
 
 /**
- * Calls `read` at once, and again when an input changes. If it fails, the page keeps what it shows.
+ * Calls `read` immediately, and again whenever one of `inputs` changes. Errors are ignored, so the component keeps
+ * showing its previous data.
  *
- * @param againMs - the pause before it is repeated. By default, it is not
+ * @param againMs - if set, `read` is also repeated, with this pause between calls
  */
 export function useRead(
   read: (signal: AbortSignal) => Promise<unknown>,

@@ -1,4 +1,7 @@
-/** The entry of the thread that `in-thread.ts` starts. It runs the command line, and sends all output to the main thread. */
+/**
+ * The entry point of the worker thread that `in-thread.ts` starts. It runs the command line and forwards all output to
+ * the main thread.
+ */
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { BrokenPipeError } from '../io.ts'
@@ -28,7 +31,7 @@ port.on('message', (message: ToThread) => {
   else written?.reject(new (message.isBrokenPipe ? BrokenPipeError : Error)(message.failure))
 })
 
-// Each thread has its own compile cache.
+// The compile cache must be enabled separately in each thread.
 enableCompileCache()
 const { main } = await import('../main.ts')
 const code = await main(words, {

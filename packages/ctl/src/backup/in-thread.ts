@@ -1,5 +1,6 @@
 /**
- * Runs a `backup` command in a thread with a small young generation, which saves about 100 MB with many pins. A program cannot limit that of its main
+ * Runs a `backup` command in a worker thread whose V8 young generation is kept small. This saves about 100 MB of memory
+ * when there are many pins. A worker is needed because a running program cannot limit the young generation of its main
  * thread. Called by `process-io.ts`.
  */
 
@@ -19,10 +20,14 @@ export type ToThread =
   | { readonly type: 'written'; readonly id: number; readonly failure?: string; readonly isBrokenPipe?: boolean }
   | { readonly type: 'cancel'; readonly reason: string }
 
-/** Like `main`. @throws if the thread fails */
+/**
+ * Runs a command line like `main` does, but in a worker thread, and returns the exit code.
+ *
+ * @throws if the worker thread itself fails
+ */
 export async function runInThread(words: readonly string[], io: Io): Promise<ExitCode> {
   const { stdoutIsTty, stderrIsTty, columns, signal } = io
-  // The entry has the same extension as this file: .ts in the source, .js in the build.
+  // The worker's entry file has the same extension as this file: .ts in the source tree and .js in the build.
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   const worker = new Worker(new URL(`./backup-thread.${extension}`, import.meta.url), {
     workerData: { words, stdoutIsTty, stderrIsTty, columns } satisfies ThreadData,

@@ -6,23 +6,28 @@ import { type Context, jsonIndentSpaces } from '../context.ts'
 import { BrokenPipeError } from '../io.ts'
 import { printable } from '../layout.ts'
 
-/** Of each kind. The JSON has all. */
+/** Maximum number of items of one kind, such as missing pins, in the text output. The JSON output lists all items. */
 const MAX_LINES = 100
 
-/** `1 pin`, `2 pins` */
+/** Formats a count with its noun, for example `1 pin` or `2 pins`. */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 export const layoutNamedPin = ({ cid, name }: { readonly cid: string; readonly name: string }): string =>
   name === '' ? cid : `${cid} (${name})`
 
-/** A line for each of the first items. */
+/**
+ * Returns a labelled line for each of the first `MAX_LINES` items, followed by a line that says how many were omitted.
+ */
 export function linesOf<T>(label: string, items: readonly T[], layout: (item: T) => string = String): string[] {
   const lines = items.slice(0, MAX_LINES).map((item) => `${label}: ${layout(item)}`)
   if (items.length > MAX_LINES) lines.push(`${label}: ${items.length - MAX_LINES} more. --enc json lists them`)
   return lines
 }
 
-/** A reader that leaves early, such as `head`, does not hide the exit code of a problem. */
+/**
+ * Prints a result as JSON or as lines of text. A broken pipe is ignored, so that the command still exits with its error
+ * code if a reader such as `head` closes the output early.
+ */
 export async function printResult({ io, json }: Context, value: object, lines: readonly string[]): Promise<void> {
   const text = json ? JSON.stringify(value, undefined, jsonIndentSpaces) : lines.map(printable).join('\n')
   await io.writeOut(`${text}\n`).catch((error: unknown) => {

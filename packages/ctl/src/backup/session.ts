@@ -1,4 +1,7 @@
-/** What the `backup` commands share: the options of a target, its opening, and the exit codes of its errors. */
+/**
+ * Code shared by the `backup` commands: the options for a target (a backup folder or bucket), opening the target, and
+ * mapping its errors to exit codes.
+ */
 
 import { BackupError, type ExtraKind, KeyMissingError, openTarget, type Target, TargetError } from '@quorate/backup'
 import { parseDuration } from '@quorate/client'
@@ -30,16 +33,17 @@ export const targetFlags: Record<string, Options> = {
 export interface Session {
   readonly target: Target
   readonly status: StatusLine
-  /** What is wrong with the copies of the key. It has been printed as a warning. */
+  /** Messages about damaged copies of the encryption key file. They have already been printed as warnings. */
   readonly keyDamage: readonly string[]
-  /** Says that the command waits for the lock of another. */
+  /** Tells the user that this command is waiting for another command to release its lock. */
   onWait(holder: string): void
 }
 
 /**
- * Opens the target of the first operand for the time of `work`. The progress is removed when this returns.
+ * Opens the target that the first operand names, runs `work`, and closes the target. The progress line is erased before
+ * this returns.
  *
- * @param init.doing - for errors, such as `backing up`
+ * @param init.doing - describes the activity in error messages, for example `backing up`
  */
 export async function withTarget<T>(
   args: Arguments,
@@ -48,7 +52,8 @@ export async function withTarget<T>(
   work: (session: Session) => Promise<T>
 ): Promise<T> {
   for (const name of ['password-file', 'identity-file', 's3-endpoint']) {
-    // A script with an unset variable must not make a plain backup, or send it to Amazon.
+    // Reject empty values, which usually come from an unset variable in a script. Ignoring them would make an
+    // unencrypted backup, or send the backup to Amazon.
     if (args.has(name) && args.text(name) === '') throw new CtlError(`option --${name} is empty`)
   }
   const retryForMs = args.parsed('s3-retry-for', parseDuration)
@@ -83,7 +88,7 @@ export async function withTarget<T>(
 
 const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PASSWORD'
 
-/** The values of `--include`. */
+/** Parses the option `--include`. */
 export function readExtras(args: Arguments): ExtraKind[] {
   const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
   const kinds = words.flatMap((word) => (word === 'all' ? ['names', 'services', 'tokens'] : word))

@@ -1,11 +1,17 @@
-/** Progress on standard error: one line that is redrawn on a terminal, and a line from time to time in a pipe. */
+/**
+ * Shows progress on standard error. On a terminal, a single line is redrawn in place. Otherwise, a new line is printed
+ * every few seconds.
+ */
 
 import type { Io } from '../io.ts'
 import { printable } from '../layout.ts'
 import { formatSeconds } from '../progress.ts'
 
 const TERMINAL_INTERVAL_MS = 200
-/** A short command prints no line. */
+/**
+ * Interval between progress lines when standard error is not a terminal. A command that finishes sooner prints no
+ * progress.
+ */
 const PIPE_INTERVAL_MS = 5000
 const ERASE_LINE = '\r\x1b[K'
 
@@ -21,12 +27,16 @@ export class StatusLine implements Disposable {
     this.#timer = setInterval(() => this.#draw(), io.stderrIsTty ? TERMINAL_INTERVAL_MS : PIPE_INTERVAL_MS)
   }
 
-  /** @param describe - is called only when a line is due */
+  /**
+   * Sets the function that produces the progress text.
+   *
+   * @param describe - called only when a line is about to be drawn
+   */
   show(describe: () => string): void {
     this.#describe = describe
   }
 
-  /** Prints a line that stays. */
+  /** Prints a permanent line, which later progress updates do not overwrite. */
   say(text: string): void {
     this.#write(`${printable(text)}\n`)
   }
@@ -39,7 +49,7 @@ export class StatusLine implements Disposable {
   #draw(): void {
     if (this.#describe === undefined) return
     const line = `${formatSeconds((performance.now() - this.#startMs) / 1000)} | ${this.#describe()}`
-    // A line that wraps cannot be erased.
+    // On a terminal, truncate the line, because a wrapped line cannot be erased.
     this.#write(this.#io.stderrIsTty ? line.slice(0, (this.#io.columns || 80) - 1) : `${line}\n`)
     this.#isDrawn = this.#io.stderrIsTty
   }

@@ -23,7 +23,7 @@ import { measureSources, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
 
-/** Peers up to release 0.9 refuse a request with one of these. */
+/** Options that peers up to release 0.9 do not support. Such a peer rejects any request that uses one of them. */
 const newerFlags: Record<string, Options> = {
   'only-hash': { type: 'boolean', describe: 'Only compute the CIDs. Nothing is stored or pinned' },
   inline: { type: 'boolean', describe: 'Put small blocks into their CIDs' },
@@ -39,7 +39,11 @@ const newerFlags: Record<string, Options> = {
   'mtime-nsecs': { type: 'string', describe: 'With --mtime: its nanoseconds' }
 }
 
-/** Converts the arguments to options of the API. @throws {CtlError} */
+/**
+ * Converts the command-line options to the options of the add request.
+ *
+ * @throws {CtlError} if an option is invalid
+ */
 function readAddFlags(args: Arguments): Partial<AddOptions> {
   const hash = args.text('hash').toLowerCase()
   const profile = args.text('profile') ? args.choice('profile', ['unixfs-v0-2015', 'unixfs-v1-2025']) : undefined
@@ -73,7 +77,7 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   }
 }
 
-/** Options that were not given are undefined. */
+/** Reads the options in `newerFlags`. An option that was not given is left undefined. */
 function readNewerFlags(args: Arguments): Partial<AddOptions> {
   const flag = (name: string) => (args.has(name) ? args.flag(name) : undefined)
   const integer = (name: string) => (args.has(name) ? args.integer(name) : undefined)
@@ -146,7 +150,7 @@ export const add: Command = {
       throw new CtlError(`--wait cannot be combined with --${unpinned}, because there is no pin to wait for`)
     const withStats = args.flag('preserve-mode') || args.flag('preserve-mtime')
     const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), withStats, signal: context.signal }
-    // All sources are checked before the upload starts, so that a missing path does not leave an incomplete upload.
+    // Check all paths before the upload starts, so that a missing path does not leave an incomplete upload behind.
     const totalBytes = await measureSources(args.operands, walk, showsProgress(args))
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
@@ -172,7 +176,8 @@ export const add: Command = {
     }
     if (waits && root?.cid !== undefined) {
       const { pin } = await context.client.allocation(root.cid, { signal: context.signal })
-      // The shards of sharded content have their copies when the root is printed.
+      // Sharded content needs no waiting, because its shards already have their copies by the time the root is
+      // reported.
       if (pin.type === 'meta-pin') return
       await waitForCopies(context, root.cid, 'pinned', pin.replicationFactorMin, timeoutMs)
     }
@@ -182,11 +187,16 @@ export const add: Command = {
 const showsProgress = (args: Arguments): boolean =>
   args.has('progress') ? args.flag('progress') : !args.flag('quiet') && !args.flag('quieter')
 
+/** Starts to show the progress of an upload: as a bar on a terminal, and otherwise as occasional lines. */
 export async function openBar({ io }: Context, totalBytes: number): Promise<ProgressBar> {
   return io.stderrIsTty ? await showProgress(io.stderr, totalBytes) : showLines(io, totalBytes)
 }
 
-/** Prints the added entries as the flags ask. @returns the last entry, which is the root */
+/**
+ * Prints the added files and directories, according to `--quiet`, `--quieter` and `--no-stream`.
+ *
+ * @returns the last entry, which is the root
+ */
 async function printOutputs(
   args: Arguments,
   context: Context,

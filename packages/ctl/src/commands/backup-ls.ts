@@ -1,4 +1,4 @@
-/** `backup ls`: lists the finished backups of a target. It needs no peer. */
+/** `backup ls`: lists the finished backups in a folder or bucket. It does not contact any peer. */
 
 import { type BackupInfo, listBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'

@@ -1,4 +1,4 @@
-/** `backup prune`: removes old backups, and the blocks that no other needs. It needs no peer. */
+/** `backup prune`: removes old backups, and the blocks that no remaining backup needs. It does not contact any peer. */
 
 import { pruneBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'

@@ -1,4 +1,4 @@
-/** `backup restore`: gives the cluster the pins and the content of a backup. It removes no pin. */
+/** `backup restore`: restores the pins and the content of a backup into the cluster. It never removes a pin. */
 
 import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'

@@ -1,4 +1,4 @@
-/** `backup verify`: checks that the backups of a target can be restored. It needs no peer. */
+/** `backup verify`: checks that the backups in a folder or bucket can be restored. It does not contact any peer. */
 
 import { type VerifyProgress, verifyBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'

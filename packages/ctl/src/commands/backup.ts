@@ -1,4 +1,4 @@
-/** The commands of `backup`. Each has a file of its own, because `@quorate/backup` is large. */
+/** Declares the `backup` commands. Each is loaded on demand from its own file, because `@quorate/backup` is large. */
 
 import type { CommandEntry } from '../command.ts'
 

@@ -1,6 +1,6 @@
 /**
- * `completion` prints the script with which a shell completes the commands and options of `quorate-ctl`. The scripts call the hidden command `complete`
- * with the words so far, so they need no change when commands are added.
+ * `completion`: prints a shell script that completes the commands and options of `quorate-ctl`. The script calls the
+ * hidden command `complete` with the words typed so far, so it does not need to change when commands are added.
  */
 
 import type { Command, CommandEntry, FoundCommand } from '../command.ts'
@@ -41,7 +41,7 @@ export const completion: Command = {
   }
 }
 
-/** The words that can take the place of the last one. */
+/** Returns the possible completions of the last word in `words`. */
 export async function completionsOf(
   words: readonly string[],
   commands: readonly CommandEntry[],

@@ -1,4 +1,4 @@
-/** The commands for the list of denied content. Not commands of `ipfs-cluster-ctl`. */
+/** The `deny` commands, which manage the list of denied content. `ipfs-cluster-ctl` has no equivalent. */
 
 import { type Denial, denialCodec, formatTime, parseCid, parseContentAddress, parseHashTimeout } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
@@ -9,11 +9,15 @@ import { printable } from '../layout.ts'
 
 const operands = { usage: '<CID|path|URL>', min: 1, max: 1 }
 
-/** @returns a CID, or a path that begins with a slash */
+/**
+ * Parses an operand that is a CID, a content path or a URL.
+ *
+ * @returns a CID, or a path that begins with a slash
+ */
 export const contentOf = (text = ''): string =>
   /[/.:]/.test(text) ? parseOption('path', text, parseContentAddress) : parseOption('CID', text, parseCid)
 
-/** The CID that a denial of a CID, path or URL is about. */
+/** Resolves a CID, path or URL to the CID that denying it would block. */
 export const cidOf = ({ client, signal }: Context, text?: string): Promise<string> =>
   client.denials.resolve(contentOf(text), { signal })
 
@@ -50,7 +54,10 @@ function layoutDenial({ cid, path, reason, by, deniedAtMs, erased, variants }: D
   )
 }
 
-/** The denial exists, even if the peer cannot list its members. */
+/**
+ * Warns about members whose release is too old to refuse denied content. If that check fails, only a warning is
+ * printed, because the denial has already been recorded.
+ */
 export async function warnOfOldMembers({ client, signal, warn }: Context): Promise<void> {
   try {
     for (const { name, id, build } of await client.denials.tooOld({ signal }))

@@ -1,4 +1,7 @@
-/** `doctor`: checks the cluster as one peer sees it, and prints for each problem what to do. Not a command of `ipfs-cluster-ctl`. */
+/**
+ * `doctor`: checks the cluster as seen from one peer, and prints advice for each problem. `ipfs-cluster-ctl` has no
+ * equivalent.
+ */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
@@ -19,13 +22,19 @@ import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
 
-/** Expiring pins, certificates and tokens need clocks that agree. An answer may take a part of this time. */
+/**
+ * Maximum tolerated difference between the servers' clocks. The expiry of pins, certificates and tokens depends on
+ * clocks that agree. The measured difference includes response latency, so the limit must allow for that.
+ */
 const MAX_CLOCK_DIFFERENCE_MS = 5_000
 const LOW_SPACE = 0.1
-/** A pin that gets no block for this time counts as stuck, although its attempt has not timed out yet. */
+/** A pin that receives no block for this long is reported as stuck, even though its attempt has not timed out yet. */
 const STUCK_MS = 15_000
 
-/** At least one finding for each check that applies. A check is `ok` only if all that it needs was observed. */
+/**
+ * Evaluates the collected facts, and returns at least one finding for each check that applies. A check is shown as `ok`
+ * only if all the information that it needs was available.
+ */
 export function diagnose(facts: Facts): readonly Finding[] {
   const { agent, peers, failures = {} } = facts
   const noCluster = agent.clusterId === '' ? 'this node belongs to no cluster' : undefined
@@ -36,7 +45,12 @@ export function diagnose(facts: Facts): readonly Finding[] {
   const unmeasured = peers
     .filter(({ id, error }) => error !== '' || !facts.free.some(({ peer }) => peer === id))
     .map(({ id }) => nameOf(facts, id))
-  /** @param failure - why the check cannot be made. @param missing - the names of the nodes that it leaves out */
+  /**
+   * Runs one check. If it finds no problem, the result is `ok` or, if information was missing, `unknown`.
+   *
+   * @param failure - the reason why the check cannot be made, if any
+   * @param missing - the names of the nodes about which the check has no information
+   */
   const judge = (
     name: string,
     check: (facts: Facts) => Finding[],
@@ -92,7 +106,10 @@ export function diagnose(facts: Facts): readonly Finding[] {
   ]
 }
 
-/** Whether a node has answered the checks, for which it gets more time than for other requests. */
+/**
+ * Whether a node has responded to the health checks. These have a longer timeout than other requests, so a slow node
+ * may respond to them and to nothing else.
+ */
 const hasAnsweredChecks = ({ checks = [] }: Facts, id: string): boolean =>
   checks.some((node) => node.id === id && node.state === 'checked')
 
@@ -104,7 +121,8 @@ function secret(facts: Facts): Finding[] {
     ...peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id)),
     ...members.filter(({ status }) => status === 'failed' && peers.length === 0).map(({ name }) => name)
   ])
-  // A closed port has its own finding, and explains why the peer does not answer. So does a stop.
+  // Do not blame the secret if the peer's silence has another explanation, such as a closed port (which has its own
+  // finding) or a deliberate stop.
   const explained = new Set([
     ...closedPorts.map(({ name }) => name),
     ...unreachablePeers(facts).map((id) => nameOf(facts, id)),
@@ -203,7 +221,7 @@ function quorum(facts: Facts): Finding[] {
   if (sick.length === 0) return []
   const isSlow = (id: string): boolean =>
     hasAnsweredChecks(facts, id) && facts.peers.some((peer) => peer.id === id && peer.error !== '')
-  // A lost server and its replacement can have the same name.
+  // Suggest removal by peer ID, because a lost server and its replacement can have the same name.
   const commands = sick.flatMap(({ id }) => (isSlow(id) ? [] : [`quorate-ctl peers rm ${id}`])).join('; ')
   const advice = commands === '' ? SLOW_ADVICE : `start it, or remove it: ${commands}`
   return [problem('quorum', `a server does not take part. ${list}`, advice)]
@@ -223,7 +241,10 @@ function disk(facts: Facts): Finding[] {
   })
 }
 
-/** Disks that are missing, fail or hang, and garbage collection that refuses. This peer names them itself, and the others raise alerts. */
+/**
+ * Reports disks that are missing, failing or hanging, and garbage collection that refuses to run. For the queried peer,
+ * the details come from its list of workers. For the other peers, they come from alerts.
+ */
 function failedDisks(facts: Facts): Finding[] {
   const { agent, alerts, workers } = facts
   const remedy = 'Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
@@ -273,7 +294,7 @@ function pins(facts: Facts): Finding[] {
   return [...alerts, ...stuck, ...lackingCopies(facts)]
 }
 
-/** Nothing unless a mirrored datacenter has lost pins. */
+/** Reports local copies of pins that a mirrored datacenter has lost. Returns no finding if there are none. */
 const orphanedCopies = ({ alerts }: Facts): Finding[] =>
   alerts
     .filter(({ name }) => name === 'mirror')
@@ -290,7 +311,11 @@ function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice
   return advice === '' ? line : `${line}\n${' '.repeat(17)}→ ${printable(advice)}`
 }
 
-/** @param address - a URL or a multiaddr */
+/**
+ * Extracts the host name from an address. Returns an empty list if the address has none.
+ *
+ * @param address - a URL or a multiaddr
+ */
 const hostNameIn = (address: string): string[] => {
   const name = URL.parse(address)?.hostname ?? /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1]
   return name === undefined ? [] : [name.toLowerCase().replace(/^\[|[\].]$/g, '')]

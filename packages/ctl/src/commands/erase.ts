@@ -1,4 +1,4 @@
-/** `erase`: removes content from the disks of all peers. Not a command of `ipfs-cluster-ctl`. */
+/** `erase`: removes content from the disks of all peers. `ipfs-cluster-ctl` has no equivalent. */
 
 import { ApiError, type ErasureReport, erasureReportCodec, type PinClaims, type Variants } from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
@@ -22,10 +22,14 @@ async function findVariants({ client, io, signal }: Context, cid: string, hashTi
   }
 }
 
-/** @throws {CtlError} unless the user agrees */
+/**
+ * Shows the pins that contain the content, and asks the user to confirm the erasure unless `--yes` was given.
+ *
+ * @throws {CtlError} if one of the pins is protected, or the user does not confirm
+ */
 async function confirm(context: Context, cids: readonly string[], isConfirmed: boolean): Promise<void> {
   const { io, json } = context
-  // The list would be a second document in the output.
+  // With JSON output, write the list to standard error. Otherwise standard output would contain an extra JSON document.
   const shown = json ? { ...io, writeOut: io.writeErr } : io
   if (cids.length > 1) await shown.writeOut(`The same content has these CIDs: ${cids.join(', ')}\n`)
   const roots = new Map<string, PinClaims>()

@@ -1,4 +1,4 @@
-/** `events`: prints what happens in the cluster until the user interrupts it. Not a command of `ipfs-cluster-ctl`. */
+/** `events`: prints the cluster's events until the user interrupts it. `ipfs-cluster-ctl` has no equivalent. */
 
 import {
   type ClusterEvent,
@@ -27,12 +27,12 @@ export const events: Command = {
     const query = { signal, ...(types.length > 0 && { types }), ...(after !== undefined && { after }) }
     try {
       for await (const { event, index } of client.events(query)) {
-        // One line for each event, because the list does not end.
+        // Print each event on a single line, so that the endless stream can be processed line by line.
         if (json) await io.writeOut(`${encodeJson({ index, event: clusterEventCodec.encode(event) })}\n`)
         else await io.writeOut(`${new Date().toISOString()} ${printable(describe(event))}\n`)
       }
     } catch (error) {
-      // The user has pressed Ctrl-C.
+      // Ctrl-C is the normal way to stop this command, so it is not an error.
       if (!signal.aborted) throw error
     }
   }
@@ -49,11 +49,11 @@ const named = (name: string): string => (name === '' ? '' : ` | ${name}`)
 const describeMember = ({ id, peername, role, status, draining }: EventMember): string =>
   `${peername || id} (${role}) ${status}${draining ? ', draining' : ''}`
 
-/** One line about an event. */
+/** Formats an event as one line of text. */
 function describe(event: ClusterEvent): string {
   switch (event.type) {
     case 'state': {
-      // An owner is told nothing about the peers.
+      // The member list is empty if the caller is an owner, because owners get no information about peers.
       if (event.members.length === 0) return `state: ${event.pins} pins`
       const members = event.members.map(describeMember).join('; ')
       return `state: ${event.pins} pins, leader ${event.leader ?? 'none'}, ${event.alerts.length} alerts. Members: ${members}`

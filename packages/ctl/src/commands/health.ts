@@ -1,4 +1,4 @@
-/** The commands of `health`. `ipfs-cluster-ctl` has all but `reachability`. */
+/** The `health` commands. All of them except `health reachability` also exist in `ipfs-cluster-ctl`. */
 
 import {
   alertCodec,
@@ -60,7 +60,7 @@ export const commands: readonly CommandEntry[] = [
       await context.print(bandwidthCodec, bandwidth, layoutBandwidth)
     }
   },
-  // DOT is the language of Graphviz.
+  // DOT is the graph description language of Graphviz.
   {
     name: 'health graph',
     describe: 'Print the connections between peers in the DOT language',

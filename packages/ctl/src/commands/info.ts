@@ -1,12 +1,13 @@
 /**
- * `info`: prints the state of the peer in the layout of `consul info`, as sections with `key = value` lines. Not a command of `ipfs-cluster-ctl`.
+ * `info`: prints the state of the peer in the format of `consul info`, as sections of `key = value` lines.
+ * `ipfs-cluster-ctl` has no equivalent.
  */
 
 import type { Command } from '../command.ts'
 
 export type InfoSections = Readonly<Record<string, Readonly<Record<string, string | number>>>>
 
-/** Sections and keys are sorted. */
+/** Formats the sections as text, with sections and keys sorted by name. */
 export function layoutInfo(sections: InfoSections): string {
   return Object.keys(sections)
     .sort()
@@ -38,7 +39,8 @@ export const info: Command = {
       serf_lan: { failed: agent.failed, left: agent.left, members: agent.members }
     }
     for await (const peer of client.peersRaft({ signal })) {
-      // A client has no consensus state of its own. The leader itself says that it leads.
+      // A client has no consensus state of its own, so take the leader from the server that reports itself as the
+      // leader.
       if (agent.role === 'client' && peer.role === 'leader') sections.cluster = { ...sections.cluster, leader: peer.id }
       if (peer.id !== id) continue
       const votes = peer.voters.includes(id)
@@ -47,7 +49,7 @@ export const info: Command = {
         applied_index: peer.appliedIndex,
         commit_index: peer.commitIndex,
         last_log_index: peer.durableIndex,
-        // The number of other voters. 0 if the peer does not vote.
+        // The number of other voters, or 0 if this peer does not vote.
         num_peers: votes ? peer.voters.length - 1 : 0,
         state:
           votes || agent.clusterId === '' ? `${peer.role.charAt(0).toUpperCase()}${peer.role.slice(1)}` : 'Learner',

@@ -1,10 +1,13 @@
-/** The commands for the IPFS nodes of the peers. */
+/** The `ipfs` commands, which act on the peers' IPFS nodes. */
 
 import { globalRepoGcCodec } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
 import { layoutRepoGc } from '../layout.ts'
 
-/** This many CIDs, of 70 bytes each, fit the largest answer that the client reads. */
+/**
+ * Maximum number of deleted CIDs to list. At 70 bytes per CID, this fits in the largest response that the API client
+ * accepts.
+ */
 const MAX_KEYS = 950_000
 
 export const commands: readonly CommandEntry[] = [

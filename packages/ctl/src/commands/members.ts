@@ -1,4 +1,7 @@
-/** `members`: lists the nodes of the group, in the layout of `consul members`. Not a command of `ipfs-cluster-ctl`. */
+/**
+ * `members`: lists the nodes that gossip knows, in the format of `consul members`. `ipfs-cluster-ctl` has no
+ * equivalent.
+ */
 
 import { type GroupMember, groupMemberCodec } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
@@ -37,7 +40,7 @@ const NO_POOL_ON_SERVER =
   'This server is not in the wide-area pool. Join it with `quorate-ctl join --wan <address>`, or set cluster.datacenter and restart it. ' +
   'If that is set, its port is taken or turned off: see its log.'
 
-/** Servers first, then sorted by name. */
+/** Sorts servers before clients, and then by name. */
 const order = (a: GroupMember, b: GroupMember): number =>
   a.role === b.role ? (a.name < b.name ? -1 : 1) : a.role === 'server' ? -1 : 1
 

@@ -1,4 +1,4 @@
-/** The commands for the cluster's own IPNS names. Not commands of `ipfs-cluster-ctl`. */
+/** The `name` commands, which manage the cluster's own IPNS names. `ipfs-cluster-ctl` has no equivalent. */
 
 import { createReadStream } from 'node:fs'
 import {
@@ -154,7 +154,8 @@ export const commands: readonly CommandEntry[] = [
       const key = await client.names.export(which, { format, signal })
       if (path === '-') return await io.writeOut(Buffer.from(key).toString())
       const { writeFile } = await import('node:fs/promises')
-      // An existing file may be the only copy of another key, and others may be able to read it.
+      // Never overwrite an existing file. It may be the only copy of another key, and its permissions may let other
+      // users read it.
       await writeFile(path, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
         const reason = cause.code === 'EEXIST' ? 'it exists. Choose another file with --output' : errorMessage(cause)
         throw new CtlError(reason, { doing: `writing ${path}`, cause })

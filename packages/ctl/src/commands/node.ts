@@ -1,4 +1,7 @@
-/** The commands about the peer that answers, and the nodes around it. `ipfs-cluster-ctl` has only `id`. Those with the names of `consul` have its output. */
+/**
+ * The commands that concern the queried peer and the nodes that it knows. Of these, `ipfs-cluster-ctl` has only `id`.
+ * Commands that are named after a `consul` command use the same output format.
+ */
 
 import {
   joinOutcomeCodec,
@@ -130,7 +133,7 @@ export const commands: readonly CommandEntry[] = [
       try {
         for await (const { line } of client.log({ level, signal })) await io.writeOut(`${line}\n`)
       } catch (error) {
-        // The user has pressed Ctrl-C.
+        // Ctrl-C is the normal way to stop this command, so it is not an error.
         if (!signal.aborted) throw error
       }
     })

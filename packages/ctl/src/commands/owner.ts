@@ -1,4 +1,7 @@
-/** The commands for owners: other people who use the cluster. Not commands of `ipfs-cluster-ctl`. */
+/**
+ * The `owner` commands. Owners are the cluster's tenants, each with their own tokens and limits. `ipfs-cluster-ctl` has
+ * no equivalent.
+ */
 
 import { formatBytes, parseSize } from '@quorate/base/format-bytes'
 import { type Owner, type OwnerChanges, ownerCodec } from '@quorate/client'
@@ -55,7 +58,7 @@ export const commands: readonly CommandEntry[] = [
     run: async (args, { client, signal, print, warn }) => {
       const limits = readLimits(args)
       await print(ownerCodec, await client.ownerCreate(args.operands[0]!, limits, { signal }), layoutOwner)
-      // The owner exists, even if the peer cannot say this.
+      // The owner has already been created, so ignore a failure of this request, which is only needed for a warning.
       const agent = await client.agent({ signal }).catch(() => undefined)
       for (const { message, advice } of openToAll(agent?.name ?? '', agent?.anonymousApis))
         await warn(`${message}. To close them, ${advice}. quorate-ctl doctor checks all peers`)

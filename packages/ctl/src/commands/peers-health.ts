@@ -1,12 +1,18 @@
-/** `peers health`: shows whether the servers are healthy, and how many more may fail. Not a command of `ipfs-cluster-ctl`. */
+/**
+ * `peers health`: shows whether the servers are healthy, and how many more can fail before writes stop.
+ * `ipfs-cluster-ctl` has no equivalent.
+ */
 
 import type { RaftPeer } from '@quorate/client'
 import type { Command } from '../command.ts'
 import { layoutColumns } from '../consul.ts'
 
-/** A server is unhealthy if the leader has not heard from it for this time. The leader contacts each server several times a second. */
+/**
+ * A server is unhealthy if the leader has not heard from it for this long. The leader contacts each server several
+ * times a second.
+ */
 const MAX_SILENCE_MS = 2_000
-/** A server is unhealthy if it lacks more entries than this. */
+/** A server is unhealthy if its log is more than this many entries behind the leader's. */
 const MAX_MISSING_ENTRIES = 1_000
 
 export interface ServerHealth {
@@ -14,18 +20,22 @@ export interface ServerHealth {
   readonly name: string
   readonly role: string
   readonly voice: string
-  /** Empty if the server is healthy. */
+  /** Why the server is unhealthy. Empty if it is healthy. */
   readonly problem: string
 }
 
 export interface GroupHealth {
   readonly leader: string
   readonly servers: readonly ServerHealth[]
-  /** The number of servers that may still fail before writes stop. Negative if writes have stopped. */
+  /** How many more servers can fail before writes stop. Negative if writes have already stopped. */
   readonly tolerance: number
 }
 
-/** @param peers - the state of each server, as `peersRaft` of the client returns it */
+/**
+ * Determines the health of each server, and how many more failures the cluster tolerates.
+ *
+ * @param peers - the consensus state of each server, as returned by `client.peersRaft`
+ */
 export function judgeHealth(peers: readonly RaftPeer[]): GroupHealth {
   const leader = peers.find(({ role }) => role === 'leader')
   const servers = peers.map((peer) => ({
@@ -63,7 +73,7 @@ export function layoutHealth({ leader, servers, tolerance }: GroupHealth): strin
     name,
     id,
     id === leader ? 'leader' : role || 'unknown',
-    // A new server votes once it has the whole state and has been stable for some time.
+    // A new server is a learner. It becomes a voter once it has the whole state and has been stable for some time.
     voice === 'learner' ? 'not yet' : voice === 'voter' ? 'yes' : 'no',
     problem === '' ? 'healthy' : problem
   ])

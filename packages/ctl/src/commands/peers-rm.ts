@@ -1,4 +1,7 @@
-/** `peers rm`: removes a member from the cluster. As in IPFS Cluster, it prints nothing on stdout, and succeeds if there is no such member. */
+/**
+ * `peers rm`: removes a member from the cluster. As in IPFS Cluster, it prints nothing to standard output, and succeeds
+ * even if the peer is not a member.
+ */
 
 import type { PeerInfo } from '@quorate/client'
 import type { Command } from '../command.ts'
@@ -17,9 +20,10 @@ export const peersRm: Command = {
     const { client, signal } = context
     let member: PeerInfo | undefined
     for await (const info of client.peers({ signal })) if (info.id === peer) member = info
-    // A lost peer and its replacement can have the same name.
+    // Show the ID as well as the name, because a lost peer and its replacement can have the same name.
     const label = name === peer ? peer : `${printable(name)} (${peer})`
-    // A member that answers gives its pins to others first.
+    // Only an unreachable member needs these warnings. A reachable member's pins are moved to other peers before it is
+    // removed.
     if (member !== undefined && member.error !== '') {
       await warnOfOnlyCopies(context, peer, label)
       await warnOfKeptContent(context, peer, label)
@@ -31,7 +35,10 @@ export const peersRm: Command = {
   }
 }
 
-/** The allocations do not tell, because the leader may have moved a pin to a peer that cannot fetch it. */
+/**
+ * Warns about pins of which no other reachable peer has a copy. It checks the status of the copies instead of the
+ * allocations, because the leader may have reallocated a pin to a peer that cannot fetch it.
+ */
 async function warnOfOnlyCopies(context: Context, peer: string, name: string): Promise<void> {
   const { client, signal } = context
   const shown: string[] = []
@@ -39,7 +46,8 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
   try {
     for await (const { cid, peerMap } of client.statusAll({ signal })) {
       const others = Object.entries(peerMap).filter(([id]) => id !== peer)
-      // The root of sharded content has no copy of its own, and a pin that is being removed needs none.
+      // Skip a pin that another peer has pinned. Also skip the root of sharded content, which has no copy of its own,
+      // and a pin that is being removed, which needs no copy.
       if (others.some(([, { status }]) => /^(?:pinned|sharded|unpin)/.test(status))) continue
       if (++count <= MAX_SHOWN) shown.push(cid)
     }
@@ -55,7 +63,10 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
   )
 }
 
-/** No status shows the content that the trash keeps, but the first report of a drain counts it. */
+/**
+ * Warns if the peer may have the only copy of content that the trash keeps for removed pins. Such content does not
+ * appear in any status, so this starts a drain of the peer and takes the count from its first progress report.
+ */
 async function warnOfKeptContent(context: Context, peer: string, name: string): Promise<void> {
   const { client, signal } = context
   let count = 0
@@ -71,7 +82,7 @@ async function warnOfKeptContent(context: Context, peer: string, name: string): 
     }
   } catch (error) {
     signal.throwIfAborted()
-    // The cluster has no trash yet.
+    // These errors mean that the cluster does not support the trash yet.
     if (['not-ready', 'route-not-found'].includes((error as { code?: string }).code ?? '')) return
     return await context.warn(`cannot check whether ${name} keeps the content of a removed pin: ${errorMessage(error)}`)
   }

@@ -1,4 +1,4 @@
-/** The commands of `peers`. `ipfs-cluster-ctl` has only `ls` and `rm`. */
+/** The `peers` commands. Of these, `ipfs-cluster-ctl` has only `peers ls` and `peers rm`. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
@@ -99,7 +99,7 @@ export const commands: readonly CommandEntry[] = [
       )
     }
   },
-  // Used before the removal or the maintenance of a member.
+  // Used before a member is removed or taken down for maintenance.
   {
     name: 'peers drain',
     describe: 'Move the pins of a member to others',

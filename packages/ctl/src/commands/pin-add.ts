@@ -1,3 +1,5 @@
+/** `pin add`: pins content by CID or path, and can follow an IPNS name. */
+
 import { checkFollowed, readContent } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'

@@ -12,7 +12,10 @@ export interface SearchOutcome {
   readonly unasked: SearchReport['unasked']
 }
 
-/** Writes the list to `io.writeOut`, in JSON as one report. Warns of each peer that was not searched. */
+/**
+ * Searches for the pins that contain the block `cid`, and writes them to `io.writeOut`. With JSON output, they are
+ * written as a single report. Prints a warning for each peer that could not be searched completely.
+ */
 export async function showSearch({ client, io, json, signal, warn }: Context, cid: string): Promise<SearchOutcome> {
   const found: PinClaims[] = []
   let last: SearchReport | undefined

@@ -1,4 +1,7 @@
-/** `pin import`: pins all CIDs of a file in one request. A pin that exists keeps the options that its line and the flags do not state. */
+/**
+ * `pin import`: pins all CIDs listed in a file, in a single request. If a pin already exists, it keeps every option
+ * that neither its line in the file nor the command-line flags specify.
+ */
 
 import { createReadStream } from 'node:fs'
 import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
@@ -8,7 +11,10 @@ import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'
 import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
 
-/** Each object of a list can have other keys, and so another note. */
+/**
+ * Maximum number of distinct notes to print. Without a limit, every object in a JSON list could produce its own note
+ * about ignored keys.
+ */
 const MAX_NOTES = 100
 
 export const pinImport: Command = {
@@ -41,26 +47,32 @@ export const pinImport: Command = {
   }
 }
 
-/** What the answer to a line must say in place of what the peer says. */
+/**
+ * Overrides fields in the peer's response to one request line: the line number in the file, and any error that was
+ * found locally.
+ */
 interface Correction {
   readonly line: number
   readonly error?: string
 }
 
-/** Turns a file into the lines of `POST /pins`. */
+/** Converts a file into the lines of a `POST /pins` request. */
 class ListRequest {
-  /** Each note, and how often it has occurred if it is counted. */
+  /** Maps each note for the user to its number of occurrences, or to 0 if its occurrences are not counted. */
   readonly notes = new Map<string, number>()
   readonly #defaults: object
-  /** By the number of the line in the request, until it is answered. */
+  /** The corrections, keyed by line number in the request. Each is removed when the response to its line arrives. */
   readonly #corrections = new Map<number, Correction>()
 
-  /** @param defaults - the fields of the flags. Those of a line replace them */
+  /** @param defaults - the pin options from the command-line flags. A line's own fields override them */
   constructor(defaults: object) {
     this.#defaults = defaults
   }
 
-  /** Empty lines keep the numbers equal to those of the file, unless a line of the file has several pins. */
+  /**
+   * Yields the lines of the request. Empty lines are inserted so that line numbers in the request match those in the
+   * file. They still diverge if one line of the file contains several pins.
+   */
   async *lines(path: string): AsyncGenerator<string> {
     let sent = 0
     try {
@@ -84,7 +96,8 @@ class ListRequest {
   #lineOf(entry: Exclude<ListEntry, { readonly note: string }>, sent: number): string {
     if ('error' in entry) {
       this.#corrections.set(sent, entry)
-      // The peer refuses an empty object, so that the errors are printed in the order of the file.
+      // Send an empty object as a placeholder. The peer rejects it, so the local error is printed in file order along
+      // with the peer's errors.
       return '{}'
     }
     if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })

@@ -1,4 +1,7 @@
-/** `pin rm`: removes content from the pinset, and says what else has ended with it. */
+/**
+ * `pin rm`: removes content from the pinset, and warns about side effects, such as versions or follows that are removed
+ * with it.
+ */
 
 import { type PinClaim, type PinClaims, parseContentPath } from '@quorate/client'
 import { readContent } from '../arguments.ts'
@@ -8,7 +11,10 @@ import { printable } from '../layout.ts'
 import { finishChange, waitFlags } from '../pin-flags.ts'
 import { describeHolder } from './pin-why.ts'
 
-/** Undefined if the peer does not tell, like IPFS Cluster and earlier releases. */
+/**
+ * Fetches the claims on a CID. Returns undefined if the peer does not provide them, as with IPFS Cluster and earlier
+ * releases.
+ */
 const claimsOf = ({ client, signal }: Context, cid: string): Promise<PinClaims | undefined> =>
   client.claims(cid, { signal }).catch(() => undefined)
 
@@ -38,11 +44,13 @@ export const pinRm: Command = {
   run: async (args, context) => {
     const path = readContent(args.operands[0] ?? '')
     const { namespace, root, segments } = parseContentPath(path)
-    // The CID at the end of a path is known only afterwards, when the claims have ended.
+    // Read the claims before unpinning if possible. For an IPNS name or a path with segments, the CID is known only
+    // from the unpin response, when the claims are already removed.
     const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
     const pin = await context.client.unpin(path, { signal: context.signal })
     const claims = before ?? (await claimsOf(context, pin.cid))
-    // An owner is told only of its own claim, which has ended.
+    // Check whether an owner's claim remains. If the caller is an owner, this finds nothing: an owner sees only its own
+    // claim, which was just removed.
     const left = claims?.claims.some(isOfOwner) ? (await claimsOf(context, pin.cid))?.claims.find(isOfOwner) : undefined
     if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
     if (left !== undefined) await context.warn(`the content stays pinned, because ${describeHolder(left)} needs it`)

@@ -1,4 +1,7 @@
-/** `pin search`: lists the pins with a name, metadata or status, or those that contain a block. Not a command of `ipfs-cluster-ctl`. */
+/**
+ * `pin search`: finds pins by name, metadata or status, or finds the pins that contain a given block.
+ * `ipfs-cluster-ctl` has no equivalent.
+ */
 
 import { type PinSearch, pinCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'

@@ -1,4 +1,4 @@
-/** `pin ls --size` and `pin ls --largest`. */
+/** Lists pins with their sizes, for `pin ls --size` and `pin ls --largest`. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import {

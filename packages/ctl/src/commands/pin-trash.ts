@@ -1,4 +1,7 @@
-/** `pin restore`, `pin purge` and `pin ls --removed`: the trash. Not commands of `ipfs-cluster-ctl`. */
+/**
+ * `pin restore`, `pin purge` and `pin ls --removed`: the commands for the trash, which lists removed pins so that they
+ * can be restored. `ipfs-cluster-ctl` has no equivalent.
+ */
 
 import {
   formatTime,
@@ -26,14 +29,18 @@ export const selectionFlags = {
   by: { type: 'string', describe: 'Only pins removed by this user, token or address, as "pin ls --removed" shows it' }
 } as const
 
-/** Reads a time in the past. A date without a zone is local time. @throws {SyntaxError} */
+/**
+ * Parses the value of `--since`, which is a duration or a time in the past. A time without a time zone is local time.
+ *
+ * @throws {SyntaxError} if the text is invalid or the time is in the future
+ */
 export function parseSince(text: string, nowMs: number): number {
   const quoted = JSON.stringify(text)
   const date = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/i.exec(text)
   let sinceMs = Number.NaN
   if (date !== null) {
     const [, day, time = '00:00'] = date
-    // `Date` reads the 30th of February as a day in March.
+    // Check that the day exists, because `Date` would read 30 February as a day in March.
     if (new Date(`${day}T00:00Z`).toJSON()?.startsWith(day!)) sinceMs = Date.parse(`${day}T${time}`)
   } else if (/^\d{4}-/.test(text)) {
     sinceMs = parseTime(text) ?? 0
@@ -46,7 +53,10 @@ export function parseSince(text: string, nowMs: number): number {
   return Math.max(0, Math.floor(sinceMs))
 }
 
-/** One selection for each request, because a request has room for only some CIDs. */
+/**
+ * Converts the arguments into one selection of removed pins per request. A long list of CIDs is split, because a
+ * request can contain at most `maxTrashCids` of them.
+ */
 function selectionsOf(args: Arguments): readonly TrashSelection[] {
   if (args.has('by') && args.text('by') === '') throw new CtlError('option --by must not be empty')
   const conditions = {
@@ -61,7 +71,12 @@ function selectionsOf(args: Arguments): readonly TrashSelection[] {
   }))
 }
 
-/** @throws {CtlError} if the command would change everything without `--all`, or only a part with it */
+/**
+ * Returns the selections for a command that changes the trash.
+ *
+ * @throws {CtlError} unless the arguments contain either `--all` or a condition (CIDs, `--since` or `--by`), but not
+ *   both
+ */
 function changedBy(args: Arguments, verb: string): readonly TrashSelection[] {
   const hasCondition = args.operands.length > 0 || args.has('since') || args.has('by')
   if (hasCondition === args.flag('all'))

@@ -1,4 +1,4 @@
-/** `pin update`: pins content with the options of an existing pin. The existing pin stays. */
+/** `pin update`: pins new content with the options of an existing pin. The existing pin is not removed. */
 
 import { parseCid } from '@quorate/client'
 import { parseOption, readContent, readExpiry } from '../arguments.ts'

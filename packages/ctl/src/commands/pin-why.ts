@@ -1,4 +1,7 @@
-/** `pin why`: shows who needs a CID. Not a command of `ipfs-cluster-ctl`. */
+/**
+ * `pin why`: lists the claims on a CID, which are the reasons why the cluster keeps it. `ipfs-cluster-ctl` has no
+ * equivalent.
+ */
 
 import { formatTime, type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
 import type { Command } from '../command.ts'

@@ -1,4 +1,4 @@
-/** The commands of `pin`. `ipfs-cluster-ctl` has only `add`, `rm`, `update` and `ls`. */
+/** The `pin` commands. Of these, `ipfs-cluster-ctl` has only `add`, `rm`, `update` and `ls`. */
 
 import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
 import { checkFollowed, parseOption } from '../arguments.ts'

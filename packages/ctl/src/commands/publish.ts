@@ -1,4 +1,7 @@
-/** `publish`, `name versions` and `name rollback`: the versions of a website. Not commands of `ipfs-cluster-ctl`. */
+/**
+ * `publish`, `name versions` and `name rollback`: the commands that manage the versions of a website.
+ * `ipfs-cluster-ctl` has no equivalent.
+ */
 
 import { readdirSync, realpathSync } from 'node:fs'
 import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
@@ -63,7 +66,12 @@ export const publish: Command = {
   }
 }
 
-/** Follows a link, such as `dist` to a release, because the link itself is not a site. @throws {CtlError} */
+/**
+ * Checks the folder to publish, and returns its real path. A symbolic link, such as `dist` pointing to a release
+ * folder, is resolved, because otherwise the link itself would be uploaded.
+ *
+ * @throws {CtlError} if the path is not a readable folder, or has no files to publish
+ */
 function siteFolder(path: string, hidden: boolean): string {
   const refusal = (reason: string, cause?: unknown) =>
     new CtlError(`cannot publish ${JSON.stringify(path)}: ${reason}`, { cause })
@@ -74,7 +82,7 @@ function siteFolder(path: string, hidden: boolean): string {
     const { code, message } = error as NodeJS.ErrnoException
     throw refusal(code === 'ENOTDIR' ? 'it is not a folder' : message, error)
   }
-  // A build that has failed must not replace the site.
+  // Reject an empty folder, so that a failed build does not replace the site.
   if (!names.some((name) => hidden || !name.startsWith('.')))
     throw refusal(names.length === 0 ? 'the folder is empty' : 'it has only hidden files, which need --hidden')
   return realpathSync(path)

@@ -1,4 +1,4 @@
-/** `recover`: retries failed pins at once, for all pins or one. */
+/** `recover`: immediately retries one failed pin, or all failed pins. */
 
 import { globalPinInfoCodec, parseCid } from '@quorate/client'
 import { parseOption } from '../arguments.ts'

@@ -1,4 +1,6 @@
-/** `status`: prints the status of the copies of all pins or of some CIDs, or only the number of copies in each state. */
+/**
+ * `status`: prints the status of the copies of all pins or of some CIDs, or only the number of copies in each state.
+ */
 
 import {
   globalPinInfoCodec,
@@ -55,7 +57,12 @@ export const status: Command = {
   }
 }
 
-/** Unlike the API, this refuses an unknown status also next to known ones, because a mistyped one would hide pins. @throws {BadRequestError} */
+/**
+ * Parses a comma-separated list of statuses. Unlike the API, it rejects an unknown status even if the list also has
+ * valid ones, because a typo would silently hide pins.
+ *
+ * @throws {BadRequestError} if a status is unknown
+ */
 export function parseStatuses(text: string): ReturnType<typeof parseStatusFilter> {
   for (const name of text.split(',')) parseStatusFilter(name)
   return parseStatusFilter(text)

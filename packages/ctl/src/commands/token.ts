@@ -1,4 +1,4 @@
-/** The commands for the access tokens of the cluster. Not commands of `ipfs-cluster-ctl`. */
+/** The `token` commands, which manage the cluster's access tokens. `ipfs-cluster-ctl` has no equivalent. */
 
 import {
   type AccessToken,
@@ -39,7 +39,8 @@ export const commands: readonly CommandEntry[] = [
       const usualRole = args.has('names') ? 'pin' : 'read'
       const request = {
         role: args.has('role') ? args.parsed('role', parseAccessRole) : usualRole,
-        // An empty value is refused, because an unset variable of a script must not give a token without the limit.
+        // An empty value is rejected instead of ignored, so that an unset variable in a script cannot create an
+        // unrestricted token.
         ...(args.has('owner') && { owner: args.parsed('owner', parseOwnerName) }),
         ...(args.has('names') && { names }),
         name: args.text('name'),

@@ -1,6 +1,6 @@
 /**
- * `top`: shows the same overview as the web page, live, until the user presses Ctrl-C. Prints it once if the output is not a terminal. Not a command of
- * `ipfs-cluster-ctl`.
+ * `top`: shows the same live overview as the web dashboard, until the user presses Ctrl-C. If the output is not a
+ * terminal, it prints the overview once. `ipfs-cluster-ctl` has no equivalent.
  */
 
 import { stripVTControlCharacters } from 'node:util'
@@ -15,10 +15,13 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { layoutOverview } from '../layout-overview.ts'
 
-/** The screen that full-screen programs use, without a cursor. The terminal shows its old content again afterwards. */
+/**
+ * Escape sequences that switch to the terminal's alternate screen, hide the cursor and disable line wrapping. `LEAVE`
+ * reverses this, and the terminal shows its previous content again.
+ */
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l'
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l'
-/** Five minutes, as on the web page. */
+/** Number of statistics samples to keep for the charts. This covers five minutes, as in the web dashboard. */
 const HISTORY_LENGTH = 150
 const REDRAW_MS = 1_000
 
@@ -45,10 +48,10 @@ async function show({ client, io, signal }: Context): Promise<void> {
   const draw = (): void => {
     const lines = layoutOverview(overview, history, { columns: io.columns, answeredMs, nowMs: Date.now() })
     const text = lines.slice(0, (io.rows ?? 40) - 1).map((line) => `${line}\x1b[0m\x1b[K\r\n`)
-    // A terminal that is closed ends the command through its signal.
+    // Ignore write errors. If the terminal is closed, a signal stops the command.
     drawing = drawing.then(() => io.writeOut(`\x1b[H${text.join('')}\x1b[J`)).catch(() => undefined)
   }
-  // Also without events, to say for how long there were none.
+  // Redraw even if no event arrives, to show how long the peer has been silent.
   const timer = setInterval(draw, REDRAW_MS)
   try {
     draw()

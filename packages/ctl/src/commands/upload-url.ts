@@ -1,4 +1,4 @@
-/** Creates a URL to which a browser can upload once. Not a command of `ipfs-cluster-ctl`. */
+/** `upload-url`: creates a URL to which a browser can upload once. `ipfs-cluster-ctl` has no equivalent. */
 
 import { parseSize } from '@quorate/base/format-bytes'
 import { parseOwnerName, uploadUrlCodec } from '@quorate/client'

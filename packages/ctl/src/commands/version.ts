@@ -1,4 +1,6 @@
-/** `version`: prints the version of the peer that answers. `--version` prints that of this program. */
+/**
+ * `version`: prints the version of the queried peer. The option `--version` prints the version of `quorate-ctl` itself.
+ */
 
 import { versionCodec } from '@quorate/client'
 import type { Command } from '../command.ts'

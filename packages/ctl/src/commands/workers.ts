@@ -1,4 +1,4 @@
-/** `workers`: lists the background work of the peer. Not a command of `ipfs-cluster-ctl`. */
+/** `workers`: lists the peer's background tasks. `ipfs-cluster-ctl` has no equivalent. */
 
 import { ApiError, type WorkerStatus, workerCodec } from '@quorate/client'
 import type { Command } from '../command.ts'

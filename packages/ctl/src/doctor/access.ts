@@ -1,4 +1,7 @@
-/** Warns of APIs that need no credentials. The cluster works all the same, so `doctor` does not fail. */
+/**
+ * The `doctor` check for APIs that accept callers without credentials. The cluster still works, so these findings are
+ * warnings and do not make `doctor` fail.
+ */
 
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
@@ -11,7 +14,12 @@ export const warning = (message: string, advice: string): Finding => ({
   advice
 })
 
-/** For a cluster with owners. @param apis - the sections of the peer's configuration */
+/**
+ * Warns that a peer accepts anonymous callers, which lets owners bypass their limits. Call it only for a cluster that
+ * has owners.
+ *
+ * @param apis - the configuration sections of the peer's APIs that accept anonymous callers
+ */
 export const openToAll = (peer: string, apis: readonly string[] = []): Finding[] =>
   apis.length === 0
     ? []

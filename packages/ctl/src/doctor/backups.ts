@@ -1,4 +1,7 @@
-/** Judges the scheduled backups. A cluster needs no schedule, because `backup create` may run elsewhere. */
+/**
+ * The `doctor` check for scheduled backups. Having no schedule is not a problem, because `backup create` may be run
+ * from elsewhere.
+ */
 
 import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describeBackups } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
@@ -16,7 +19,11 @@ const advice: Readonly<Record<BackupFailureKind, string>> = {
 const DAMAGE_ADVICE =
   'the log of that server names the files, and its next backup saves again what the cluster has. If the damage stays, quorate-ctl backup verify --quick TARGET names the backups. Remove them: quorate-ctl backup prune TARGET --remove ID'
 
-/** @param failure - why the check cannot be made */
+/**
+ * Returns the finding about the scheduled backups.
+ *
+ * @param failure - the reason why the check cannot be made, if any
+ */
 export function backups(facts: Facts, failure: string | undefined, nowMs = Date.now()): Finding {
   if (failure !== undefined) return unknown('backups', `not checked: ${failure}`)
   const schedule = backupScheduleIn(facts.backups ?? [], nowMs)
@@ -37,7 +44,7 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
   return problem('backups', message, `start a server that has the section backup: ${names}`)
 }
 
-/** For backups that are made in time. */
+/** Checks that backups which run on time also contain everything, such as the names, and could be verified. */
 function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSchedule, message: string): Finding {
   const warning = (text: string, advice: string): Finding => ({ ...fine('backups', text), warning: true, advice })
   if (leftOut.length > 0) {

@@ -1,4 +1,6 @@
-/** Judges what the peers count of their copies, and the content of the cluster's names. */
+/**
+ * The `doctor` checks for the status of the pins' copies, and for the content that the cluster's IPNS names point to.
+ */
 
 import { type Facts, MAX_REPLACEMENTS } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
@@ -8,7 +10,10 @@ const SEE_FAILURES = 'see all: quorate-ctl status --filter error'
 
 const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`
 
-/** Copies that have failed, or that no IPFS node confirms. Alerts come seconds later, and have nothing about sharded content. */
+/**
+ * Reports copies that have failed, or that their IPFS node has not confirmed. Alerts alone are not enough for this,
+ * because they arrive seconds later and do not cover sharded content.
+ */
 export function lackingCopies({ count, failedPins = [], alerts }: Facts): Finding[] {
   const unconfirmed = Object.entries(count?.peerMap ?? {}).flatMap(([id, { peername, copies: counts }]) =>
     counts.cluster_error
@@ -30,7 +35,10 @@ export function lackingCopies({ count, failedPins = [], alerts }: Facts): Findin
   return [...unconfirmed, ...named, ...(isTold ? [] : [problem('pins', `${copies(failed)} failed`, SEE_FAILURES)])]
 }
 
-/** Nothing if no replacement waits. One that waits is no fault, but it takes space, and its new content may be unavailable. */
+/**
+ * Warns about each replaced pin that is kept until its replacement has enough copies. This is not an error, but the old
+ * content takes up space, and the new content may be unavailable.
+ */
 export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
   const warning = (message: string, advice: string): Finding => ({ ...fine('pins', message), warning: true, advice })
   return replacements.map(({ cid, name, successor, owner }, at) => {
@@ -44,14 +52,17 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
   })
 }
 
-/** What `doctor` says if it has found no problem with the pins. */
+/** Returns the message that `doctor` prints if it has found no problem with the pins. */
 export function pinsText({ count }: Facts): string {
   const pending = (count?.copies.pinning ?? 0) + (count?.copies.pin_queued ?? 0)
   if (pending === 0) return 'no pin fails, is stuck or lacks copies'
   return `no pin fails or is stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
 }
 
-/** Nothing if no name has a value. */
+/**
+ * Checks that the cluster keeps the content that each of its names points to. Returns no finding if no name has been
+ * published.
+ */
 export function nameContents({ agent, names = [], failures }: Facts): Finding[] {
   if (agent.clusterId === '') return []
   if (failures?.names !== undefined) return [unknown('names', `not checked: ${failures.names}`)]

@@ -1,9 +1,15 @@
-/** Reports denylist files that cannot be read or have wrong lines. Their content may still be served. */
+/**
+ * The `doctor` check for denylist files that cannot be read or have invalid lines. The content that such a file should
+ * block may still be served.
+ */
 
 import type { Facts } from './facts.ts'
 import { type Finding, problem } from './finding.ts'
 
-/** Only the workers of the peer that is asked name the file and line, because those are for admins. */
+/**
+ * Returns the findings about faulty denylist files. The file and line are shown only for the queried peer. They come
+ * from its list of workers, because only admins may see these details.
+ */
 export function denylists({ agent, workers, checks = [] }: Facts): Finding[] {
   const own = (workers ?? []).flatMap(({ name, state, detail, lastError }) =>
     name.startsWith('denylist ') && state === 'failing'

@@ -1,4 +1,7 @@
-/** Collects what `doctor` judges. Every request has a time limit, because `doctor` is needed when peers do not answer. */
+/**
+ * Collects the information that `doctor` evaluates. Requests have timeouts, because `doctor` is needed precisely when
+ * peers do not respond.
+ */
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -24,27 +27,36 @@ import {
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
 
-/** The peer ends its checks after 16 s. With the two limits below, `doctor` ends within 30 s, unless a rate limit holds it up. */
+/**
+ * Timeout for the health checks, which the peer itself stops after 16 s. Together with the two timeouts below, this
+ * makes `doctor` finish within 30 s, unless a rate limit delays it.
+ */
 const CHECKS_TIMEOUT_MS = 18_000
 const ANSWER_TIMEOUT_MS = 6_000
 const DIAL_TIMEOUT_MS = 3_000
-/** Enough for a limit of one request a second. */
+/**
+ * Maximum attempts for a request that timed out while waiting for the rate limit. This is enough for a limit of one
+ * request per second.
+ */
 const RATE_LIMITED_ATTEMPTS = 5
-/** Gossip and consensus learn of a new member one after the other. */
+/**
+ * How long to wait before checking again if gossip and consensus list different members. They learn about a new member
+ * at slightly different times.
+ */
 const SETTLE_MS = 3_000
 const MAX_FAILED_PINS = 3
 export const MAX_REPLACEMENTS = 5
 
 type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names'
 
-/** What the peer and the ports say. */
+/** The information collected from the queried peer and from connection tests. */
 export interface Facts {
   readonly agent: AgentInfo
-  /** By gossip. */
+  /** The nodes that gossip knows. */
   readonly members: readonly GroupMember[]
   /** The servers of all datacenters. */
   readonly wideArea?: readonly GroupMember[]
-  /** By consensus. */
+  /** The members according to consensus. */
   readonly peers: readonly PeerInfo[]
   readonly raft: readonly { readonly peer: RaftPeer; readonly arrivedAtMs: number }[]
   readonly alerts: readonly Alert[]
@@ -52,31 +64,41 @@ export interface Facts {
   readonly used: readonly PeerMetric[]
   readonly backups?: readonly PeerMetric[]
   readonly count?: GlobalStatusCount | undefined
-  /** The first pins with a failed copy, and only those copies. */
+  /** The first few pins that have a failed copy. Each lists only its failed copies. */
   readonly failedPins?: readonly GlobalPinInfo[]
-  /** The first replaced pins that wait for their successors. */
+  /** The first few replaced pins that are kept until their replacements have enough copies. */
   readonly replacements?: readonly Replacement[]
-  /** False also if the caller may not list them. */
+  /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
   readonly hasOwners?: boolean
-  /** The host names by which this command calls the peer. Its web page is there too. */
+  /**
+   * The host names that this command uses to reach the peer. The peer's web dashboard is served under the same names.
+   */
   readonly calledHosts?: readonly string[]
   readonly names?: readonly ClusterName[]
-  /** Of this peer. Undefined if it does not tell. */
+  /** The background tasks of the queried peer. Undefined if the peer does not report them. */
   readonly workers?: readonly WorkerStatus[] | undefined
   readonly publicReach?: readonly PeerMetric[]
   readonly publicDetails?: readonly PeerMetric[]
-  /** What the nodes have found out about each other. Missing if the peer has no cluster yet, or runs an earlier release. */
+  /**
+   * The results of the nodes' checks of each other. Absent if the peer has no cluster yet, or runs an earlier release.
+   */
   readonly checks?: readonly NodeCheck[]
-  /** Without `checks`: addresses of servers that cannot be reached from here, with the reason. */
+  /**
+   * The server addresses that this command could not connect to, with the reason. They are tested only if `checks` is
+   * absent.
+   */
   readonly closedPorts: readonly { readonly name: string; readonly address: string; readonly reason: string }[]
-  /** Why some of the lists above are empty. */
+  /** For each request that failed, the reason. The corresponding list above is then empty. */
   readonly failures?: Readonly<Partial<Record<Subject, string>>>
 }
 
 export const nameOf = ({ peers, members }: Facts, id: string): string =>
   members.find((member) => member.id === id)?.name || peers.find((peer) => peer.id === id)?.peername || id
 
-/** The nodes about which gossip and consensus disagree. A member that does not answer has other findings. */
+/**
+ * Returns the nodes about which gossip and consensus disagree. Members that do not respond are left out, because other
+ * checks report them.
+ */
 export function disagreement({ members, peers }: Pick<Facts, 'members' | 'peers'>) {
   const isAlive = (id: string): boolean => members.some((member) => member.id === id && member.status === 'alive')
   return {
@@ -85,6 +107,7 @@ export function disagreement({ members, peers }: Pick<Facts, 'members' | 'peers'
   }
 }
 
+/** Queries the peer for all information that `doctor` needs. */
 export async function gather({ client, signal, rateLimitWaits }: Context): Promise<Facts> {
   const failures: Partial<Record<Subject, string>> = {}
   async function ask<T>(
@@ -99,7 +122,8 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
       return await request({ signal: AbortSignal.any([signal, timeout]) })
     } catch (error) {
       if (signal.aborted || !(timeout.aborted || error instanceof ApiError)) throw error
-      // The time may have passed before the peer took the request.
+      // Retry, because the timeout may have been used up waiting for the rate limit, before the peer accepted the
+      // request.
       if (timeout.aborted && rateLimitWaits() > waitsBefore && attempt < RATE_LIMITED_ATTEMPTS)
         return await ask(subject, request, timeoutMs, attempt + 1)
       const reason =
@@ -110,7 +134,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
   }
 
   const agent = await client.agent({ signal })
-  // This comes first, because connections that are dead get replaced meanwhile.
+  // Run the health checks first, because they cause dead connections to be replaced before the other requests are made.
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
@@ -142,7 +166,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     ask(undefined, (options) => client.metrics(publicReachMetric, options)),
     ask(undefined, (options) => client.metrics(publicDetailsMetric, options)),
     ask('copies', async (options) => [await client.statusCount(options)]),
-    // The count tells whether there are any.
+    // A failure here is not recorded, because the status count already shows whether any copies have failed.
     ask(undefined, (options) =>
       collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
     ),
@@ -150,7 +174,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     ask('names', (options) => client.names.list(options)),
     ask(undefined, async (options) => [await collect(client.workers(options))]),
     ask(undefined, (options) => collect(client.owners(options), 1)),
-    // A client may be behind a router.
+    // Test only the servers' ports, because a client may be behind NAT.
     Promise.all(
       members
         .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
@@ -196,7 +220,11 @@ async function* withArrival(peers: AsyncIterable<RaftPeer>): AsyncGenerator<Fact
   for await (const peer of peers) yield { peer, arrivedAtMs: Date.now() }
 }
 
-/** @returns nothing if the port is open, or if the node announces no address */
+/**
+ * Tries to open a TCP connection to a node's address.
+ *
+ * @returns the failure, or an empty list if the port is open or the node announces no address
+ */
 async function dial({ name, address }: GroupMember, signal: AbortSignal): Promise<Facts['closedPorts']> {
   const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
   if (host === undefined) return []

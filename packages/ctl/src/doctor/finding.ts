@@ -1,4 +1,4 @@
-/** One line of the output of `doctor`. */
+/** Defines a finding: the result of a check, which `doctor` prints as one line with optional advice. */
 
 export interface Finding {
   readonly check: string
@@ -9,7 +9,7 @@ export interface Finding {
   /** Set if the cluster works, but the operator should act. */
   readonly warning?: true
   readonly message: string
-  /** What to do next. Empty if all is well. */
+  /** What the operator should do next. Empty if nothing needs to be done. */
   readonly advice: string
 }
 

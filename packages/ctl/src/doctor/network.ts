@@ -1,11 +1,14 @@
-/** The checks of `doctor` that concern the network: the ports of the nodes, and whether gossip and consensus know the same members. */
+/**
+ * The `doctor` checks for the network: whether the nodes' ports are reachable, and whether gossip and consensus list
+ * the same members.
+ */
 
 import { isIP } from 'node:net'
 import { describePortCheck, type PortCheck } from '@quorate/client'
 import { disagreement, type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
 
-/** The setting for the address that a node tells the others. */
+/** For each network, the settings that define the address which a node advertises. */
 const addressSettings: Readonly<Record<PortCheck['network'], string>> = {
   cluster: '-advertise or cluster.announce_multiaddress',
   ipfs: '-advertise or the announced address of the IPFS node',
@@ -13,13 +16,16 @@ const addressSettings: Readonly<Record<PortCheck['network'], string>> = {
 }
 
 interface Attempt extends PortCheck {
-  /** The name of the node that has dialled. */
+  /** The name of the node that made the connection attempt. */
   readonly from: string
-  /** It has dialled itself. */
+  /** True if the node was testing its own port. */
   readonly isOwn: boolean
 }
 
-/** All attempts to connect. A node's check of itself counts only if no other node has checked the same port. */
+/**
+ * Returns all connection attempts of the health checks. A node's test of its own port is included only if no other node
+ * has tested that port.
+ */
 function attemptsOf({ checks = [] }: Facts): readonly Attempt[] {
   const all = checks.flatMap(({ id, name, ports }) =>
     ports.map((port) => ({ ...port, from: name, isOwn: port.peer === id }))
@@ -30,7 +36,8 @@ function attemptsOf({ checks = [] }: Facts): readonly Attempt[] {
   return (
     all
       .filter((attempt) => !attempt.isOwn || !isChecked(attempt))
-      // A client that does not answer has not opened its connections either.
+      // A client that only dials out needs no open port. But if it does not respond, it has not opened its outgoing
+      // connections either, so treat it as unreachable.
       .map((attempt) =>
         attempt.state === 'dial-out' && attempt.network === 'cluster' && isSilent(attempt.peer)
           ? { ...attempt, state: 'closed' }
@@ -43,11 +50,11 @@ const hasFailed = ({ state }: PortCheck): boolean => state === 'closed' || state
 const hostOf = (address: string): string => address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '')
 const portsIn = (addresses: readonly string[]): string => listNames(addresses.map((text) => text.split(':').at(-1)!))
 
-/** The IDs of the nodes whose cluster port some node cannot reach. */
+/** Returns the IDs of the nodes whose cluster port is unreachable from at least one node. */
 export const unreachablePeers = (facts: Facts): readonly string[] =>
   attemptsOf(facts).flatMap((attempt) => (attempt.network === 'cluster' && hasFailed(attempt) ? [attempt.peer] : []))
 
-/** One finding for each port that fails, however many nodes have tried it. */
+/** Returns one finding for each failing port, combining all nodes that got the same failure. */
 function failedPorts(facts: Facts, check: string, network: PortCheck['network']): Finding[] {
   const attempts = attemptsOf(facts).filter((attempt) => attempt.network === network)
   const groups = new Map<string, Attempt[]>()
@@ -67,14 +74,21 @@ function failedPorts(facts: Facts, check: string, network: PortCheck['network'])
   })
 }
 
-/** A host name that fails may be stale or not published yet, which looks the same as a firewall. */
+/**
+ * Puts a hint about DNS before the advice if the node's address is a host name. A stale or missing DNS record looks the
+ * same as a firewall.
+ */
 function dnsFirst({ name, addresses }: Pick<PortCheck, 'name' | 'addresses'>, otherwise: string): string {
   const names = addresses.map(hostOf).filter((host) => isIP(host) === 0)
   if (names.length === 0) return otherwise
   return `if ${name} has just been restarted or moved, DNS may still have its old address, or none: run doctor again in a minute, and check that ${listNames(names)} resolves to its current address. Otherwise, ${otherwise}`
 }
 
-/** @param attempts - all in the same network. They show on which side the fault is */
+/**
+ * Returns advice for a failed connection attempt.
+ *
+ * @param attempts - all attempts in the same network. They show which of the two nodes is at fault
+ */
 function adviceFor(failed: Attempt, from: string, attempts: readonly Attempt[], { checks = [] }: Facts): string {
   const { name, peer, network, state, addresses } = failed
   if (state === 'unconnected')
@@ -122,7 +136,10 @@ export function clusterPorts(facts: Facts): Finding[] {
   ]
 }
 
-/** An address of `retry_join` that does not answer. It matters only while the node has no cluster, or has found no other node. */
+/**
+ * Reports the addresses in `retry_join` that the node could not join. These matter only while the node has no cluster
+ * or has not found any other node.
+ */
 const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =>
   (agent.joinErrors ?? [])
     .filter((failure) => failure.wan === wan)
@@ -140,7 +157,9 @@ const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =
       )
     })
 
-/** No finding if the cluster has nothing to do with other datacenters. */
+/**
+ * Checks the connections between datacenters. Returns no finding if the cluster is not connected to other datacenters.
+ */
 export function wideAreaPorts(facts: Facts): Finding[] {
   const { agent, checks = [], wideArea = [] } = facts
   const attempts = attemptsOf(facts).filter(({ network }) => network === 'wan')

@@ -1,4 +1,4 @@
-/** The check of `doctor` for a lost member whose name a new peer has taken. */
+/** The `doctor` check for a member that is down while a new peer runs under the same name. */
 
 import { hasName, namedMembers } from '../namesakes.ts'
 import type { Facts } from './facts.ts'
@@ -7,7 +7,7 @@ import { type Finding, problem } from './finding.ts'
 export function replacedMembers({ peers, members }: Facts): Finding[] {
   const all = namedMembers(peers, members)
   return all.flatMap(({ id, name, role, state }) => {
-    // Gossip may have dropped the lost member, and then its role is unknown.
+    // Accept any role if the lost member's role is unknown, which happens after gossip has dropped the member.
     const namesake = all.find(
       (other) => other.state === 'alive' && hasName(other, name) && (role === '' || other.role === role)
     )

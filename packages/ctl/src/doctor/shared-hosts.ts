@@ -1,6 +1,8 @@
 /**
- * Warns if the pages of owners can set cookies for the web page. Cookies ignore ports, and a page can set them for each parent domain that is not a public
- * suffix. Enough cookies make the browser's requests too large, so that the web page answers 431.
+ * The `doctor` check that warns if web pages uploaded by owners can set cookies for the dashboard.
+ *
+ * Cookies are shared between ports, and a page can set them for any parent domain that is not a public suffix. With
+ * enough cookies, the browser's requests become too large, and the dashboard responds with status 431.
  */
 
 import { isIP } from 'node:net'
@@ -9,13 +11,16 @@ import { warning } from './access.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
 
-/** The domain that its holder has registered. In place of the Public Suffix List, this knows endings such as `org` and `co.uk`. */
+/**
+ * Returns the registrable domain of a host, for example `example.org` for `a.example.org`. Instead of the Public Suffix
+ * List, it uses a heuristic that recognises suffixes such as `org` and `co.uk`.
+ */
 const siteOf = (host: string): string =>
   isIP(host) === 0 ? (/[^.]+\.(?:(?:ac|com?|edu|gov?|net?|org?)\.[a-z]{2}|[^.]+)$/.exec(host)?.[0] ?? host) : host
 
 const isLocal = (host: string): boolean => host === 'localhost' || isLoopbackIp(host)
 
-/** @returns one finding for each site that has both content and a web page */
+/** Returns one warning for each registrable domain that serves both content and a dashboard. */
 export function sharedHosts({ agent, checks = [], hasOwners, calledHosts = [] }: Facts): Finding[] {
   if (hasOwners !== true) return []
   const pages = checks.flatMap(({ id, name, pageHosts = [] }) =>

@@ -1,9 +1,15 @@
-/** The titles that other programs give to the fields of a pin, as columns of a table or as keys in JSON. Called by `table.ts` and `json-object.ts`. */
+/**
+ * Recognises the titles that other programs use for the fields of a pin, either as table columns or as JSON keys.
+ * Called by `table.ts` and `json-object.ts`.
+ */
 
 import { type Entry, entryOf, type PinFields } from './entry.ts'
 import { UNPINNED, type UnpinnedTest, unpinnedTestOf } from './unpinned.ts'
 
-/** In the form of {@link plainTitle}. If a list has several titles of one field, the first one here counts. */
+/**
+ * The known titles of each field, normalised by {@link plainTitle}. If a list has several titles for one field, the
+ * title that comes first here is used.
+ */
 const TITLES = {
   cid: (
     'cid cids ipfscid rootcid contentid ipfspinhash ipfshash hash contentidentifier contentidentifiercid contentidcid ipfshashcid ' +
@@ -18,9 +24,9 @@ const TITLES = {
 
 export interface Columns {
   readonly titles: readonly string[]
-  /** The position of each field of `TITLES` that the list has. */
+  /** Maps each field in `TITLES` that the list contains to the index of its column. */
   readonly columns: ReadonlyMap<string, number>
-  /** The columns that can mark a row as unpinned, by position. */
+  /** The columns that can mark a row as unpinned, each as its index and the test to apply to its cell. */
   readonly marks: readonly (readonly [number, UnpinnedTest])[]
 }
 
@@ -40,14 +46,18 @@ export function findColumns(titles: readonly string[]): Columns {
   return { titles, columns, marks }
 }
 
-/** A note with the titles that are not read, if there are any. */
+/** Returns a note that lists the columns which are not imported, or an empty list if all are imported. */
 export function ignoredColumns({ titles, columns }: Columns): readonly Entry[] {
   const read = [...columns.values()]
   const ignored = titles.filter((title, at) => title !== '' && !read.includes(at))
   return ignored.length === 0 ? [] : [{ note: `these columns are not imported: ${ignored.join(', ').slice(0, 500)}` }]
 }
 
-/** @param more - fields that have no column */
+/**
+ * Converts the cells of one row to an entry.
+ *
+ * @param more - additional fields of the pin that do not come from a column
+ */
 export function entryOfCells(
   cells: readonly string[],
   { titles, columns, marks }: Columns,
@@ -61,7 +71,8 @@ export function entryOfCells(
     field,
     field.startsWith('replication') && /^-?\d+(?:\.0+)?$/.test(cell) ? Number(cell) : cell
   ])
-  // In the tables of pinning services, "type" is the type of the file.
+  // Use the cell as the pin's mode only if its value or its column title says so. In the exports of pinning services,
+  // "type" is the file type.
   const isMode =
     /^\s*(?:recursive|direct|indirect)\b/i.test(mode) || /mode/i.test(titles[columns.get('mode') ?? -1] ?? '')
   return entryOf(cid.trim(), { ...more, ...Object.fromEntries(fields) }, isMode ? mode.trim() : '')

@@ -1,40 +1,56 @@
-/** What the readers of this folder find in a list of pins, and the spellings of a CID that all of them accept. */
+/**
+ * Defines the entries that the parsers in this folder produce from a list of pins, and recognises the various ways of
+ * writing a CID.
+ */
 
 import { parseCid } from '@quorate/client'
 
-/** The members of a line of `POST /pins`. */
+/** The JSON fields of one line in a `POST /pins` request. */
 export type PinFields = Readonly<Record<string, unknown>>
 
 export type Entry =
   | { readonly pin: PinFields }
-  /** Text that is not valid JSON. The peer says what is wrong with it. */
+  /** Text that is not valid JSON. It is sent unchanged, so that the peer reports what is wrong with it. */
   | { readonly invalidJson: string }
   | { readonly error: string }
-  /** The user is told about this once. With `counted`, the note has the number of times it occurs. */
+  /** A note that is shown to the user once. If `counted` is set, it is shown with its number of occurrences. */
   | { readonly note: string; readonly counted?: true }
 
-/** `line` counts from 1 on. An entry of several lines has the number of its last one. */
+/** An entry with its line number, starting at 1. An entry that spans several lines has the number of its last line. */
 export type ListEntry = Entry & { readonly line: number }
 
 export const inLine = (entries: readonly Entry[], line: number): ListEntry[] =>
   entries.map((entry) => ('pin' in entry ? { pin: entry.pin, line } : { ...entry, line }))
 
-/** `CID`, `/ipfs/CID`, `ipfs://CID`, and the addresses of path and subdomain gateways. The second group is a path below the CID. */
+/**
+ * Patterns for `CID`, `/ipfs/CID`, `ipfs://CID`, and the URLs of path and subdomain gateways. The first group captures
+ * the CID, and the second any path below it.
+ */
 const ADDRESSES = [
   /^(?:ipfs:\/\/(?:ipfs\/)?|(?:https?:\/\/[^/]+|dweb:|[\w.:-]+(?=\/))?\/?ipfs\/)?([\w=-]+)(\/[^?#]*)?(?:[?#].*)?$/i,
   /^(?:https?:\/\/)?(\w+)\.ipfs\.[^/?#]+(\/[^?#]*)?(?:[?#].*)?$/i
 ]
 
-/** The quotes and punctuation around an address in prose. A spreadsheet writes `="…"` to keep a cell as text. */
+/**
+ * Matches an address with the quotes and punctuation that surround it in prose. This includes `="…"`, which
+ * spreadsheets write to keep a cell as text.
+ */
 const DECORATED = /^[\s="'`“”„‘’«»<(]*([^\s"'`“”„‘’«»<>()]+?)["'`“”„‘’«»>).:,;]{0,4}\s*$/
 
-/** The length of the shortest CID, and more than the length of a usual URL. */
+/**
+ * Length limits for an address. The minimum is the length of the shortest CID, and the maximum is longer than any
+ * ordinary URL.
+ */
 const [MIN_ADDRESS_CHARACTERS, MAX_ADDRESS_CHARACTERS] = [6, 4096]
 
-/** @returns undefined if the text is not the address of content */
+/**
+ * Extracts the CID, and any path below it, from a content address.
+ *
+ * @returns undefined if the text is not a content address
+ */
 export function findCid(text: string): { readonly cid: string; readonly path: string } | undefined {
   if (text.length < MIN_ADDRESS_CHARACTERS || text.length > MAX_ADDRESS_CHARACTERS) return undefined
-  // Text from web pages has invisible characters.
+  // Remove invisible formatting characters, which text copied from web pages often contains.
   const address = /^\w+$/.test(text) ? text : (DECORATED.exec(text.replace(/\p{Cf}/gu, ''))?.[1] ?? text)
   for (const pattern of ADDRESSES) {
     const [, cid, path = ''] = pattern.exec(address) ?? []
@@ -42,7 +58,7 @@ export function findCid(text: string): { readonly cid: string; readonly path: st
     try {
       return { cid: parseCid(cid), path: path.replace(/(?<!\/)\/+$/, '') }
     } catch {
-      // The next pattern may fit.
+      // The match is not a valid CID, so try the next pattern.
     }
   }
   return undefined
@@ -55,12 +71,20 @@ export const wordsOf = (text: string): readonly string[] =>
 
 export const hasCid = (text: string): boolean => text.split(/[\s,;|"'`“”„‘’«»()]+/).some(isCid)
 
-/** The title of a column of row numbers may be "#". */
+/**
+ * True if a line that looks like a comment may be a table header, because a column of row numbers can have the title
+ * "#".
+ */
 export const mayBeHeader = (text: string): boolean => /^#[,;\t]/.test(text)
 
 export const isComment = (text: string): boolean => text.startsWith('#') || text.startsWith('//')
 
-/** @param kind - the type of a pin of Kubo, or the mode of a pin. Empty if the list has none */
+/**
+ * Creates the entry for a content address with the given pin fields.
+ *
+ * @param kind - the pin's type in Kubo, or its mode: `recursive`, `direct` or `indirect`. Empty if the list does not
+ *   say
+ */
 export function entryOf(address: string, fields: PinFields = {}, kind = ''): Entry {
   const mode = kind.toLowerCase()
   const found = findCid(address)
@@ -68,9 +92,12 @@ export function entryOf(address: string, fields: PinFields = {}, kind = ''): Ent
     return { note: 'indirect pins left out, because the recursive pins above them keep their content', counted: true }
   if (found?.path || /^(?:\/ipns\/|ipns:\/\/)/.test(address))
     return { error: `${JSON.stringify(address.slice(0, 200))} is a path and not a CID. Pin it with \`pin add\`` }
-  // The peer says what is wrong with an invalid CID or mode.
+  // An invalid CID or mode is passed on, so that the peer reports what is wrong with it.
   return { pin: { cid: found?.cid ?? address, ...fields, ...(/^(?!indirect)./.test(mode) && { mode }) } }
 }
 
-/** An empty name in a list means that the list has none, so it does not remove the name of a pin. */
+/**
+ * Returns the field `name`, or no field if the name is empty. An empty name only means that the list has no name for
+ * the pin, so it must not clear the name of an existing pin.
+ */
 export const named = (name: unknown): PinFields => (typeof name === 'string' && name !== '' ? { name } : {})

@@ -1,34 +1,40 @@
 /**
- * Splits JSON in any layout into pins: objects one after the other, arrays, the `Keys` of `ipfs pin ls --enc=json`, and the pages of pinning services.
- * It holds one pin at a time, so a list may have any size, also in a single line. Called by `read-pin-list.ts`.
+ * Extracts pins from JSON in any layout: concatenated objects, arrays, the `Keys` object of `ipfs pin ls --enc=json`,
+ * and the paginated responses of pinning services. Only one pin is buffered at a time, so a list can have any size,
+ * even on a single line. Called by `read-pin-list.ts`.
  */
 
 import { maxLineBytes } from '@quorate/client'
 import { type Entry, entryOf, inLine, isComment, type ListEntry, type PinFields } from './entry.ts'
 import { entriesOfObject, isObject } from './json-object.ts'
 
-/** White space, and then a string, a punctuation mark or any other word. */
+/** Matches optional white space followed by one token: a string, a punctuation mark, or any other word. */
 const TOKEN = /\s*(?:("[^"\\]*(?:\\.[^"\\]*)*")|([{}[\],:]|[^\s,{}[\]]+))/sy
-/** The keys under which an answer has its pins, and those of the objects that may be around them. */
+/**
+ * `LIST_KEY` matches the keys under which an API response lists its pins. `WRAPPER_KEY` matches the keys of objects
+ * that may enclose such a list.
+ */
 const LIST_KEY = /^"(?:results|pins|rows|items|files|data|cids)"$/
 const WRAPPER_KEY = /^"(?:data|result|PinLsList)"$/
-/** An object with such a key is a pin, whatever lists it has. */
+/** An object with one of these keys is a pin, even if it also contains a key that matches `LIST_KEY`. */
 const CID_KEY = /^"(?:pin|\w*cid|\w*hash)"$/i
 const MAX_DEPTH = 64
 
-/** The items of a list are read one by one. Those of `keys` are members whose key is the CID. */
+/**
+ * A list that is being parsed item by item. It is either an array, or Kubo's `Keys` object, in which each key is a CID.
+ */
 interface OpenList {
   readonly kind: 'array' | 'keys'
   key?: string
 }
 
-/** The text of an object is collected, except for a list of pins inside it. */
+/** An object that is being parsed. Its text is collected until it closes, except for any nested list of pins. */
 interface OpenObject {
   readonly kind: 'object'
   text: string
-  /** For each open bracket, the key before it. */
+  /** The key that precedes each currently open bracket. */
   readonly keys: string[]
-  /** The last token, and the last string. */
+  /** The most recent token. `key` is the most recent string. */
   previous: string
   key: string
   hasCid: boolean
@@ -37,28 +43,29 @@ interface OpenObject {
 
 export class JsonList {
   #open: (OpenList | OpenObject)[] = []
-  /** The line of the last token. */
+  /** The line number of the most recent token. */
   #line = 0
   #beganInThisLine = false
-  /** The items of all pages, and the largest number of pins that a page has announced. */
+  /** The number of items read from all pages. `#announced` is the largest total `count` that any page has stated. */
   #items = 0
   #announced = 0
 
-  /** Whether the next line continues an object or an array. */
+  /** True if an object or array is still open, so that the next line continues it. */
   get isOpen(): boolean {
     return this.#open.length > 0
   }
 
   /**
-   * Reads a line, or the end of one.
+   * Parses a whole line, or the remainder of a line that `readPart` has started.
    *
-   * @throws {RangeError} if an object is too long or too deep
+   * @throws {RangeError} if an object is too long or too deeply nested
    */
   read(text: string, line: number): readonly ListEntry[] {
     const top = this.#open.at(-1)
     const isOutside = top === undefined || (this.#open.length === 1 && top.kind === 'object' && top.previous !== ':')
     const pin = isOutside && this.#line !== line ? parsePin(text) : undefined
-    // A line that was cut off must not swallow the lines after it.
+    // This line is a complete pin. Abandon any object that is still open, so that a truncated line does not swallow the
+    // following lines.
     if (pin !== undefined) return [...this.#abandon(), ...inLine(entriesOfObject(pin), line)]
     const { entries } = this.#scan(text, line, true)
     const last = this.#open.at(-1)
@@ -67,12 +74,19 @@ export class JsonList {
     return this.#beganInThisLine && !/^[{[,:]$/.test(last.previous) ? [...entries, ...this.#abandon()] : entries
   }
 
-  /** Reads the beginning of a long line. @returns also the text that must be read again with its continuation */
+  /**
+   * Parses the beginning of a long line.
+   *
+   * @returns the entries found, and `rest`, the unparsed text that must be passed in again with its continuation
+   */
   readPart(text: string, line: number): { readonly entries: readonly ListEntry[]; readonly rest: string } {
     return this.#scan(text, line, false)
   }
 
-  /** Has an error if an object or an array is still open. */
+  /**
+   * Finishes the input. Returns an error entry if an object or array is still open, and a note if pages of the list are
+   * missing.
+   */
   end(): readonly ListEntry[] {
     const note = `pages of the list are missing: the file has ${this.#items} of ${this.#announced} pins`
     return [...this.#abandon(), ...(this.#announced > this.#items ? [{ note, line: this.#line }] : [])]
@@ -131,7 +145,7 @@ export class JsonList {
       return undefined
     }
     const isClosing = token === '}' || token === ']'
-    // People leave a comma after the last member.
+    // Tolerate a trailing comma, which is common in hand-edited JSON.
     object.text = (isClosing && previous === ',' ? object.text.trimEnd().slice(0, -1) : object.text) + written
     if (object.text.length > maxLineBytes)
       throw new RangeError(`the object in line ${this.#line} has more than ${maxLineBytes} characters`)
@@ -176,13 +190,17 @@ function parseObject(text: string): PinFields | undefined {
   }
 }
 
-/** The usual line, which needs no search for tokens. @returns undefined unless the line is one object with a CID */
+/**
+ * The fast path for the common case of one object per line, which needs no tokenising.
+ *
+ * @returns undefined unless the line is a single object with a CID
+ */
 function parsePin(line: string): PinFields | undefined {
   const object = line.startsWith('{') && line.endsWith('}') ? parseObject(line) : undefined
   return object !== undefined && ('cid' in object || 'Cid' in object) ? object : undefined
 }
 
-/** The peer says what is wrong with a word that is no CID. */
+/** Decodes a JSON string. Any other token is returned unchanged, so that the peer reports it if it is not a CID. */
 function parseString(token: string): string {
   try {
     return token.startsWith('"') ? (JSON.parse(token) as string) : token

@@ -1,11 +1,16 @@
-/** Reads one pin from an object of Quorate, IPFS Cluster, Kubo or a pinning service. Called by `json-list.ts`. */
+/**
+ * Converts a JSON object from Quorate, IPFS Cluster, Kubo or a pinning service into a pin. Called by `json-list.ts`.
+ */
 
 import { pinMembers } from '@quorate/client'
 import { entryOfCells, findColumns, ignoredColumns, plainTitle } from './columns.ts'
 import { type Entry, entryOf, named, type PinFields } from './entry.ts'
 import { isUnpinnedStatus, UNPINNED, unpinnedTestOf } from './unpinned.ts'
 
-/** Keys that show the export of another program. Without one, an unknown key is more likely a misspelled option, which the peer refuses. */
+/**
+ * Keys that identify an object as an export from another program, whose unknown keys are then ignored. In any other
+ * object, an unknown key is probably a misspelled option, and is passed on so that the peer rejects it.
+ */
 const FOREIGN_KEY =
   /^(?:id|requestid|size|filesize|bytes|status|meta|keyvalues|mimetype|date|datepinned|createdat|name)$/
 
@@ -16,12 +21,12 @@ export function entriesOfObject(object: PinFields): readonly Entry[] {
   if (typeof object.Cid === 'string') return [entryOf(object.Cid, named(object.Name), String(object.Type ?? ''))]
   if (isObject(object.pin)) {
     if (isUnpinnedStatus(textOf(object.status))) return [UNPINNED]
-    // The origins of a pinning service are hints from the time of the first upload.
+    // Ignore the `origins` from a pinning service. They are address hints from the time of the original upload.
     const { cid, name, meta } = object.pin
     return [entryOf(String(cid), { ...named(name), ...(isObject(meta) && { metadata: meta }) })]
   }
   const { cid: written, ...fields } = object
-  // Before release 1.0, IPFS Cluster printed a CID as a link of IPLD.
+  // Before release 1.0, IPFS Cluster printed a CID as an IPLD link: `{"/": "…"}`.
   const cid = isObject(written) ? written['/'] : written
   const isForeign = (key: string): boolean =>
     !pinMembers.has(key) && (FOREIGN_KEY.test(plainTitle(key)) || unpinnedTestOf(plainTitle(key)) !== undefined)
@@ -29,15 +34,15 @@ export function entriesOfObject(object: PinFields): readonly Entry[] {
   return entriesOfExport(cid === undefined ? object : { ...object, cid })
 }
 
-/** Reads the keys as the columns of a table. */
+/** Converts an object that another program has exported, by treating its keys as the column titles of a table. */
 function entriesOfExport(object: PinFields): readonly Entry[] {
   const { metadata, meta, keyvalues, ...others } = object
-  // Pinata has the name and the user's values inside `metadata`.
+  // Pinata nests the name and the user's key-value pairs inside `metadata`.
   const isPinata = 'ipfs_pin_hash' in object && isObject(metadata)
   const row = isPinata ? { name: metadata.name, ...others } : others
   const values = [isPinata ? metadata.keyvalues : metadata, meta, keyvalues].find(isObject) ?? {}
   const columns = findColumns(Object.keys(row))
-  // The peer says what is missing.
+  // Pass on an object without a CID, so that the peer reports what is missing.
   if (!columns.columns.has('cid')) return [{ pin: object }]
   const pairs = Object.entries(values).map(([key, value]) => [key, textOf(value)])
   const more = { ...(pairs.length > 0 && { metadata: Object.fromEntries(pairs) }) }

@@ -1,6 +1,7 @@
 /**
- * Reads a list of pins in any of the forms that `docs/move-in/pin-lists.md` lists, with any line end and encoding. It holds only a few lines at a time, so
- * the list may have any size. Called by `commands/pin-import.ts`.
+ * Reads a list of pins in any of the formats described in `docs/move-in/pin-lists.md`, and detects its line endings and
+ * text encoding. Only a few lines are buffered at a time, so the list can have any size. Called by
+ * `commands/pin-import.ts`.
  */
 
 import { decodeWithLineFeeds, isInvalidText, maxLineBytes } from '@quorate/client'
@@ -12,14 +13,21 @@ import { TextList } from './text-list.ts'
 
 export type { ListEntry }
 
-/** Lines above the header of a table, such as a title. */
+/** Maximum number of lines, such as a title, that may precede the header of a table. */
 const MAX_TITLE_LINES = 20
-/** A longer line of JSON is read in parts. */
+/** A line of JSON that is longer than this is parsed in parts. */
 const PART_CHARACTERS = 64 * 1024
-/** A bracket that is not a check box, a number or a link of Markdown. */
+/**
+ * Matches the start of JSON: a brace, or a bracket that does not begin a Markdown check box, a bracketed number or a
+ * link.
+ */
 const JSON_START = /^(?:\{|\[(?![ xX]\]\s+\S|\d+\]|[^\]"{]*\]\())/
 
-/** @throws {Error} if the source fails or is not text, or if a line is too long */
+/**
+ * Yields the entries of a list of pins.
+ *
+ * @throws {Error} if the source fails or is not text, or if a line is too long
+ */
 export async function* readPinList(source: AsyncIterable<Uint8Array>): AsyncGenerator<ListEntry> {
   const reader = new ListReader()
   let isGuessed = false
@@ -42,7 +50,7 @@ export async function* readPinList(source: AsyncIterable<Uint8Array>): AsyncGene
       for (const entry of part.entries) yield entry
       rest = part.rest
       if (rest.length > maxLineBytes) throw new RangeError(`line ${line} has more than ${maxLineBytes} characters`)
-      // Text that has to wait is searched again only when it has doubled.
+      // Parse the leftover text again only after it has doubled in length, so that it is not rescanned for every chunk.
       restLimit = Math.min(Math.max(PART_CHARACTERS, 2 * rest.length), maxLineBytes)
     }
   } catch (cause) {
@@ -60,31 +68,39 @@ const notText = (line: number): Error =>
     `line ${line} has a zero byte, so it is not a text file, or it mixes encodings. Save a spreadsheet as CSV in UTF-8, and unpack an archive`
   )
 
-/** Finds the form of the list, and passes its lines to the reader of that form. */
+/** Detects the format of the list, and passes each line to the parser for that format. */
 class ListReader {
   readonly #json = new JsonList()
   readonly #text = new TextList()
   #table: Table | undefined
   #delimiters = DELIMITERS
-  /** The first lines, as long as none has a CID. They are titles if a header follows. */
+  /**
+   * The leading lines, which are buffered until a header or a CID appears. If a header follows, they are treated as
+   * titles. Undefined once the format is decided.
+   */
   #above: { readonly text: string; readonly line: number }[] | undefined = []
-  /** The line of JSON of which a part has been read. */
+  /** The number of the JSON line that `readPart` has partly parsed. */
   #partLine = 0
 
   read(raw: string, line: number): readonly ListEntry[] {
     if (line === this.#partLine) return this.#json.read(raw, line)
-    // Text from web pages and joined files has invisible characters at its ends, and DOS ends a file with Ctrl-Z.
+    // Strip invisible characters at the ends of the line. They come from web pages and concatenated files, and DOS ends
+    // a file with Ctrl-Z.
     const text = raw.replace(/^[\u200b\ufeff]+|[\u200b\cZ]$/g, '')
     if (this.#table !== undefined) return inLine(this.#table.read(text, line), line)
     const trimmed = text.trim()
     if (this.#json.isOpen) return this.#json.read(trimmed, line)
-    // The second line of a name may begin with a bracket.
+    // While a multi-line name may be in progress, a leading bracket alone does not prove that the line is JSON.
     const isJson = JSON_START.test(trimmed) && (!this.#text.isOpen || /[{[]$/.test(trimmed) || hasCid(trimmed))
     if (isJson) return [...this.#endText(), ...this.#json.read(trimmed, line)]
     return this.#above === undefined ? this.#text.read(text, line) : this.#readAtTop(text, line, this.#above)
   }
 
-  /** Reads the beginning of a long line, if it is JSON. @returns also the text that must be read again with its continuation */
+  /**
+   * Parses the beginning of a long line if that line is JSON.
+   *
+   * @returns the entries found, and `rest`, the unparsed text that must be passed in again with its continuation
+   */
   readPart(text: string, line: number): ReturnType<JsonList['readPart']> {
     const isJson = line === this.#partLine || this.#json.isOpen || JSON_START.test(text.trimStart())
     if (this.#table !== undefined || !isJson) return { entries: [], rest: text }
@@ -94,7 +110,11 @@ class ListReader {
     return { entries: [...before, ...entries], rest }
   }
 
-  /** @throws {Error} if a quote is not closed */
+  /**
+   * Finishes the input, and returns the entries that are still buffered.
+   *
+   * @throws {Error} if a quote in a table is not closed
+   */
   end(): readonly ListEntry[] {
     this.#table?.end()
     return [...this.#endText(), ...this.#json.end()]
@@ -102,7 +122,7 @@ class ListReader {
 
   #readAtTop(text: string, line: number, above: { text: string; line: number }[]): readonly ListEntry[] {
     const trimmed = text.trim()
-    // Excel takes the delimiter from such a line.
+    // A line such as `sep=;` is Excel's way of declaring the delimiter.
     const delimiter = /^"?sep=(.)/i.exec(text)?.[1]
     if (delimiter !== undefined) this.#delimiters = [delimiter]
     const isInQuotes = above.flatMap((title) => title.text.match(/"/g) ?? []).length % 2 === 1
@@ -127,7 +147,9 @@ class ListReader {
     return inLine([...(titles.length > 0 ? [{ note }] : []), ...ignoredColumns(header)], line)
   }
 
-  /** The list has no header, so its first lines are read as the others are. */
+  /**
+   * Parses the buffered leading lines as ordinary lines of text. Called once it is clear that the list has no header.
+   */
   #endTop(): readonly ListEntry[] {
     const above = this.#above ?? []
     this.#above = undefined

@@ -1,24 +1,37 @@
-/** Reads one line of a list without a header: what `ipfs` and `quorate-ctl` print, and what people type. Called by `text-list.ts`. */
+/**
+ * Parses one line of a list without a header. The line may be output of `ipfs` or `quorate-ctl`, or typed by hand.
+ * Called by `text-list.ts`.
+ */
 
 import { type Entry, entryOf, isCid, named, wordsOf } from './entry.ts'
 import { splitCells } from './table.ts'
 
-/** `ipfs pin ls`, also with `--names`. The rest of the line is the name, even if it has a `#`. */
+/**
+ * Matches a line of `ipfs pin ls`, with or without `--names`. The rest of the line is the name, even if it contains a
+ * `#`.
+ */
 export const KUBO_PIN = /^(\S+)\s+(recursive|direct|indirect)(?:\s+(.*))?$/s
-/** `ipfs pin remote ls`. */
+/** Matches a line of `ipfs pin remote ls`. */
 const REMOTE_PIN = /^(\S+)\t(?:queued|pinning|pinned|failed)(?:\t(.*))?$/s
-/** `pin ls` of `quorate-ctl` and `ipfs-cluster-ctl`. */
+/** Matches a line of `pin ls` from `quorate-ctl` or `ipfs-cluster-ctl`. */
 export const CLUSTER_PIN = /^(\S+) \| (.*) \| ([A-Z-]+?)(?:-DIRECT)? \| Repl\. Factor: (-1|\d+--\d+) \| (.*)$/s
-/** `ipfs add`, which prints the CID as the name of standard input. */
+/**
+ * Matches a line of `ipfs add`. For standard input, that command prints the CID again in place of a name, which is
+ * ignored.
+ */
 const ADDED = /^added (\S+)(?: \1| (.*))?$/s
-/** `ipfs pin add`. */
+/** Matches a line of `ipfs pin add`. */
 const PINNED = /^pinned (\S+) (recursive|direct)ly$/
-/** The marks of an item in a list, such as a bullet, a number or a check box. */
+/** Matches the markers at the start of a list item, such as a bullet, a number or a check box. */
 const MARKS = /^(?:(?:[-*+–—·>]|\(?\d+[.):]|\[(?:[ xX]|\d+)\]|added|pinned)\s+|[•◦▪‣●○■\uf0b7]\s*){1,3}/
 const MARKDOWN_LINK = /^\[([^\]]*)\]\((\S+)\)$/
 const MODE = /^(?:recursive|direct|indirect)$/i
 
-/** @param written - without white space at its ends, and not a comment */
+/**
+ * Parses one line into entries.
+ *
+ * @param written - the line, which must be trimmed and must not be a comment
+ */
 export function readTextLine(written: string): readonly Entry[] {
   if (/^\w+$/.test(written)) return [entryOf(written)]
   const added = ADDED.exec(written)
@@ -41,7 +54,7 @@ function readClusterPin([, cid, name, type, factors, rest]: RegExpExecArray): re
   const parts = rest!.split(' | ')
   const expiry = /\bExp: (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)/.exec(rest!)
   const fields = {
-    // `quorate-ctl` escapes control characters.
+    // Undo the escaping of control characters that `quorate-ctl` applies.
     ...named(name?.replace(/\\x([0189][\da-f]|7f)/g, (_, code) => String.fromCharCode(Number.parseInt(code, 16)))),
     type: type!.toLowerCase(),
     replication_factor_min: min,
@@ -55,10 +68,11 @@ function readClusterPin([, cid, name, type, factors, rest]: RegExpExecArray): re
 }
 
 function readCommented(line: string): readonly Entry[] {
-  // A comment does not begin within quotes.
+  // Find the start of a trailing comment, ignoring comment markers inside quotes.
   const comment = [...line.matchAll(/"[^"]*"|[“„][^“”„]*[”“]|(\s(?:#|\/\/))/g)].find((found) => found[1] !== undefined)
   const entries = readTyped(line.slice(0, comment?.index).trim())
-  // As in "Issue #12".
+  // A `#` with no space after it may have been meant as part of the name, as in "Issue #12". Tell the user that the
+  // name was cut there.
   const mayBeName = comment !== undefined && /^\s#\S/.test(line.slice(comment.index))
   if (!mayBeName || !entries.some((entry) => 'pin' in entry && 'name' in entry.pin)) return entries
   return [
@@ -67,11 +81,11 @@ function readCommented(line: string): readonly Entry[] {
   ]
 }
 
-/** One CID with or without a name, or several CIDs. */
+/** Parses a hand-written line that contains either one CID with an optional name, or several CIDs. */
 function readTyped(line: string): readonly Entry[] {
   const link = MARKDOWN_LINK.exec(line)
   if (link !== null) return [entryOf(link[2]!, isCid(link[1]!) ? {} : named(link[1]))]
-  // A word processor has replaced the quotes around a cell.
+  // Undo the typographic quotes that a word processor may have put around a cell.
   const text = line.replace(/(?<=^|[,;|\t]\s?)[“„]([^"“”„]*)[”“](?=$|[,;|\t])/g, '"$1"')
   const words = wordsOf(text)
   const cids = words.filter(isCid)

@@ -1,16 +1,17 @@
 /**
- * Reads the lines of a list without a header. Kubo and IPFS Cluster print a line break in a name as it is, and so does CSV within quotes. So a line
- * whose name may go on is held until the next lines show where it ends. Called by `read-pin-list.ts`.
+ * Parses a list without a header. A name can span several lines, because Kubo and IPFS Cluster print line breaks in
+ * names unescaped, and CSV allows them within quotes. A line whose name may continue is therefore buffered until the
+ * following lines show where the name ends. Called by `read-pin-list.ts`.
  */
 
 import { type Entry, hasCid, inLine, isCid, isComment, type ListEntry } from './entry.ts'
 import { CLUSTER_PIN, KUBO_PIN, readTextLine } from './text-line.ts'
 
 const MAX_HELD_LINES = 20
-/** A quote at the beginning of a cell, without its end. */
+/** Matches a cell that begins with a quote which is not closed. */
 const OPEN_QUOTE = /(?:^|[,;\t])"(?:[^"]|"")*$/
 
-/** Empty lines, comments, and the rules and code marks of Markdown. */
+/** True for empty lines, comments, and Markdown's horizontal rules and code block markers. */
 const isBlank = (text: string): boolean => isComment(text) || /^(?:[-=_*]{3,}|```\w*)?$/.test(text)
 
 const readLine = (text: string): readonly Entry[] => (isBlank(text.trim()) ? [] : readTextLine(text.trim()))
@@ -19,7 +20,7 @@ export class TextList {
   #held: { readonly text: string; readonly line: number }[] = []
   #kind: 'kubo' | 'cluster' | 'quoted' | undefined
 
-  /** Whether the next line may continue a name. */
+  /** True if lines are buffered, so that the next line may continue a name. */
   get isOpen(): boolean {
     return this.#held.length > 0
   }
@@ -40,7 +41,7 @@ export class TextList {
     return []
   }
 
-  /** The entries of the lines that are held. */
+  /** Parses the buffered lines, returns their entries, and clears the buffer. */
   end(): readonly ListEntry[] {
     if (this.#held.length === 0) return []
     if (this.#held.length === 1 && this.#kind !== 'quoted') {
@@ -55,7 +56,7 @@ export class TextList {
     if (this.#kind === 'quoted' && (hasName || (entry !== undefined && 'error' in entry)))
       return [{ error: 'the quote is never closed', line }, ...rest]
     if (!hasName || rest.length === 0) return [...first, ...rest]
-    // The pin keeps the content safe, but half a name would be a wrong one.
+    // Pin the CID so that its content is kept, but without a name, because a truncated name would be wrong.
     const { name: _, ...pin } = entry.pin
     const error = `this line has no CID. It may continue the name in line ${line}, so that pin gets no name. For names with line breaks, make the list with --enc=json`
     return [{ pin, line }, ...rest.map((other) => ({ error, line: other.line }))]
@@ -69,7 +70,11 @@ export class TextList {
     return []
   }
 
-  /** @returns undefined unless the lines are one complete pin */
+  /**
+   * Tries to parse several joined lines as one pin.
+   *
+   * @returns undefined unless the lines form one complete pin
+   */
   #readWhole(text: string): readonly Entry[] | undefined {
     if (this.#kind === 'cluster' ? !CLUSTER_PIN.test(text) : this.#kind === 'kubo' || OPEN_QUOTE.test(text))
       return undefined
