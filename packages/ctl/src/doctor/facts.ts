@@ -134,7 +134,8 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
   }
 
   const agent = await client.agent({ signal })
-  // Run the health checks first, because they cause dead connections to be replaced before the other requests are made.
+  // Run the health checks first. Dead connections between peers are replaced while they run, so the later requests do
+  // not hang on them.
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
