@@ -1,4 +1,4 @@
-/** Reads the answers of a peer: one object, a stream of them, or an error. */
+/** Reads a peer's HTTP response, which is one JSON object, a stream of objects, or an error. */
 
 import { classifyError } from './api/classify-error.ts'
 import { type ErrorReason, errorCodeHeader, errorReasonHeader, streamErrorTrailer } from './api/error-codes.ts'
@@ -9,17 +9,22 @@ import { reasonOf } from './api/older-peers.ts'
 import { errorBodyCodec } from './api/peer-codec.ts'
 import type { TransportResponse } from './transport.ts'
 
-/** Maximum size of an object or an error in a response. Larger ones are rejected. */
+/** Maximum size of a response that consists of one object. A larger response is rejected. */
 const maxObjectBytes = 64 * 1024 * 1024
 export const maxErrorBytes = 64 * 1024
 
+/** A request in progress whose response headers have arrived. The code that reads the body must call `close`. */
 export interface Exchange {
   readonly response: TransportResponse
   /** Clears the timeout, and closes the connection if the body was not read completely. */
   close(): void
 }
 
-/** Reads a body as text. @throws {DecodeError} if it exceeds the limit */
+/**
+ * Reads a response body as text.
+ *
+ * @throws {DecodeError} if the body is longer than `maxBytes`
+ */
 export async function readText(response: TransportResponse, maxBytes: number): Promise<string> {
   const decoder = new TextDecoder()
   let text = ''
@@ -32,7 +37,10 @@ export async function readText(response: TransportResponse, maxBytes: number): P
   return text + decoder.decode()
 }
 
-/** Converts an error response to an error. A body in an unknown format becomes the message. */
+/**
+ * Converts an error response to an `ApiError`. If the body is not in the API's error format, its text becomes the
+ * message.
+ */
 export async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
   const { status } = response
   const text = await readText(response, maxErrorBytes)
@@ -41,7 +49,7 @@ export async function readErrorAnswer(response: TransportResponse): Promise<ApiE
     const body = errorBodyCodec.decode(JSON.parse(text))
     if (body.message !== '') answered = { code: body.code === 0 ? status : body.code, message: body.message }
   } catch {
-    // The response may come from a proxy, or have no body.
+    // The body is not the API's JSON, for example because a proxy sent it or because it is empty.
   }
   const message = answered.message === '' ? `the peer answered with status ${status}` : answered.message
   const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
@@ -51,7 +59,11 @@ export async function readErrorAnswer(response: TransportResponse): Promise<ApiE
   return createApiError(code, message, { status: answered.code, retryAfterMs, reason })
 }
 
-/** Call this when the body of a stream has ended. @throws {ApiError} if the trailers say that the stream has failed */
+/**
+ * Checks the HTTP trailers for an error. Call this after the body of a streamed response has been read.
+ *
+ * @throws {ApiError} if the trailers report that the stream failed
+ */
 export function throwStreamError(response: TransportResponse): void {
   const message = response.trailer(streamErrorTrailer) ?? ''
   if (message === '') return

@@ -1,4 +1,4 @@
-/** The methods of `QuorateClient.backup`: the routes through which a backup reads and restores a cluster. */
+/** The methods of `QuorateClient.backup`, which read a cluster's data for a backup and restore it. */
 
 import { type Exchange, readObjectAnswer, readStreamAnswer, throwStreamError } from './answers.ts'
 import {
@@ -18,9 +18,12 @@ import { object, text } from './api/shape.ts'
 import type { Payload } from './payloads.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
-/** The pinset at one index of the log. Its user must call `close`. */
+/** A snapshot of the pinset at one log index, which is read as a stream. The caller must call `close`. */
 export interface PinsetStream extends PinsetHead {
-  /** Each pin as a line of `state export` without the line feed, many at a time. They can be read once. */
+  /**
+   * Yields the pins in batches. Each pin is a line in the format of `state export`, without the line feed. The pins can
+   * be read only once.
+   */
   lines(): AsyncGenerator<readonly string[]>
   close(): Promise<void>
 }
@@ -33,7 +36,10 @@ function cidsPayload(cids: readonly Uint8Array[], owners: readonly (string | und
   return { contentType: blockFramesType, stream: again(), again }
 }
 
-/** A peer of a release before 0.6.0 answers each method with the error `route-not-found`. */
+/**
+ * Reads a cluster's data for a backup, and restores it. With a peer older than release 0.6.0, every method fails with
+ * `route-not-found`.
+ */
 export class BackupCalls {
   readonly #send: Requester
 
@@ -41,7 +47,7 @@ export class BackupCalls {
     this.#send = send
   }
 
-  /** Reads the pinset with all changes that were committed before the call. */
+  /** Reads the pinset, including all changes that were committed before the call. */
   async pinset(options: AbortOptions = {}): Promise<PinsetStream> {
     const pages = linePages(await this.#send.exchange(routes.backupPins, {}, {}, options))
     const close = async (): Promise<void> => void (await pages.return(undefined))
@@ -65,11 +71,12 @@ export class BackupCalls {
   }
 
   /**
-   * Reads blocks from whichever peer has them. Yields them many at a time, in any order, and without bytes if the cluster lacks them. The bytes are not
-   * verified.
+   * Fetches blocks from any peer that has them, and yields them in batches, in any order. A block that the cluster
+   * lacks is yielded without `bytes`. The content is not verified against the CID.
    *
-   * @param cids - binary, at most `backupLimits.cids`
-   * @param options - `onUnused` gets parts of the answer whose memory is not needed any more
+   * @param cids - binary CIDs, at most `backupLimits.cids`
+   * @param options - `onUnused` is called with each response buffer that is not needed any more, so that the caller can
+   *   free it
    */
   async *blocks(
     cids: readonly Uint8Array[],
@@ -91,10 +98,11 @@ export class BackupCalls {
   }
 
   /**
-   * For each CID, whether it is pinned and a peer has all of its content.
+   * Returns for each CID whether it is pinned and at least one peer has all of its content.
    *
-   * @param cids - binary, at most `backupLimits.cids`
-   * @param options - `owners`: for each CID, the owner that must have pinned it, in place of the operators
+   * @param cids - binary CIDs, at most `backupLimits.cids`
+   * @param options - `owners` names, for each CID, the owner that must have pinned it. By default the operators must
+   *   have pinned it
    */
   async stored(
     cids: readonly Uint8Array[],
@@ -105,10 +113,12 @@ export class BackupCalls {
   }
 
   /**
-   * Stores blocks, pins with new allocations, and resolves when the pins have their copies. Nothing is pinned if `blocks` throws.
+   * Restores pins and their content. Stores the blocks, creates the pins with new allocations, and resolves when the
+   * pins have their copies. Nothing is pinned if iterating `blocks` throws.
    *
-   * @param lines - pins as `pinset` has yielded them, at most `backupLimits.pins`
-   * @param options - `onUnused` may get the content of a block, and other parts of the request, when their memory is not needed any more
+   * @param lines - pins in the format that `pinset` yields, at most `backupLimits.pins`
+   * @param options - `onUnused` may be called with a block's content, or another request buffer, once it is not needed
+   *   any more, so that the caller can free it
    * @returns the outcome for each line
    */
   async restore(
@@ -128,13 +138,20 @@ export class BackupCalls {
     throw new DecodeError('the answer', `it has the outcomes of ${answers.length} of ${lines.length} pins`)
   }
 
-  /** The registered services of all nodes, the hashes of the access tokens, or the names with their private keys, as JSON for `restoreExtra`. */
+  /**
+   * Exports one kind of additional data: the registered services of all nodes, the hashes of the access tokens, or the
+   * IPNS names with their private keys. The result is JSON for `restoreExtra`.
+   */
   async extra(kind: BackupExtra | 'names', options: AbortOptions = {}): Promise<unknown> {
     if (kind === 'names') return await this.#send.object(routes.backupNames, {}, {}, options)
     return await this.#send.object(routes.backupExtra, { kind }, {}, options)
   }
 
-  /** Adds the services, tokens or names that the cluster lacks. @returns a sentence for each that was left out, such as a revoked token */
+  /**
+   * Restores the result of `extra`, by adding the services, tokens or names that the cluster lacks.
+   *
+   * @returns a message for each item that was skipped, such as a revoked token
+   */
   async restoreExtra(
     kind: BackupExtra | 'names',
     value: unknown,
@@ -144,26 +161,38 @@ export class BackupCalls {
     return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
   }
 
-  /** Each owner, and each of their pins that waits to be fetched, as JSON for `restoreOwners`. Their other pins are lines of `pinset`. */
+  /**
+   * Exports the owners, and the owners' pins that are still waiting to be fetched, as JSON for `restoreOwners`. The
+   * owners' other pins are exported by `pinset`.
+   */
   owners(options: AbortOptions = {}): AsyncIterable<unknown> {
     return this.#send.stream(routes.backupOwners, {}, {}, options)
   }
 
-  /** Adds the owners and waiting pins that the cluster lacks. @param rows - at most `backupLimits.ownersBytes`. @returns sentences for the user */
+  /**
+   * Restores the result of `owners`, by adding the owners and waiting pins that the cluster lacks.
+   *
+   * @param rows - items from `owners`, with a total size of at most `backupLimits.ownersBytes`
+   * @returns messages to show to the user
+   */
   async restoreOwners(rows: readonly unknown[], options: AbortOptions = {}): Promise<readonly string[]> {
     return await this.#send.object(routes.backupRestoreOwners, {}, {}, options, rows)
   }
 
-  /** Each list of versions, each follow, and the lines of `isDenialsLine`, as JSON for `restoreSeries`. */
+  /**
+   * Exports the version list of each name, the followed paths, and the list of denied content (see `isDenialsLine`).
+   * Each item is JSON for `restoreSeries`.
+   */
   series(options: AbortOptions = {}): AsyncIterable<unknown> {
     return this.#send.stream(routes.backupSeries, {}, {}, options)
   }
 
   /**
-   * Lists restored pins as versions again, or follows their path. Call it after the pins and the names are restored.
+   * Restores one item from `series`: it registers restored pins as the versions of a name, resumes following a path, or
+   * adds denials. Call it after the pins and the names have been restored.
    *
-   * @param options - `isPartial`: only some pins of the backup were restored
-   * @returns a sentence for each thing that was left out
+   * @param options - set `isPartial` if only some of the backup's pins were restored
+   * @returns a message for each item that was skipped
    */
   async restoreSeries(
     value: unknown,

@@ -1,84 +1,117 @@
-/** The state of the scheduled backups, which the servers publish as a metric. The alerts, Prometheus, `doctor` and the web page all judge it here. */
+/**
+ * Interprets the status of the scheduled backups, which the servers publish as a metric. The alerts, the Prometheus
+ * metrics, `doctor` and the web page all use this code.
+ */
 
 import type { PeerIdString, PeerMetric } from './api/index.ts'
 
-/** The name for `QuorateClient.metrics`. No server has this metric in a cluster that never had a schedule. */
+/**
+ * The name of the backup metric, to be passed to `QuorateClient.metrics`. The metric is absent in a cluster that has
+ * never had a backup schedule.
+ */
 export const backupsMetric = 'backups'
 
 /**
- * - `target`: the target cannot be opened, read or written.
+ * Why a scheduled backup failed:
+ *
+ * - `target`: the backup target cannot be opened, read or written.
  * - `content`: the backup was written, but the cluster lacks some of the content.
- * - `prune`: the backup is good, but old ones were not removed. That includes a target that is damaged or cannot be verified.
+ * - `prune`: the backup succeeded, but old backups were not removed. This also happens if the target is damaged or
+ *   cannot be verified.
  * - `run`: any other cause.
  */
 export type BackupFailureKind = 'target' | 'content' | 'prune' | 'run'
 
 export interface BackupFailure {
   readonly kind: BackupFailureKind
-  /** It names neither the target nor a secret. */
+  /** A description of the failure. It contains neither the location of the target nor any secret. */
   readonly message: string
   readonly atMs: number
-  /** The failed runs of this server since the last good backup. 0 after a restart, which may have removed the cause. */
+  /**
+   * Number of runs that have failed on this server since the last successful backup. A restart resets it to 0, because
+   * the restart may have fixed the cause.
+   */
   readonly count: number
 }
 
-/** What a restore needs besides pins and content. Each has a key `with_…` in the section `backup`. */
+/**
+ * A kind of data that a restore needs in addition to pins and content. Each kind is enabled by a `with_…` key in the
+ * `backup` section of the configuration.
+ */
 export type BackupContent = 'names' | 'services' | 'tokens'
 
-/** What a run has found in its target. */
+/** The result of verifying the backup target during a scheduled run. */
 export interface BackupVerification {
-  /** Random, and the same for all servers that share the target. */
+  /** A random ID of the target. Servers that share a target report the same ID. */
   readonly targetId: string
   readonly atMs: number
   readonly damagedFiles: number
-  /** The pins that some backup cannot restore. */
+  /** Number of pins that at least one backup in the target cannot restore. */
   readonly affectedPins: number
-  /** The files that this run could not read, because they are in cold storage. */
+  /** Number of files that this run could not read because they are in cold storage. */
   readonly coldFiles: number
 }
 
-/** What one server says about its schedule. The other servers repeat it. Times are milliseconds since the Unix epoch. */
+/**
+ * The status of one server's backup schedule. The other servers republish it in their own metric. Times are
+ * milliseconds since the Unix epoch.
+ */
 export interface BackupRecord {
   readonly peer: PeerIdString
-  /** The time of its last change, raised if necessary so that it grows. Of two records of a server, the higher version counts. */
+  /**
+   * Orders the records of one server: the record with the highest version is the current one. The version is the time
+   * of the last change, increased if necessary so that it always grows.
+   */
   readonly version: number
-  /** 0 if the server has no schedule any more. */
+  /** The time between backups. It is 0 if the server's schedule has been removed. */
   readonly intervalMs: number
-  /** When the server got this schedule. */
+  /** When this schedule took effect on the server. */
   readonly sinceMs: number
   readonly isRunning: boolean
-  /** When its last good backup began, and so how recent its pins are. */
+  /** When the server's last successful backup began. That backup contains the pins as of this time. */
   readonly goodAtMs?: number
-  /** Of its last run. */
+  /** Set if the server's last run failed. */
   readonly failure?: BackupFailure
-  /** What its section includes. Servers before release 0.9.0 set neither this field nor the following ones, but they repeat them. */
+  /**
+   * The kinds of additional data that the server is configured to back up. Servers older than release 0.9.0 set neither
+   * this field nor the following ones, but they do republish them for other servers.
+   */
   readonly includes?: readonly BackupContent[]
-  /** What its last good backup includes. */
+  /** The kinds of additional data that the server's last successful backup contains. */
   readonly saved?: readonly BackupContent[]
-  /** What the cluster has. */
+  /** The kinds of additional data that exist in the cluster, and that a backup should therefore contain. */
   readonly needed?: readonly BackupContent[]
   readonly verified?: BackupVerification
 }
 
+/** The status of the scheduled backups of the whole cluster. */
 export interface BackupSchedule {
-  /** The servers that have a schedule, also those that are down. */
+  /** The records of all servers that have a schedule, including servers that are down. */
   readonly servers: readonly BackupRecord[]
-  /** The shortest of their intervals. */
+  /** The shortest backup interval among these servers. */
   readonly intervalMs: number
   readonly good: { readonly peer: PeerIdString; readonly atMs: number } | undefined
-  /** Since the last good backup, the latest first. */
+  /** The failures since the last successful backup, newest first. */
   readonly failures: readonly (BackupFailure & { readonly peer: PeerIdString })[]
-  /** The server that makes a backup now. */
+  /** The server that is currently making a backup, if any. */
   readonly running: PeerIdString | undefined
-  /** There has been no good backup for two intervals and a minute, and the first one is not in progress. */
+  /**
+   * True if no backup has succeeded for more than two intervals plus one minute. It is false while the very first
+   * backup is still running.
+   */
   readonly isOverdue: boolean
-  /** The latest verification of each target, if it has found damage. */
+  /** The most recent verification of each target, but only for targets in which it found damage. */
   readonly damage?: readonly (BackupVerification & { readonly peer: PeerIdString })[]
-  /** What the cluster has and the backups of a server lack. */
+  /**
+   * For each affected server, the kinds of data that exist in the cluster but are missing from that server's backups.
+   */
   readonly leftOut?: readonly { readonly peer: PeerIdString; readonly kinds: readonly BackupContent[] }[]
 }
 
-/** A time that is further in the future comes from a wrong clock, and would stop the schedule. */
+/**
+ * Timestamps further in the future than this are ignored. They come from a wrong clock, and would make the schedule
+ * wait for too long.
+ */
 const MAX_CLOCK_DIFFERENCE_MS = 300_000
 const OVERDUE_GRACE_MS = 60_000
 
@@ -108,7 +141,10 @@ function recordsOf(value: string): readonly BackupRecord[] {
   }
 }
 
-/** The latest record of each server, sorted by peer ID. Only a server itself can say that it runs, because the others repeat it after it has failed. */
+/**
+ * Returns the latest record of each server, sorted by peer ID. `isRunning` is trusted only if the server itself
+ * publishes it, because other servers keep republishing the record after that server has crashed.
+ */
 export function backupRecordsIn(metrics: readonly Published[]): readonly BackupRecord[] {
   const latest = new Map<PeerIdString, BackupRecord>()
   const runningVersions = new Map<PeerIdString, number>()
@@ -124,7 +160,12 @@ export function backupRecordsIn(metrics: readonly Published[]): readonly BackupR
     .sort((a, b) => (a.peer < b.peer ? -1 : 1))
 }
 
-/** @param metrics - the values of {@link backupsMetric} that have not expired. @returns undefined if no server has a schedule */
+/**
+ * Combines the servers' records into the backup status of the whole cluster.
+ *
+ * @param metrics - the unexpired values of {@link backupsMetric}
+ * @returns undefined if no server has a schedule
+ */
 export function backupScheduleIn(metrics: readonly Published[], nowMs: number): BackupSchedule | undefined {
   const records = backupRecordsIn(metrics)
   const servers = records.filter(({ intervalMs }) => intervalMs > 0)
@@ -159,7 +200,12 @@ const contentNames: Readonly<Record<BackupContent, string>> = {
   tokens: 'the access tokens'
 }
 
-/** @param maker - of the last good backup. Only a run finds the registered services, so the others may not know of them */
+/**
+ * Finds the kinds of data that exist in the cluster but are missing from each server's backups.
+ *
+ * @param maker - the server that made the last successful backup. Its `needed` list is applied to all servers, because
+ *   registered services are discovered only during a backup run
+ */
 function leftOutOf(
   servers: readonly BackupRecord[],
   maker: PeerIdString | undefined
@@ -175,7 +221,7 @@ function leftOutOf(
   })
 }
 
-/** Whether the alert `backup` is raised. */
+/** Whether the `backup` alert should be raised: a backup is overdue, a run has failed, or a target is damaged. */
 export const backupsFail = ({ isOverdue, failures, damage = [] }: BackupSchedule): boolean =>
   isOverdue || failures.length + damage.length > 0
 
@@ -188,7 +234,10 @@ function roughly(ms: number): string {
   return seconds < 3 * 86_400 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} days`
 }
 
-/** Says how old the last good backup is, and what is wrong. It begins in lower case and has no full stop. */
+/**
+ * Describes the age of the last successful backup and any problems. The text begins in lower case and has no final full
+ * stop.
+ */
 export function describeBackups(
   { intervalMs, good, failures: [failure], running, isOverdue, damage = [], leftOut = [] }: BackupSchedule,
   nowMs: number,

@@ -1,4 +1,7 @@
-/** The typed client, with `call` for the routes of `api/routes.ts`, and methods that make them convenient. Used by the command line, the dashboard and applications. */
+/**
+ * The typed API client that the command line, the dashboard and applications use. It has convenience methods for the
+ * routes in `api/routes.ts`, and a generic `call` method.
+ */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import { errorCodes, staleHeader } from './api/error-codes.ts'
@@ -27,18 +30,22 @@ import { type AddCallOptions, upload } from './upload.ts'
 import { FollowCalls, VersionCalls } from './version-calls.ts'
 
 export interface LocalOptions extends AbortOptions {
-  /** Return only the status on the peer that answers. @default false */
+  /**
+   * Limits the request to the peer that receives it, instead of all peers.
+   *
+   * @default false
+   */
   readonly local?: boolean
 }
 
 export interface StatusAllOptions extends LocalOptions {
   /** Return only pins that have a copy with one of these statuses. @default all */
   readonly filter?: Iterable<api.TrackerStatus>
-  /** Return only these CIDs. The filter is ignored then. */
+  /** Return only these CIDs. If this is set, `filter` is ignored. */
   readonly cids?: readonly string[]
 }
 
-/** A part of a request can be left out if it has nothing that is required. */
+/** One part of a request (`params`, `query` or `body`). The part is optional if it has no required fields. */
 type Part<Name extends string, T> = undefined extends T
   ? Partial<Record<Name, T>>
   : Record<never, never> extends T
@@ -51,29 +58,30 @@ export type RouteRequest<Params, Query, Body> = AbortOptions &
   Part<'query', Query> &
   Part<'body', Body>
 
-/** The pause before `events` connects again. It doubles with each failure. */
+/** The initial delay before `events` reconnects. It roughly doubles with each failure. */
 const eventsPauseMs = 200
 const maxEventsPauseMs = 5_000
 
 /**
- * A client for the API of one or more peers of a cluster. If a peer cannot be reached, the client tries the next one. Methods that return an
- * `AsyncIterable` send the request when the iteration starts, and cancel it when the iteration stops.
+ * A client for the API of one or more peers of a cluster. If a peer cannot be reached, the client tries the next one.
+ * Methods that return an `AsyncIterable` send the request when the iteration starts, and cancel it when the iteration
+ * stops.
  *
- * Every method throws {@link ApiError} or a subclass if the peer answers with an error, {@link TransportError} if there is no response,
- * {@link DecodeError} if the response is invalid, and the reason of the signal if it is aborted.
+ * Every method throws {@link ApiError} or a subclass if the peer answers with an error, {@link TransportError} if there
+ * is no response, {@link DecodeError} if the response is invalid, and the reason of the signal if it is aborted.
  */
 export class QuorateClient {
-  /** What `quorate-ctl backup` calls. */
+  /** Reads and restores the cluster's data for backups, as `quorate-ctl backup` does. */
   readonly backup: BackupCalls
-  /** The cluster's own IPNS names. */
+  /** Manages the cluster's own IPNS names. */
   readonly names: NameCalls
-  /** What `quorate-ctl publish` calls. */
+  /** Publishes and rolls back the versions of a name, as `quorate-ctl publish` does. */
   readonly versions: VersionCalls
-  /** The sizes of pins, and the largest ones. */
+  /** Reads the sizes of pins, and finds the largest pins. */
   readonly sizes: SizeCalls
-  /** Pins that follow a name. */
+  /** Manages pins that are updated automatically to whatever an IPNS name points to. */
   readonly follows: FollowCalls
-  /** The list of denied content. */
+  /** Manages the list of denied content, and erases content. */
   readonly denials: DenialCalls
   readonly #send: Requester
 
@@ -88,7 +96,8 @@ export class QuorateClient {
   }
 
   /**
-   * Calls a route that answers with one object, a stream of objects, or nothing. Routes whose body is a stream have their own methods.
+   * Calls any route that responds with one object, a stream of objects, or nothing. Routes whose request body is a
+   * stream have their own methods.
    *
    * @example
    * ```ts
@@ -117,7 +126,11 @@ export class QuorateClient {
     await this.#send.nothing(routes.health, {}, {}, options)
   }
 
-  /** Resolves if the peer can read and write pins. Needs no credentials. @throws {ApiError} `not-ready` with what it waits for */
+  /**
+   * Resolves if the peer can read and write pins. Needs no credentials.
+   *
+   * @throws {ApiError} `not-ready`, with a message that says what the peer is waiting for
+   */
   async ready(options: AbortOptions = {}): Promise<void> {
     await this.#send.object(routes.healthReady, {}, {}, options)
   }
@@ -131,14 +144,14 @@ export class QuorateClient {
     return await this.#send.object(routes.peerAdd, {}, {}, options, { peerId: parsePeerId(peer) })
   }
 
-  /** Removes a member. Also resolves if the peer is not a member. */
+  /** Removes a member from the cluster. It is not an error if the peer is not a member. */
   async peerRemove(peer: string, options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.peerRemove, { peer: parsePeerId(peer) }, {}, options)
   }
 
   /**
-   * Moves the pins of a peer to other peers, and reports how many are left until there are none. Stopping the iteration does not stop the
-   * drain. Another call reports its progress again.
+   * Drains a peer by moving its pins to other peers, and yields the progress until no pins are left. The drain
+   * continues if the iteration is stopped. Call this method again to resume watching it.
    */
   peerDrain(peer: string, options: AbortOptions = {}): AsyncGenerator<api.DrainProgress> {
     return this.#send.stream(routes.peerDrain, { peer: parsePeerId(peer) }, {}, options)
@@ -150,64 +163,75 @@ export class QuorateClient {
   }
 
   /**
-   * Moves pins from peers whose disks are fuller than the average to emptier ones, and reports the progress. Stopping the iteration stops the
-   * rebalance, and another call continues it.
+   * Moves pins from peers whose disks are fuller than average to emptier peers, and yields the progress. Stopping the
+   * iteration stops the rebalancing. Call this method again to continue it.
    */
   peersRebalance(options: AbortOptions = {}): AsyncGenerator<api.RebalanceProgress> {
     return this.#send.stream(routes.peersRebalance, {}, {}, options)
   }
 
-  /** Returns the Raft state of each member: its role, whether it votes, and its log position. For an unreachable member, `error` is set. */
+  /**
+   * Returns the Raft state of each member: its role, whether it votes, and its log position. For an unreachable member,
+   * `error` is set.
+   */
   peersRaft(options: AbortOptions = {}): AsyncGenerator<api.RaftPeer> {
     return this.#send.stream(routes.peersRaft, {}, {}, options)
   }
 
   /**
-   * Transfers leadership to a voter. Without `to`, this is the voter that can take over first. Resolves when the transfer is complete.
+   * Transfers leadership to the voter `to`, or by default to the voter that can take over soonest. Resolves when the
+   * transfer is complete.
    *
    * @returns the new leader
-   * @throws {ApiError} `transfer-refused` if `to` is already the leader or does not vote, `transfer-failed` if it did not take over in
-   *   time, `no-leader` if the cluster has no leader
+   * @throws {ApiError} `transfer-refused` if `to` is already the leader or does not vote, `transfer-failed` if it did
+   *   not take over in time, `no-leader` if the cluster has no leader
    */
   async peersTransfer(to?: string, options: AbortOptions = {}): Promise<api.PeerIdString> {
     const query = { to: to === undefined ? undefined : parsePeerId(to) }
     return (await this.#send.object(routes.peersTransfer, {}, query, options)).leader
   }
 
-  /** Describes the node that answers, also while it has no cluster yet. */
+  /** Describes the node that receives the request. This works even before the node has joined a cluster. */
   async agent(options: AbortOptions = {}): Promise<api.AgentInfo> {
     return await this.#send.object(routes.agent, {}, {}, options)
   }
 
   /**
-   * Lists the nodes of the group: servers and clients, also those that left or failed.
+   * Lists the nodes that gossip knows, both servers and clients, including nodes that have left or failed.
    *
-   * @param options - `wan`: the servers of all datacenters instead
+   * @param options - set `wan` to list the servers of all datacenters instead
    */
   members(options: AbortOptions & { readonly wan?: boolean } = {}): AsyncGenerator<api.GroupMember> {
     return this.#send.stream(routes.members, {}, { wan: options.wan ?? false }, options)
   }
 
-  /** Lists the datacenters that the node knows: its own first, then by distance. */
+  /**
+   * Lists the datacenters that the node knows. Its own datacenter comes first, followed by the others in order of
+   * distance.
+   */
   datacenters(options: AbortOptions = {}): AsyncGenerator<api.DatacenterInfo> {
     return this.#send.stream(routes.datacenters, {}, {}, options)
   }
 
-  /** Tries to reach the servers of all datacenters from the server that answers. */
+  /** Tests whether the server that receives the request can reach the servers of all datacenters. */
   healthReachability(options: AbortOptions = {}): AsyncGenerator<api.ServerReach> {
     return this.#send.stream(routes.healthReachability, {}, {}, options)
   }
 
-  /** Lets the nodes check each other's ports, and report their stalled pins. @param options - `local`: only the node that answers checks */
+  /**
+   * Asks the nodes to test each other's ports and to report their stalled pins.
+   *
+   * @param options - set `local` to run the checks only on the node that receives the request
+   */
   healthChecks(options: AbortOptions & { readonly local?: boolean } = {}): AsyncGenerator<api.NodeCheck> {
     return this.#send.stream(routes.healthChecks, {}, { local: options.local ?? false }, options)
   }
 
   /**
-   * Joins the node that answers with the nodes at these addresses.
+   * Makes the node that receives the request join the nodes at the given addresses.
    *
    * @param addresses - host names, IP addresses or multiaddresses
-   * @param options - `wan`: they are servers of other datacenters
+   * @param options - set `wan` if the addresses belong to servers of other datacenters
    */
   async join(
     addresses: readonly string[],
@@ -216,12 +240,17 @@ export class QuorateClient {
     return await this.#send.object(routes.join, {}, { addresses, wan: options.wan ?? false }, options)
   }
 
-  /** The node that answers leaves permanently, and stops. */
+  /** Makes the node that receives the request leave the cluster permanently and shut down. */
   async leave(options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.leave, {}, {}, options)
   }
 
-  /** Returns a text with which one new machine can join the cluster: `quorate-service join <token>`. @param options - `expireInMs`: 15 minutes by default. `storing`: the machine only stores, and the cluster admits by invitation only from now on */
+  /**
+   * Creates an invitation with which one new machine can join the cluster, by running `quorate-service join <token>`.
+   *
+   * @param options - `expireInMs` is how long the invitation is valid, 15 minutes by default. With `storing`, the
+   *   machine joins as a storing member, and the cluster becomes invitation-only
+   */
   async invite(options: AbortOptions & Partial<api.InviteStoringQuery> = {}): Promise<api.Invitation> {
     const { expireInMs = 15 * 60_000, storing } = options
     return storing === undefined
@@ -229,17 +258,27 @@ export class QuorateClient {
       : await this.#send.object(routes.inviteStoring, {}, { expireInMs, storing }, options)
   }
 
-  /** Lets a peer that has the secret join a cluster that admits by invitation only. @param options - `storing`: as for `invite` */
+  /**
+   * Allows a peer that knows the cluster secret to join an invitation-only cluster.
+   *
+   * @param options - with `storing`, the peer may join only as a storing member
+   */
   async admit(peer: api.PeerIdString, options: AbortOptions & Partial<api.AdmitQuery> = {}): Promise<void> {
     await this.#send.nothing(routes.admit, { peer }, { storing: options.storing }, options)
   }
 
-  /** Declares that a failed node has left permanently. @param options - `prune` also removes it from the list */
+  /**
+   * Marks a failed node as having left permanently.
+   *
+   * @param options - set `prune` to also remove the node from the list of nodes
+   */
   async forceLeave(name: string, options: AbortOptions & { readonly prune?: boolean } = {}): Promise<void> {
     await this.#send.nothing(routes.forceLeave, { name }, { prune: options.prune ?? false }, options)
   }
 
-  /** Returns a JSON Web Token for the user of `basicAuth`, which is valid until the password changes. */
+  /**
+   * Returns a JSON Web Token for the user given in `basicAuth`. The token is valid until that user's password changes.
+   */
   async userToken(options: AbortOptions = {}): Promise<string> {
     return (await this.#send.object(routes.userToken, {}, {}, options)).token
   }
@@ -249,7 +288,12 @@ export class QuorateClient {
     return this.#send.stream(routes.tokens, {}, {}, options)
   }
 
-  /** Creates an access token. Its `token` is not stored anywhere, and cannot be read again. @throws {ApiError} `not-ready` if the peer is too old for `owner` or `names` */
+  /**
+   * Creates an access token. The cluster does not store the secret `token` of the result, so it cannot be retrieved
+   * later.
+   *
+   * @throws {ApiError} `not-ready` if the peer's release does not support `owner` or `names`
+   */
   async tokenCreate(
     request: Pick<api.AccessTokenRequest, 'role'> & Partial<api.AccessTokenRequest>,
     options: AbortOptions = {}
@@ -262,12 +306,16 @@ export class QuorateClient {
     return await this.#send.object(routes.uploadUrl, {}, {}, options, request)
   }
 
-  /** Makes an access token invalid. @param id - the `id` of the token, or its text, of which only the ID is sent */
+  /**
+   * Revokes an access token.
+   *
+   * @param id - the token's `id`, or the whole token. Only the ID is sent to the peer
+   */
   async tokenRevoke(id: string, options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.tokenRevoke, { name: accessTokenId(id) }, {}, options)
   }
 
-  /** Lists the owners, by name. */
+  /** Lists the owners, sorted by name. */
   owners(options: AbortOptions = {}): AsyncGenerator<api.Owner> {
     return this.#send.stream(routes.owners, {}, {}, options)
   }
@@ -276,12 +324,20 @@ export class QuorateClient {
     return await this.#send.object(routes.ownerGet, { name }, {}, options)
   }
 
-  /** Returns the owner whose token this client has. @throws {ApiError} `owner-not-found` for the operators */
+  /**
+   * Returns the owner that this client is authenticated as.
+   *
+   * @throws {ApiError} `owner-not-found` if the client has an operator's credentials
+   */
   async ownOwner(options: AbortOptions = {}): Promise<api.Owner> {
     return await this.#send.object(routes.ownOwner, {}, {}, options)
   }
 
-  /** @param limits - by default none */
+  /**
+   * Creates an owner.
+   *
+   * @param limits - the owner's limits. By default the owner is unlimited
+   */
   async ownerCreate(name: string, limits: api.OwnerChanges = {}, options: AbortOptions = {}): Promise<api.Owner> {
     const { quotaBytes = 0, maxPins = 0, maxCopies = 0 } = limits
     return await this.#send.object(routes.ownerCreate, {}, {}, options, {
@@ -292,31 +348,34 @@ export class QuorateClient {
     })
   }
 
-  /** Changes limits. It removes no content. */
+  /** Changes an owner's limits. Lowering a limit does not remove any content. */
   async ownerSet(name: string, changes: api.OwnerChanges, options: AbortOptions = {}): Promise<api.Owner> {
     return await this.#send.object(routes.ownerSet, { name }, {}, options, changes)
   }
 
   /**
-   * Also ends its tokens.
+   * Removes an owner and revokes its tokens.
    *
-   * @param options - `purgeTrash`: also delete the content that its trash keeps, and its uploads without a pin
-   * @throws {ApiError} `owner-in-use` while it has content or names
+   * @param options - set `purgeTrash` to also delete the content in the owner's trash, and the owner's uploads that
+   *   have no pin
+   * @throws {ApiError} `owner-in-use` if the owner still has content or names
    */
   async ownerRemove(name: string, options: AbortOptions & { readonly purgeTrash?: boolean } = {}): Promise<void> {
     await this.#send.nothing(routes.ownerRemove, { name }, { purgeTrash: options.purgeTrash === true }, options)
   }
 
-  /** Yields the log lines of the node that answers, from now on. */
+  /** Yields new log lines of the node that receives the request, as they are written. */
   log(options: AbortOptions & Partial<api.LogQuery> = {}): AsyncGenerator<api.LogLine> {
     return this.#send.stream(routes.log, {}, { level: options.level ?? 'info' }, options)
   }
 
   /**
-   * Yields what happens in the cluster, beginning with its state. Connects again after an interruption and continues where it ended. If changes of the
-   * pinset are missing, the event `restored` says so. Ends with an error only if the peer refuses the request, or the signal is aborted.
+   * Yields the cluster's events, beginning with a `state` event. After an interruption it reconnects and resumes where
+   * it left off. If some changes of the pinset were missed, it yields a `restored` event. It throws only if the peer
+   * refuses the request or sends an invalid event, or if the signal is aborted.
    *
-   * @param options - `after`: the `index` of an earlier event. `types`: only these events
+   * @param options - `after` is the `index` of an earlier event after which to resume. `types` selects the types of
+   *   events
    */
   async *events(
     options: AbortOptions & { readonly types?: Iterable<api.EventType>; readonly after?: number } = {}
@@ -347,30 +406,33 @@ export class QuorateClient {
     }
   }
 
-  /** Reads the configuration again. Returns the keys that changed. */
+  /** Makes the peer reload its configuration. Returns the keys that changed. */
   async reload(options: AbortOptions = {}): Promise<api.ReloadOutcome> {
     return await this.#send.object(routes.reload, {}, {}, options)
   }
 
   /**
-   * Adds a CID, or the CID that a path resolves to, to the pinset. Resolves when the change is committed; the content is fetched afterwards.
+   * Adds a CID, or the CID that a path resolves to, to the pinset. Resolves when the change is committed. The peers
+   * fetch the content afterwards.
    *
    * @param content - a CID, or a path that begins with `/ipfs/`, `/ipns/` or `/ipld/`
    * @returns the pin as it was submitted
-   * @throws {SyntaxError} if `content` is neither
+   * @throws {SyntaxError} if `content` is neither a CID nor such a path
    */
   async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
-    // Plain CIDs use the route for paths as well, because IPFS Cluster ignores `mode` on the other route.
+    // A plain CID is also sent to the route for paths, because IPFS Cluster ignores `mode` on the route for CIDs.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
     return await this.#send.object(route, { path }, { ...defaultPinOptions, ...pin }, options)
   }
 
   /**
-   * Adds many CIDs to the pinset, and yields the answer to each in the same order. Use this instead of many calls of `pin`.
+   * Adds many CIDs to the pinset, and yields the result for each in the same order. Use this instead of calling `pin`
+   * many times.
    *
-   * @param pins - a string is sent as it is, and must be one line of JSON. The pins are sent many at a time, so the source must not wait for
-   *   answers. A `fetch` transport sends them when the source has ended
+   * @param pins - the pins to add. A string is sent unchanged, and must be one line of JSON. Pins are sent in batches,
+   *   so the iterable must not wait for a result before it produces the next pin. With a `fetch` transport, nothing is
+   *   sent until the iterable has ended
    */
   async *pinMany(
     pins: Iterable<PinManyItem | string> | AsyncIterable<PinManyItem | string>,
@@ -383,49 +445,76 @@ export class QuorateClient {
     yield* readStreamAnswer(exchange, routes.pinMany.answer.codec)
   }
 
-  /** Removes a pin. @returns the removed pin. @throws {PinNotFoundError} @throws {SyntaxError} */
+  /**
+   * Removes a pin.
+   *
+   * @returns the removed pin
+   * @throws {PinNotFoundError} if the content is not pinned
+   * @throws {SyntaxError} if `content` is neither a CID nor a path
+   */
   async unpin(content: string, options: AbortOptions = {}): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
     const route = { ipfs: routes.unpinIpfs, ipns: routes.unpinIpns, ipld: routes.unpinIpld }[namespace]
     return await this.#send.object(route, { path }, {}, options)
   }
 
-  /** Lists the holders that need a CID, and the names that point to it. Both are empty for an unknown CID. */
+  /** Lists the claims on a CID, and the IPNS names that point to it. Both lists are empty for an unknown CID. */
   async claims(cid: string, options: AbortOptions = {}): Promise<api.PinClaims> {
     return await this.#send.object(routes.pinClaims, { cid: parseCid(cid) }, {}, options)
   }
 
-  /** Yields the replaced pins that the cluster keeps until their successors have their copies. */
+  /**
+   * Yields the pins that have been replaced by another pin. The cluster keeps each of them until its replacement has
+   * its copies.
+   */
   async *replacements(options: AbortOptions = {}): AsyncGenerator<api.Replacement> {
     yield* this.#send.stream(routes.replacements, {}, {}, options)
   }
 
-  /** Lets nobody remove a pin until it is unprotected. @throws {PinNotFoundError} */
+  /**
+   * Protects a pin, so that nobody can remove it until `unprotect` is called.
+   *
+   * @throws {PinNotFoundError} if the CID is not pinned
+   */
   async protect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.protect, { cid: parseCid(cid) }, {}, options)
   }
 
-  /** Lets a protected pin be removed again. @throws {PinNotFoundError} */
+  /**
+   * Removes the protection of a pin, so that it can be unpinned again.
+   *
+   * @throws {PinNotFoundError} if the CID is not pinned
+   */
   async unprotect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 
-  /** Yields the pins in the trash, or those that the options select. */
+  /** Yields the removed pins that are in the trash. The options can narrow the selection. */
   async *removedPins(options: AbortOptions & Partial<api.TrashSelection> = {}): AsyncGenerator<api.RemovedPin> {
     yield* this.#send.stream(routes.removedPins, {}, selectionOf(options), options)
   }
 
-  /** Pins the selected pins of the trash again while the results are read. A pin that cannot be restored has an `error`. */
+  /**
+   * Restores the selected pins from the trash, and yields the result for each. The restore advances as the results are
+   * read. A pin that cannot be restored has an `error`.
+   */
   async *restorePins(options: AbortOptions & Partial<api.TrashSelection>): AsyncGenerator<api.TrashOutcome> {
     yield* this.#send.stream(routes.restorePins, {}, selectionOf(options), options)
   }
 
-  /** Deletes the selected pins from the trash while they are read, and lets the peers release their content. */
+  /**
+   * Deletes the selected pins from the trash, so that the peers can release their content, and yields each deleted pin.
+   * The purge advances as the results are read.
+   */
   async *purgePins(options: AbortOptions & Partial<api.TrashSelection>): AsyncGenerator<api.RemovedPin> {
     yield* this.#send.stream(routes.purgePins, {}, selectionOf(options), options)
   }
 
-  /** Returns the pin of one CID. `stale` is true if the peer reached no quorum. @throws {PinNotFoundError} */
+  /**
+   * Returns the pin of one CID. `stale` is true if the peer could not reach a quorum and answered from its own data.
+   *
+   * @throws {PinNotFoundError} if the CID is not pinned
+   */
   async allocation(
     cid: string,
     options: AbortOptions & { readonly consistency?: api.Consistency } = {}
@@ -436,7 +525,11 @@ export class QuorateClient {
     return { pin, stale: exchange.response.header(staleHeader) === 'true' }
   }
 
-  /** Lists the pinset. @param options - `consistency` is `local` by default: the peer answers from its own data */
+  /**
+   * Lists the pinset.
+   *
+   * @param options - `consistency` defaults to `local`, which means that the peer answers from its own data
+   */
   allocations(
     options: AbortOptions & { readonly filter?: Iterable<api.PinType>; readonly consistency?: api.Consistency } = {}
   ): AsyncGenerator<api.Pin> {
@@ -459,19 +552,22 @@ export class QuorateClient {
   }
 
   /**
-   * Finds pins by name, metadata and status. Returns one page, which may have fewer pins than `limit`, also none, although more follow: continue with
-   * `after` until `next` is undefined.
+   * Searches the pins by name, metadata and status, and returns one page of results. A page may have fewer pins than
+   * `limit`, or none, even if more results follow. Pass its `next` as `after` to get the next page, until `next` is
+   * undefined.
    */
   async searchPins(search: Partial<api.PinSearch>, options: AbortOptions = {}): Promise<api.PinPage> {
     return await this.#send.object(routes.search, {}, { ...defaultPinSearch, ...search }, options)
   }
 
-  /** Returns how many copies are in which state, over all peers. Takes no longer for more pins. */
+  /**
+   * Counts the copies in each status across all peers. The time that this takes does not depend on the number of pins.
+   */
   async statusCount(options: LocalOptions = {}): Promise<api.GlobalStatusCount> {
     return await this.#send.object(routes.statusCount, {}, { local: options.local ?? false }, options)
   }
 
-  /** Retries failed pins at once, and returns their new status. */
+  /** Immediately retries the failed pin or unpin operations of a CID, and returns its new status. */
   async recover(cid: string, options: LocalOptions = {}): Promise<api.GlobalPinInfo> {
     return await this.#send.object(routes.recover, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
   }
@@ -480,7 +576,13 @@ export class QuorateClient {
     return this.#send.stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
   }
 
-  /** Runs garbage collection on the IPFS nodes. @param options - `maxKeys` limits the list of removed keys. Without it, more than 950,000 of them are too large an answer. `collectUnknown`, with `local`, also deletes unpinned blocks of unknown origin */
+  /**
+   * Runs garbage collection on the IPFS nodes.
+   *
+   * @param options - `maxKeys` limits how many removed keys the result lists. Without it, the response is too large if
+   *   more than 950,000 keys are removed. `collectUnknown` also deletes unpinned blocks of unknown origin, and requires
+   *   `local`
+   */
   async repoGc(
     options: LocalOptions & {
       readonly maxKeys?: number | undefined
@@ -496,7 +598,7 @@ export class QuorateClient {
     return await this.#send.object(routes.healthGraph, {}, {}, options)
   }
 
-  /** Lists the current alerts of this peer, the newest first. */
+  /** Lists the current alerts of this peer, newest first. */
   async healthAlerts(options: AbortOptions = {}): Promise<readonly api.Alert[]> {
     return await this.#send.object(routes.healthAlerts, {}, {}, options)
   }
@@ -506,23 +608,34 @@ export class QuorateClient {
     return await this.#send.object(routes.healthBandwidth, {}, {}, options)
   }
 
-  /** Lists the datacenters whose pins are copied to this one, and how far that is. */
+  /** Lists the datacenters whose pins are mirrored to this datacenter, with the progress of each mirror. */
   mirrors(options: AbortOptions = {}): AsyncGenerator<api.MirrorStatus> {
     return this.#send.stream(routes.mirrors, {}, {}, options)
   }
 
-  /** Keeps or releases the copies of pins that the datacenter `from` has lost in a rebuild. */
+  /**
+   * Decides whether to keep or release orphaned copies. These are mirrored pins that the source datacenter `from` lost
+   * when it was rebuilt.
+   */
   async decideMirror(from: string, decision: api.MirrorDecision, options: AbortOptions = {}): Promise<void> {
     const route = { keep: routes.mirrorKeep, release: routes.mirrorRelease }[decision]
     await this.#send.nothing(route, { name: from }, {}, options)
   }
 
-  /** Returns the IDs of the cluster. @throws {ApiError} `route-not-found` from a release before 0.13.0 */
+  /**
+   * Returns the cluster ID and the founding ID.
+   *
+   * @throws {ApiError} `route-not-found` if the peer is older than release 0.13.0
+   */
   async identity(options: AbortOptions = {}): Promise<api.ClusterIdentity> {
     return await this.#send.object(routes.identity, {}, {}, options)
   }
 
-  /** Lists the background work of the peer that answers. @throws {ApiError} `route-not-found` from a release before 0.4.0 */
+  /**
+   * Lists the background workers of the peer that receives the request.
+   *
+   * @throws {ApiError} `route-not-found` if the peer is older than release 0.4.0
+   */
   workers(options: AbortOptions = {}): AsyncGenerator<api.WorkerStatus> {
     return this.#send.stream(routes.workers, {}, {}, options)
   }
@@ -538,9 +651,9 @@ export class QuorateClient {
   }
 
   /**
-   * Uploads files and directories, and pins their root. Yields each added entry during the upload, the root last.
+   * Uploads files and directories, and pins their root. Yields each added entry during the upload. The root comes last.
    *
-   * @param sources - the entries of one directory must follow each other
+   * @param sources - the entries to upload. All entries of one directory must be consecutive
    */
   async *add(
     sources: Iterable<AddSource> | AsyncIterable<AddSource>,
@@ -553,7 +666,7 @@ export class QuorateClient {
 
 function pathOf(content: string): { namespace: 'ipfs' | 'ipns' | 'ipld'; path: string } {
   const parts = parseContentPath(content.startsWith('/') ? content : `/ipfs/${parseCid(content)}`)
-  // Normalized here, because a URL parser would interpret `..`.
+  // Normalize the path here, because a URL parser would otherwise resolve `..` against the route.
   return { namespace: parts.namespace, path: formatContentPath(parts) }
 }
 

@@ -9,35 +9,68 @@ import { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './end
 import { createFetchTransport } from './fetch-transport.ts'
 
 export interface ClientOptions {
-  /** The URL of the API of a peer, such as `http://127.0.0.1:9094` or `https://example.org/quorate`. Several URLs are tried in order if a peer cannot be reached. */
+  /**
+   * The URL of the API of a peer, such as `http://127.0.0.1:9094` or `https://example.org/quorate`. Several URLs are
+   * tried in order if a peer cannot be reached.
+   */
   readonly baseUrl?: string | URL | readonly (string | URL)[]
-  /** The address as a multiaddr, such as `/ip4/127.0.0.1/tcp/9094` or `/unix/<path>`, or several. Either this or `baseUrl` is required. */
+  /**
+   * One or more API addresses as multiaddrs, such as `/ip4/127.0.0.1/tcp/9094` or `/unix/<path>`. Either this option or
+   * `baseUrl` is required.
+   */
   readonly multiaddr?: string | readonly string[]
   /** The user and the password, as `user:password` or as an object. */
   readonly basicAuth?: string | { readonly user: string; readonly password: string }
   /** An access token of the cluster. Used instead of `basicAuth`. */
   readonly token?: string
-  /** An admin acts as this owner. A peer of a release without owners is sent nothing. */
+  /**
+   * The name of an owner on whose behalf to act. This requires the role `admin`. If the peer's release does not support
+   * owners, calls fail without being sent.
+   */
   readonly owner?: string
-  /** Asks this datacenter, through the peer. @default that of the peer */
+  /**
+   * The datacenter to which the peer should forward each request.
+   *
+   * @default the peer's own datacenter
+   */
   readonly datacenter?: string
   /** Time limit for a whole request, including streams and uploads. @default 0, no limit */
   readonly timeoutMs?: number
-  /** How long a request may wait and try again after status 429. Uploads and `pinMany` cannot be repeated. @default 0, it fails at once */
+  /**
+   * Maximum total time that a request may spend waiting to retry after status 429 (rate limited). Uploads and `pinMany`
+   * are never retried.
+   *
+   * @default 0, the request fails immediately
+   */
   readonly rateLimitWaitMs?: number
   /** Called before each wait after status 429. */
   readonly onRateLimit?: () => void
-  /** How long a request may try again while the peer is starting. Uploads and `pinMany` cannot be repeated. @default 0, it fails with `not-ready` */
+  /**
+   * How long to keep retrying a request while the peer is still starting. Uploads and `pinMany` are never retried.
+   *
+   * @default 0, the request fails with `not-ready`
+   */
   readonly startWaitMs?: number
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
   readonly https?: boolean
-  /** Verify the certificate. Node only. @default true */
+  /**
+   * Whether to verify the peer's TLS certificate. Node.js only.
+   *
+   * @default true
+   */
   readonly verifyCertificate?: boolean
-  /** Opens a connection to an address that ends in `/p2p/<peer ID>`, and resolves with a `Duplex`. Node only. @default none */
+  /**
+   * Opens a connection to an address that ends in `/p2p/<peer ID>`, and resolves with a `Duplex`. Node only.
+   *
+   * @default none
+   */
   readonly connectLibp2p?: (multiaddr: string) => Promise<unknown>
-  /** Use this function instead of the default transport. It cannot read trailers. */
+  /**
+   * A `fetch` function to use instead of the default transport. `fetch` cannot read HTTP trailers, so a list that fails
+   * partway may look complete.
+   */
   readonly fetch?: typeof globalThis.fetch
-  /** Called for each request and its result, without credentials. */
+  /** Receives a log line for each request and its result. The lines contain no credentials. */
   readonly log?: (line: string) => void
 }
 
@@ -62,7 +95,7 @@ export function createClient(options: ClientOptions): QuorateClient {
   if (options.token !== undefined) headers.Authorization = `Bearer ${options.token}`
   if (options.owner !== undefined) headers[ownerHeader] = parseOwnerName(options.owner)
   const timeoutMs = options.timeoutMs ?? 0
-  // Node fires a timer with a longer delay at once.
+  // Node fires a timer immediately if its delay is 2^31 ms or more.
   if (!(timeoutMs >= 0 && timeoutMs < 2 ** 31)) {
     throw new ClientConfigError(`cannot wait for ${timeoutMs} ms: timeoutMs must be from 0 to ${2 ** 31 - 1}`)
   }
@@ -84,7 +117,7 @@ function listOf<T extends string | URL>(value: T | readonly T[] | undefined): re
   return Array.isArray(value) ? (value as readonly T[]) : [value as T]
 }
 
-/** Without a password, an empty one is sent. */
+/** Encodes credentials for HTTP basic authentication. A missing password is sent as an empty password. */
 function encodeCredentials(credentials: NonNullable<ClientOptions['basicAuth']>): string {
   let text = typeof credentials === 'string' ? credentials : `${credentials.user}:${credentials.password}`
   if (!text.includes(':')) text += ':'

@@ -1,4 +1,7 @@
-/** Creates an access token. A peer of a release up to 0.9.0 ignores `owner` and `names`, and its token without these limits must reach nobody. */
+/**
+ * Creates an access token, and checks that the peer applied the requested restrictions. Releases up to 0.9.0 ignore
+ * `owner` and `names` and create an unrestricted token. Such a token is revoked instead of being returned.
+ */
 
 import type { AccessTokenRequest, CreatedAccessToken } from './api/access-codec.ts'
 import { ApiError } from './api/errors.ts'

@@ -1,4 +1,4 @@
-/** The methods of `QuorateClient.denials`. They need the role `admin`. */
+/** The methods of `QuorateClient.denials`. */
 
 import type { GroupMember } from './api/agent-codec.ts'
 import { parseContentAddress } from './api/content-url.ts'
@@ -9,16 +9,25 @@ import { routes } from './api/routes.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 import { TransportError } from './transport.ts'
 
-/** @throws {SyntaxError} */
+/**
+ * Parses `content` as either a CID or a path or URL.
+ *
+ * @throws {SyntaxError} if it is invalid
+ */
 function targetOf(content: string): { readonly cid: string } | { readonly path: string } {
   return /[/.:]/.test(content) ? { path: parseContentAddress(content) } : { cid: parseCid(content) }
 }
 
 interface HashOptions extends AbortOptions {
-  /** How long the peer may read the content to compute its variants. */
+  /** How long the peer may spend reading the content to compute its variants (the other CIDs of the same content). */
   readonly hashTimeoutMs?: number | undefined
 }
 
+/**
+ * Denies and erases content. All methods require the role `admin`.
+ *
+ * The *variants* of a CID are the other CIDs that the same file or folder gets when it is added with different options.
+ */
 export class DenialCalls {
   readonly #send: Requester
 
@@ -26,7 +35,11 @@ export class DenialCalls {
     this.#send = send
   }
 
-  /** Yields the denied and erased content, the oldest first. @param options - `eachCid`: a variant is an entry of its own, as in a backup */
+  /**
+   * Yields the denied and erased content, oldest first. By default, an entry lists its variants in `variants`.
+   *
+   * @param options - set `eachCid` to get a separate entry for each variant, as a backup stores them
+   */
   async *list({ eachCid, ...options }: AbortOptions & { readonly eachCid?: boolean } = {}): AsyncGenerator<Denial> {
     const all = this.#send.stream(routes.denials, {}, {}, options)
     if (eachCid === true) return yield* all
@@ -40,28 +53,36 @@ export class DenialCalls {
   }
 
   /**
-   * Makes all peers refuse a file or folder, under its CID and its variants.
+   * Denies a file or folder, so that all peers refuse it under its CID and under its variants.
    *
-   * @param content - a CID, or a path or URL that leads to it, such as `/ipfs/<cid>/a`
+   * @param content - a CID, or a path or URL that resolves to one, such as `/ipfs/<cid>/a`
    */
   async add(content: string, reason: string, { hashTimeoutMs, ...options }: HashOptions = {}): Promise<Denial> {
     return await this.#send.object(routes.denialAdd, {}, {}, options, { ...targetOf(content), reason, hashTimeoutMs })
   }
 
-  /** @param content - as in `add` @throws {ApiError} `denial-not-found` */
+  /**
+   * Removes a denial, which allows the content and its variants again.
+   *
+   * @param content - a CID, or a path or URL that resolves to one
+   * @throws {ApiError} `denial-not-found` if the content is not denied
+   */
   async remove(content: string, options: AbortOptions = {}): Promise<Denial> {
     const target = targetOf(content)
     if ('cid' in target) return await this.#send.object(routes.denialRemove, target, {}, options)
     return await this.#send.object(routes.denialRemovePath, {}, target, options)
   }
 
-  /** The CID that `add` and `erase` take for a path, also if its folders are denied or erased. */
+  /**
+   * Returns the CID that `add` and `erase` would use for a path. This works even if folders on the path are denied or
+   * erased.
+   */
   async resolve(path: string, options: AbortOptions = {}): Promise<string> {
     const target = targetOf(path)
     return 'cid' in target ? target.cid : (await this.#send.object(routes.denialResolve, {}, target, options)).cid
   }
 
-  /** The other CIDs that `erase` would cover. */
+  /** Computes the variants of a CID, which `erase` would erase together with it. */
   async variants(cid: string, { hashTimeoutMs, ...options }: HashOptions = {}): Promise<Variants> {
     const lines = this.#send.stream(routes.denialVariants, { cid: parseCid(cid) }, { hashTimeoutMs }, options)
     for await (const line of lines) if (line.working !== true) return line
@@ -69,11 +90,14 @@ export class DenialCalls {
   }
 
   /**
-   * Denies one block and its variants, removes every pin that contains one, and wipes them from the peers. This cannot be undone. A repetition shows the present state.
+   * Erases a block and its variants: denies them, removes every pin that contains one of them, and wipes them from the
+   * peers. This cannot be undone. Calling it again for the same content reports the current state of the erasure.
    *
-   * @param content - as in `add`
-   * @param options - `path`: is noted with a CID. `variants`: are erased in place of those that the peer would compute. `allowUnsearched`: erase even if no copy of a protected pin could be searched, for example because its holders are down
-   * @throws {ApiError} `pin-protected`, before anything has changed
+   * @param content - a CID, or a path or URL that resolves to one
+   * @param options - `path` is recorded in the denial if `content` is a CID. `variants` are erased instead of the
+   *   variants that the peer would compute. `allowUnsearched` erases even if a protected pin could not be searched for
+   *   the block, for example because its holders are down
+   * @throws {ApiError} `pin-protected` if a protected pin prevents the erasure. Nothing has been changed in that case
    */
   async *erase(
     content: string,
@@ -102,7 +126,7 @@ export class DenialCalls {
     yield* this.#send.call(routes.erase, {}, {}, options, body) as AsyncGenerator<ErasureReport>
   }
 
-  /** The members that run a release before 0.11.0, and so still serve denied content. */
+  /** Lists the members that run a release older than 0.11.0, and therefore still serve denied content. */
   async tooOld(options: AbortOptions = {}): Promise<GroupMember[]> {
     const found: GroupMember[] = []
     for await (const member of this.#send.stream(routes.members, {}, { wan: false }, options))

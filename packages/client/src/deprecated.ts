@@ -1,4 +1,7 @@
-/** Members of earlier releases that programs may still use, added to the present exports. Only `api/index.ts` imports this file. */
+/**
+ * Adds the deprecated properties of earlier releases to the current exports, for programs that still use them. Only
+ * `api/index.ts` imports this file.
+ */
 
 import type { Route as PresentRoute } from './api/route.ts'
 import * as present from './api/routes.ts'
@@ -15,7 +18,7 @@ export type Routes = { readonly [Name in keyof present.Routes]: WithOpen<present
 const { query } = present.routes.allocations
 const table: present.Routes = {
   ...present.routes,
-  // Callers may leave out `consistency`.
+  // For compatibility, callers may omit `consistency`.
   allocations: {
     ...present.routes.allocations,
     query: { ...query, write: ({ filter, consistency = 'local' }) => query.write({ filter, consistency }) }

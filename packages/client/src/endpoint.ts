@@ -5,7 +5,7 @@
 import { type MultiaddrPart, splitMultiaddr } from './api/identifiers.ts'
 import type { Endpoint } from './transport.ts'
 
-/** An option of `createClient` is invalid. */
+/** Thrown when an option of `createClient` is invalid. */
 export class ClientConfigError extends Error {
   static override readonly name = 'ClientConfigError'
   override readonly name = 'ClientConfigError'
@@ -14,13 +14,25 @@ export class ClientConfigError extends Error {
 export interface EndpointOptions {
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
   readonly https?: boolean
-  /** @default true */
+  /**
+   * Whether to verify the peer's TLS certificate.
+   *
+   * @default true
+   */
   readonly verifyCertificate?: boolean
-  /** Opens a connection to an address that ends in `/p2p/<peer ID>`, and resolves with a `Duplex`. Node only. @default none */
+  /**
+   * Opens a connection to an address that ends in `/p2p/<peer ID>`, and resolves with a `Duplex`. Node only.
+   *
+   * @default none
+   */
   readonly connectLibp2p?: (multiaddr: string) => Promise<unknown>
 }
 
-/** `http://host:9094`, or `https://host/quorate` behind a reverse proxy. @throws {ClientConfigError} */
+/**
+ * Parses a base URL such as `http://host:9094`, or `https://host/quorate` for an API behind a reverse proxy.
+ *
+ * @throws {ClientConfigError} if the URL is invalid
+ */
 export function endpointFromUrl(text: string | URL, options: EndpointOptions = {}): Endpoint {
   const url = URL.parse(text)
   if (url === null)
@@ -43,9 +55,10 @@ export function endpointFromUrl(text: string | URL, options: EndpointOptions = {
 }
 
 /**
- * `/ip4|ip6|dns|dns4|dns6/<host>/tcp/<port>`, optionally followed by `/http`, `/https` or `/tls/http`, or `/unix/<path>`.
+ * Parses a multiaddr of the form `/ip4|ip6|dns|dns4|dns6/<host>/tcp/<port>`, optionally followed by `/http`, `/https`
+ * or `/tls/http`. It also accepts `/unix/<path>`, and a libp2p address if `connectLibp2p` is given.
  *
- * @throws {ClientConfigError}
+ * @throws {ClientConfigError} if the multiaddr is invalid or unsupported
  */
 export function endpointFromMultiaddr(text: string, options: EndpointOptions = {}): Endpoint {
   const refuse = (reason: string, cause?: unknown): never => {

@@ -1,7 +1,9 @@
 /**
- * Sends requests with `fetch`, in browsers and workers or with a custom `fetch`. It has two limits. `fetch` cannot read trailers, so an
- * interrupted list looks complete. It cannot stream uploads, so they are read completely before they are sent; files given as Blobs stay on
- * disk.
+ * Sends requests with `fetch`. It is used in browsers and workers, and when the application passes its own `fetch`.
+ *
+ * This transport has two limitations. It cannot read trailers, so a list that fails partway looks complete. It cannot
+ * stream uploads, so an upload is read completely before it is sent. Files that are given as Blobs stay on disk in the
+ * meantime.
  */
 
 import {
@@ -16,7 +18,7 @@ import {
 
 async function collect(body: AsyncIterable<BodyPart>): Promise<Blob> {
   const parts: BlobPart[] = []
-  // Copied, because a view of a shared buffer is not a valid BlobPart. Blobs are not copied.
+  // Byte arrays are copied, because a view of a shared buffer is not a valid `BlobPart`. Blobs are not copied.
   for await (const part of body) parts.push(part instanceof Blob ? part : Uint8Array.from(part))
   return new Blob(parts)
 }
@@ -39,7 +41,7 @@ async function* readBody(response: Response, request: TransportRequest): AsyncGe
   }
 }
 
-/** @param fetch - @default globalThis.fetch */
+/** Creates a transport that uses the given `fetch` function, by default the global one. */
 export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis.fetch): Transport {
   return async (request): Promise<TransportResponse> => {
     const { endpoint, method, target, headers, signal } = request
@@ -67,5 +69,5 @@ export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis
   }
 }
 
-/** The transport of platforms other than Node. */
+/** Creates the default transport for platforms other than Node.js. */
 export const createDefaultTransport = (): Transport => createFetchTransport()

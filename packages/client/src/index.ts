@@ -1,5 +1,6 @@
 /**
- * A typed client for the HTTP API of a Quorate peer, for Node and for browsers. The contract itself is `@quorate/client/api`.
+ * A typed client for the HTTP API of a Quorate peer, for Node.js and browsers. The definitions of the routes, objects
+ * and errors are also available separately, as `@quorate/client/api`.
  *
  * @packageDocumentation
  */

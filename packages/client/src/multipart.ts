@@ -1,6 +1,6 @@
 /**
- * The body of `/add`: `multipart/form-data` in which a part's file name is its path inside the upload. It is created as a stream, so that an
- * upload of any size needs the memory of one chunk. Called by the client's `add`.
+ * Encodes the request body of `/add` as `multipart/form-data`. The file name of each part is its path within the
+ * upload. The body is streamed, so an upload of any size needs only enough memory for one chunk.
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/#api-v0-add
  */
@@ -9,27 +9,42 @@ import type { BodyPart } from './transport.ts'
 
 export type AddContent = Uint8Array | string | Blob | AsyncIterable<Uint8Array>
 
-/** One thing to add. The entries of one directory must follow each other; missing directories are created from the path. */
+/**
+ * A file, directory or symlink to upload. All entries of one directory must be consecutive. Parent directories without
+ * an entry are created from the path.
+ */
 export interface AddSource {
-  /** The path in the upload, with `/` as separator and without a leading `/`. A lone surrogate from U+DC80 to U+DCFF stands for its low byte. */
+  /**
+   * The path within the upload, with `/` as the separator and no leading `/`. For names that are not valid UTF-8, the
+   * lone surrogates U+DC80 to U+DCFF represent the bytes 0x80 to 0xFF.
+   */
   readonly path: string
   /** @default 'file' */
   readonly type?: 'file' | 'directory' | 'symlink'
-  /** The bytes of a file, or the target of a symlink. A directory has no content. An iterable is read once, when it is sent. */
+  /**
+   * The bytes of a file, or the target of a symlink. A directory has no content. An iterable is read once, when it is
+   * sent.
+   */
   readonly content?: AddContent
-  /** The mode as `stat` returns it. It is stored with `preserveMode`. */
+  /** The file mode, as `stat` returns it. It is stored only if the option `preserveMode` is set. */
   readonly mode?: number
-  /** Seconds since 1970, and their fraction. They are stored with `preserveMtime`. */
+  /**
+   * The modification time in seconds since the Unix epoch, with the nanoseconds in `mtimeNsecs`. It is stored only if
+   * the option `preserveMtime` is set.
+   */
   readonly mtime?: number
   readonly mtimeNsecs?: number
 }
 
-/** The mode and the time follow the name of the form field, as Kubo reads them. */
+/**
+ * Returns the name of a part's form field. The mode and modification time are appended as a query string, which is
+ * where Kubo expects them.
+ */
 function fieldName({ mode, mtime, mtimeNsecs = 0 }: AddSource): string {
   if (mode === undefined && mtime === undefined) return 'file'
-  // Go keeps setuid, setgid and the sticky bit in the bits 23, 22 and 20.
+  // Go's file mode stores setuid, setgid and the sticky bit in bits 23, 22 and 20.
   const inGo = mode === undefined ? 0 : (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
-  // An empty `mtime` stands for none. Without it, the time would be 0.
+  // An empty `mtime` means that there is no time. If the parameter were omitted, the time would be read as 0.
   return `file?mode=0${inGo.toString(8)}&mtime=${mtime === undefined ? '' : Math.floor(mtime)}&mtime-nsecs=${Math.floor(mtimeNsecs)}`
 }
 
@@ -39,13 +54,20 @@ const contentTypes = {
   symlink: 'application/symlink'
 } as const
 
-/** Small files are sent together until they have this size, because each piece costs a write here and a read at the peer. */
+/**
+ * Small files are combined into chunks of about this size, because each chunk costs one write here and one read on the
+ * peer.
+ */
 const GATHERED_BYTES = 256 * 1024
 
 const encoder = new TextEncoder()
 const lineBreak = encoder.encode('\r\n')
 
-/** @throws {TypeError} for a lone surrogate that stands for no byte */
+/**
+ * Percent-encodes a path, including lone surrogates that represent raw bytes.
+ *
+ * @throws {TypeError} for a lone surrogate outside the range U+DC80 to U+DCFF
+ */
 function escapePath(path: string): string {
   if (path.isWellFormed()) return encodeURIComponent(path)
   return Array.from(path, (character) => {
@@ -55,16 +77,18 @@ function escapePath(path: string): string {
   }).join('')
 }
 
-/** Long and random enough not to occur in any content. */
+/** Creates a multipart boundary that is long and random enough not to occur in any content. */
 export function createBoundary(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(24))
   return `quorate${Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')}`
 }
 
 /**
- * @param boundary - of {@link createBoundary}
- * @param onContent - called with the number of bytes of content after each piece that was taken
- * @throws whatever the sources throw
+ * Yields the multipart body for the given sources.
+ *
+ * @param boundary - a boundary from {@link createBoundary}
+ * @param onContent - called after each chunk has been consumed, with the number of content bytes in that chunk
+ * @throws any error that the sources throw
  */
 export async function* encodeMultipart(
   sources: Iterable<AddSource> | AsyncIterable<AddSource>,
@@ -90,7 +114,8 @@ export async function* encodeMultipart(
     yield joined
     if (sent > 0) onContent?.(sent)
   }
-  // The next of these sources may take any time, so nothing waits for it.
+  // An async iterable may take arbitrarily long to produce its next entry, so its entries are sent immediately instead
+  // of being combined.
   const maxBytes = Symbol.asyncIterator in sources ? 0 : GATHERED_BYTES
   for await (const source of sources) {
     const { path, type = 'file', content } = source

@@ -1,7 +1,7 @@
 /**
- * Sends requests with `node:http`. Unlike Node's `fetch`, it reads trailers, connects to Unix sockets, can skip the verification of
- * certificates, and sends a body while it reads the response, so that an upload reports its progress. Node's global agents keep connections
- * open, but do not prevent the process from exiting.
+ * Sends requests with `node:http`. Unlike Node's `fetch`, this transport reads trailers, connects to Unix sockets, and
+ * can skip certificate verification. It also reads the response while it sends the body, so an upload can report its
+ * progress. Node's global agents keep connections open, but do not prevent the process from exiting.
  */
 
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
@@ -20,7 +20,10 @@ import {
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
 const directAgents = new Map<string, Agent>()
 
-/** With `NODE_USE_ENV_PROXY`, the global agents would send a request for this machine, and its credentials, to the proxy. */
+/**
+ * Returns an agent that never uses a proxy. With `NODE_USE_ENV_PROXY`, the global agents would send even a request for
+ * this machine to the proxy, together with its credentials.
+ */
 function directAgent(protocol: string): Agent {
   const { Agent } =
     protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
@@ -32,10 +35,11 @@ function directAgent(protocol: string): Agent {
 function open(request: TransportRequest): ClientRequest {
   const { endpoint, method, target, headers } = request
   const { protocol, hostname, port } = new URL(endpoint.origin)
-  // A proxy passes `TE` on only if it also passes on trailers. Without it, the peer reports a late error by breaking off.
+  // A proxy forwards the `TE` header only if it also forwards trailers. If the header does not arrive, the peer reports
+  // an error in mid-stream by aborting the connection.
   const options: RequestOptions = { method, path: target, headers: { ...headers, TE: 'trailers' } }
-  // An `import` of `node:http` would read all its exports. One of them, WebSocket, loads Node's `fetch`, which would add 40 ms to
-  // each start of the command line.
+  // This file uses `getBuiltinModule`, because importing `node:http` would evaluate all of its exports. The export
+  // `WebSocket` loads Node's `fetch`, which would add 40 ms to each start of the command line.
   const { connect } = endpoint
   if (connect !== undefined) {
     options.createConnection = (_options, done) => {
@@ -67,7 +71,8 @@ function drained(outgoing: ClientRequest): Promise<void> {
     const done = (): void => {
       outgoing.off('drain', done)
       outgoing.off('close', done)
-      // A fast connection drains without a turn of the event loop, which the answer and signals need.
+      // Yield to the event loop. A fast connection can drain without doing so, which would starve the response and
+      // signal handlers.
       setImmediate(resolve)
     }
     outgoing.on('drain', done)
@@ -75,7 +80,10 @@ function drained(outgoing: ClientRequest): Promise<void> {
   })
 }
 
-/** Sends the body. Resolves when all data is sent or the request has ended. The source is closed in both cases. */
+/**
+ * Sends the request body. Resolves when all data has been sent or the request has ended early. The body's iterator is
+ * closed in both cases.
+ */
 async function send(
   outgoing: ClientRequest,
   body: AsyncIterable<BodyPart>,
@@ -109,14 +117,18 @@ async function* readBody(
     if (failure.first !== undefined) throw failure.first
     throw brokenOff(request, error)
   } finally {
-    // Closes the connection if the answer ended before the request was sent, as after a refusal, or was not read completely.
+    // Close the connection if the response was not read completely, or if it ended before the request body was fully
+    // sent, as happens when an upload is refused.
     if (!incoming.complete || !outgoing.writableFinished) outgoing.destroy()
   }
 }
 
-/** Adds the probable cause: the peer is not running, the port is another one, or only one side uses HTTPS. */
+/**
+ * Describes a connection error and adds its probable cause: the peer is not running, the port is wrong, or only one
+ * side uses HTTPS.
+ */
 function describeFailure(error: NodeJS.ErrnoException, isHttps: boolean): string {
-  // OpenSSL reads the beginning of an HTTP response as a version of TLS.
+  // OpenSSL misreads the start of a plain HTTP response as a TLS version number.
   if (isHttps && error.code === 'EPROTO' && error.message.includes('wrong version number')) {
     return 'it answers with HTTP instead of HTTPS'
   }
@@ -126,7 +138,7 @@ function describeFailure(error: NodeJS.ErrnoException, isHttps: boolean): string
   return !isHttps && error.code === 'ECONNRESET' ? `${cause}. Perhaps the peer was stopped, or it needs HTTPS` : cause
 }
 
-/** The transport of Node. */
+/** Creates the default transport for Node.js. */
 export function createDefaultTransport(): Transport {
   return async (request): Promise<TransportResponse> => {
     const { signal, endpoint } = request
@@ -141,12 +153,14 @@ export function createDefaultTransport(): Transport {
     try {
       const incoming = await new Promise<IncomingMessage>((resolve, reject) => {
         outgoing.on('response', resolve)
-        // Stays registered until the request ends, because an error after the beginning of the answer appears in the body.
+        // This listener stays registered until the request ends. An error that occurs after the response has begun is
+        // reported when the body is read.
         outgoing.on('error', reject)
         if (signal.aborted) onAbort()
         if (request.body === undefined) outgoing.end()
         else {
-          // Only a socket of Node is known to have finished with the bytes when it calls back.
+          // `onSent` is not used with a custom connection, because only Node's own sockets are known to be done with a
+          // buffer when the write callback runs.
           send(outgoing, request.body, endpoint.connect === undefined ? request.onSent : undefined).catch(
             (error: unknown) => {
               failure.first ??= error instanceof Error ? error : new Error(String(error))

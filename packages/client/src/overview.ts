@@ -1,5 +1,6 @@
 /**
- * The state of a cluster at a glance, kept up to date by the events of `QuorateClient.events`. The web page and `ctl top` show it.
+ * Builds a summary of the cluster's state from the events of `QuorateClient.events`. The web page and `quorate-ctl top`
+ * display it.
  */
 
 import type { ClusterEvent, EventMember, PeerStats, StatsEvent } from './api/event-codec.ts'
@@ -9,17 +10,17 @@ import type { PeerIdString, StatusCounts, TrackerStatus } from './api/types.ts'
 export interface ClusterOverview {
   readonly pins: number
   readonly leader: PeerIdString | undefined
-  /** Without removed members. Sorted by name. */
+  /** The current members, sorted by name. Removed members are not listed. */
   readonly members: readonly EventMember[]
-  /** The newest first. */
+  /** The active alerts, newest first. */
   readonly alerts: readonly Alert[]
-  /** Undefined until the first `stats` event. */
+  /** The latest `stats` event. Undefined until the first one arrives. */
   readonly stats: StatsEvent | undefined
 }
 
 export const emptyOverview: ClusterOverview = { pins: 0, leader: undefined, members: [], alerts: [], stats: undefined }
 
-/** @returns the same object if the event does not concern the overview */
+/** Returns the overview with an event applied. Returns the same object if the event does not affect the overview. */
 export function updateOverview(overview: ClusterOverview, event: ClusterEvent): ClusterOverview {
   switch (event.type) {
     case 'state':
@@ -53,16 +54,16 @@ const sortMembers = (members: readonly EventMember[]): readonly EventMember[] =>
     .filter(({ status }) => status !== 'removed')
     .sort((a, b) => nameOf(a).localeCompare(nameOf(b), 'en', { numeric: true }))
 
-/** The name of a peer, or the end of its ID if it has none. */
+/** Returns the name of a peer, or the last characters of its ID if it has no name. */
 export const nameOf = ({ id, peername }: { readonly id: PeerIdString; readonly peername: string }): string =>
   peername === '' ? `…${id.slice(-6)}` : peername
 
-/** Copies by what they mean for the user. */
+/** Numbers of copies, with the statuses combined into four groups for display. */
 export interface CopyGroups {
   readonly pinned: number
-  /** Being fetched, or waiting for it. */
+  /** Copies that are being fetched or are queued for fetching. */
   readonly pending: number
-  /** Failed or lost. The peer tries again. */
+  /** Copies that have failed or were lost. Their peers retry them. */
   readonly failed: number
   readonly removing: number
 }
@@ -89,13 +90,23 @@ export function groupCopies(counts: StatusCounts): CopyGroups {
 }
 
 export interface OverviewSummary {
-  /** `good`: nothing to do. `busy`: copies are being made. `warning`: something needs attention. `bad`: the cluster cannot accept changes. */
+  /**
+   * The overall health:
+   *
+   * - `good`: no action is needed.
+   * - `busy`: copies are being made.
+   * - `warning`: something needs attention.
+   * - `bad`: the cluster cannot accept changes.
+   */
   readonly level: 'good' | 'busy' | 'warning' | 'bad'
-  /** One sentence. */
+  /** A one-sentence description for the user. */
   readonly text: string
 }
 
-/** Says in one sentence how the cluster is. The most important problem wins. */
+/**
+ * Summarizes the health of the cluster in one sentence. If there are several problems, it reports the most important
+ * one.
+ */
 export function summarize({ pins, leader, members, alerts, stats }: ClusterOverview): OverviewSummary {
   if (leader === undefined) {
     return { level: 'bad', text: 'The cluster has no leader, so it cannot accept changes.' }
@@ -104,7 +115,8 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
   const lost = members.filter((member) => member.status !== 'left' && isLost(member))
   if (lost.length === 1) return { level: 'warning', text: `${nameOf(lost[0]!)} does not answer.` }
   if (lost.length > 1) return { level: 'warning', text: `${lost.length} of ${members.length} peers do not answer.` }
-  // Its counters say nothing about copies that cannot be read.
+  // Check this before the copy counts. If a peer's IPFS node is down, its counts do not show that its copies are
+  // unreadable.
   const withoutIpfs = alerts.find(({ name }) => name === 'ipfs')
   if (withoutIpfs !== undefined) return { level: 'warning', text: describeAlert(withoutIpfs, members) }
   if (stats === undefined) return { level: 'busy', text: 'Asking the peers…' }
@@ -120,7 +132,7 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
   if (alerts.some(({ name }) => name === 'backup')) return { level: 'warning', text: 'The backups need attention.' }
   if (pending > 0) return { level: 'busy', text: `${counted(pending, 'copy is', 'copies are')} being made.` }
   if (pins === 0) return { level: 'good', text: 'The cluster is ready, and has no pins yet.' }
-  // They do not count as lost, because somebody has stopped them. But their copies are missing.
+  // Members that were stopped on purpose are not reported as lost above, but their copies are still unavailable.
   const stopped = members.filter(({ id, status }) => status === 'left' && errorOf(stats, id) !== '')
   if (stopped.length === 1) return { level: 'warning', text: `${nameOf(stopped[0]!)} is stopped.` }
   if (stopped.length > 1) return { level: 'warning', text: `${stopped.length} of ${members.length} peers are stopped.` }
@@ -130,7 +142,7 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
   }
 }
 
-/** Says in one sentence which problem an alert is about, and where. */
+/** Describes an alert in one sentence that names the problem and the affected peer. */
 export function describeAlert({ name, peer, value }: Alert, members: readonly EventMember[]): string {
   const who = nameOf(members.find(({ id }) => id === peer) ?? { id: peer, peername: '' })
   switch (name) {

@@ -1,4 +1,7 @@
-/** The bodies of requests: one JSON document, or a line for each pin. `multipart.ts` has those of uploads. */
+/**
+ * Encodes request bodies that are one JSON document, or one line of JSON per pin. Upload bodies are encoded in
+ * `multipart.ts`.
+ */
 
 import { parseCid } from './api/identifiers.ts'
 import { type Codec, encodeJson } from './api/json.ts'
@@ -8,7 +11,10 @@ import { pinOptionNames, pinRequestCodec } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import type { BodyPart, TransportRequest } from './transport.ts'
 
-/** One pin of `QuorateClient.pinMany`. Options that are missing have their default. An item without any leaves a pin that exists as it is. */
+/**
+ * One pin for `QuorateClient.pinMany`. Omitted options take their default values. If an item has no options at all and
+ * the CID is already pinned, the existing pin is left unchanged.
+ */
 export interface PinManyItem extends Partial<Omit<PinOptions, 'pinUpdate'>> {
   readonly cid: string
 }
@@ -16,7 +22,7 @@ export interface PinManyItem extends Partial<Omit<PinOptions, 'pinUpdate'>> {
 export interface Payload {
   readonly contentType: string
   readonly stream: AsyncIterable<BodyPart>
-  /** Makes the stream again. Uploads cannot. */
+  /** Creates the stream again for a retry. Absent if the body cannot be repeated, as with uploads. */
   readonly again?: () => AsyncIterable<BodyPart>
   readonly onSent?: TransportRequest['onSent']
 }
@@ -29,7 +35,7 @@ export function jsonPayload<T>(codec: Codec<T>, body: T): Payload {
   return { contentType: 'application/json', stream: once(), again: once }
 }
 
-/** Characters of lines that are sent together. */
+/** Lines of pins are combined into chunks of about this many characters. */
 const pinChunkLength = 32 * 1024
 
 export async function* encodePins(

@@ -1,15 +1,18 @@
-/** What else public nodes have observed of the public IPFS network, for `doctor` and the web page. */
+/**
+ * Interprets the detailed problems that public IPFS nodes report about their connection to the public IPFS network.
+ * `doctor` and the web page display them.
+ */
 
 import type { PublicReach } from './public-reach.ts'
 
-/** The value of this metric is {@link PublicDetails} as JSON. Releases before 0.9.0 do not report it. */
+/** The name of the metric whose value is {@link PublicDetails} as JSON. Releases before 0.9.0 do not report it. */
 export const publicDetailsMetric = 'public_details'
 
-/** Each list is left out if it is empty. */
+/** Problems that a public IPFS node has observed. Empty lists are omitted. */
 export interface PublicDetails {
-  /** Outer addresses to which other nodes have failed to connect. */
+  /** The node's external addresses to which other nodes have failed to connect. */
   readonly closed?: readonly string[]
-  /** Configured DNS names that the node does not announce. */
+  /** Configured DNS names that the node does not announce, because they do not resolve to a public address. */
   readonly names?: readonly string[]
   /** The bootstrap nodes that do not answer. */
   readonly bootstrap?: readonly string[]
@@ -38,7 +41,12 @@ const kinds: Readonly<Record<keyof PublicDetails, { readonly text: string; reado
   }
 }
 
-/** @param metrics - the values of {@link publicDetailsMetric}. @returns one entry for the peers that have observed the same. Malformed values are left out */
+/**
+ * Describes the problems that the peers report. Peers that report the same problem share one entry. Malformed values
+ * are ignored.
+ *
+ * @param metrics - the values of {@link publicDetailsMetric}
+ */
 export function publicDetailsIn(metrics: readonly { readonly peer: string; readonly value: string }[]): PublicReach[] {
   return Object.entries(kinds).flatMap(([kind, { text, advice }]) => {
     const peersByList = new Map<string, string[]>()

@@ -1,9 +1,14 @@
-/** Whether the public IPFS network can find the content of a cluster, for `doctor` and the web page. */
+/**
+ * Describes whether the public IPFS network can find a cluster's content. `doctor` and the web page display the result.
+ */
 
-/** The metric of each public embedded node. Its value is a key of `states`. A reader leaves out a state that it does not know. */
+/**
+ * The name of the metric in which each public embedded node reports its reachability. The value is a key of `states`.
+ * Unknown values are ignored.
+ */
 export const publicReachMetric = 'public_reach'
 
-/** From the best state to the worst. */
+/** The reachability states with their descriptions, ordered from best to worst. */
 const states = {
   reached: { text: 'announces its content, and nodes of the internet have connected to it', advice: '' },
   announced: {
@@ -38,19 +43,24 @@ const states = {
   }
 } as const
 
-/** What the peers in one state have in common. */
+/** A finding about public reachability that applies to one or more peers. */
 export interface PublicReach {
-  /** Their IDs. */
+  /** The IDs of the affected peers. */
   readonly peers: readonly string[]
-  /** Follows the name of a peer. */
+  /** The finding, worded to follow a peer's name, such as "announces nothing, because announce is none". */
   readonly text: string
-  /** Empty if nothing needs to be done. */
+  /** What the operator should do. Empty if no action is needed. */
   readonly advice: string
   /** Set if no problem was found, but success was not observed either. */
   readonly isUnknown?: true
 }
 
-/** @param metrics - the values of {@link publicReachMetric}. @returns one entry for each state, and none for a private cluster */
+/**
+ * Groups the peers by their reachability state.
+ *
+ * @param metrics - the values of {@link publicReachMetric}
+ * @returns one entry for each state that occurs. The list is empty for a private cluster
+ */
 export function publicReachIn(metrics: readonly { readonly peer: string; readonly value: string }[]): PublicReach[] {
   return Object.entries(states).flatMap(([state, words]) => {
     const peers = metrics.filter(({ value }) => value === state).map(({ peer }) => peer)

@@ -4,7 +4,10 @@ import { clusterEventCodec, type ReceivedEvent } from './api/event-codec.ts'
 import { parseJson } from './api/json.ts'
 import { maxLineBytes, splitLines } from './api/ndjson.ts'
 
-/** Each event of a peer has one line of data. Other fields, such as the type, are repeated there. */
+/**
+ * Parses a peer's stream of server-sent events. Each event has a single `data` line of JSON. The JSON repeats the
+ * event's type, so only the `data` and `id` lines are read.
+ */
 export async function* readEvents(source: AsyncIterable<Uint8Array>): AsyncGenerator<ReceivedEvent> {
   let data = ''
   let index: number | undefined

@@ -1,4 +1,4 @@
-/** Sends the request of a route: chooses the peer, keeps the time limit, and tries again where that is safe. */
+/** Sends the HTTP request for a route. It chooses the peer, enforces the timeout, and retries where that is safe. */
 
 import {
   type Exchange,
@@ -22,18 +22,30 @@ export interface AbortOptions {
 }
 
 export interface QuorateClientInit {
-  /** In order of preference, at least one. */
+  /** The addresses of the peers, in order of preference. At least one is required. */
   readonly endpoints: readonly Endpoint[]
   readonly transport: Transport
   readonly headers: Readonly<Record<string, string>>
-  /** Asks this datacenter, through the peer. @default that of the peer */
+  /**
+   * The datacenter to which the peer should forward each request.
+   *
+   * @default the peer's own datacenter
+   */
   readonly datacenter?: string | undefined
-  /** Time limit for a whole request, including streams. 0: no limit. */
+  /** Time limit for a whole request, including streams. 0 means no limit. */
   readonly timeoutMs: number
-  /** How long a request may wait and try again after status 429. @default 0 */
+  /**
+   * Maximum total time that a request may spend waiting to retry after status 429 (rate limited).
+   *
+   * @default 0
+   */
   readonly rateLimitWaitMs?: number | undefined
   readonly onRateLimit?: (() => void) | undefined
-  /** How long a request may try again while the peer is starting. @default 0 */
+  /**
+   * How long to keep retrying a request while the peer is still starting.
+   *
+   * @default 0
+   */
   readonly startWaitMs?: number | undefined
   /** Called for each request and response. Used by `--debug` of the command line. */
   readonly log: ((line: string) => void) | undefined
@@ -41,9 +53,12 @@ export interface QuorateClientInit {
 
 export class Requester {
   readonly #init: QuorateClientInit
-  /** Index of the endpoint that answered last. Less than `endpoints.length`. */
+  /**
+   * Index of the endpoint that is tried first. It advances when an endpoint is unreachable, and is always less than
+   * `endpoints.length`.
+   */
   #current = 0
-  /** The endpoints that have shown that they know owners. */
+  /** The endpoints that are confirmed to support owners. */
   readonly #withOwners = new Set<Endpoint>()
 
   constructor(init: QuorateClientInit) {
@@ -78,7 +93,10 @@ export class Requester {
     return this.call(route, params, query, options) as AsyncGenerator<T>
   }
 
-  /** Returns a promise or a generator, by the kind of the answer. See `QuorateClient.call`. */
+  /**
+   * Calls a route. Returns a generator if the route responds with a stream, and a promise otherwise. See
+   * `QuorateClient.call`.
+   */
   call<Params, Query, Body>(
     route: Route<Params, Query, Body, Answer>,
     params: Params,
@@ -99,7 +117,10 @@ export class Requester {
     throw new TypeError(`cannot call ${route.method} ${route.path}: its body or its answer needs a method of its own`)
   }
 
-  /** Sends a request. Resolves with the response, unless this is an error. */
+  /**
+   * Sends a request, and resolves when a successful response begins. Rejects with an `ApiError` if the response is an
+   * error.
+   */
   async exchange<Params, Query, Body, A>(
     route: Route<Params, Query, Body, A>,
     params: Params,
@@ -117,7 +138,8 @@ export class Requester {
     let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
     const isRepeatable = payload === undefined || payload.again !== undefined
     let waitedMs = 0
-    // The answer of a health check is its result.
+    // The readiness check is not retried while the peer starts, because "not ready" is the result that the caller wants
+    // to know.
     const startEndMs = performance.now() + (route.path === routes.healthReady.path ? 0 : startWaitMs)
     try {
       for (let attempt = 1; ; ) {
@@ -143,7 +165,7 @@ export class Requester {
             body = payload?.again?.()
             continue
           }
-          // Try the next peer, unless a body that cannot be repeated was partly sent, or the time limit has passed.
+          // If the peer is unreachable, try the next one. That is safe only if sending the body has not begun.
           const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
           if (!another || bodyTouched) throw error
           this.#current = (this.#current + 1) % endpoints.length
@@ -156,7 +178,10 @@ export class Requester {
     }
   }
 
-  /** An earlier release would ignore the header, and apply the request to what the operators have. */
+  /**
+   * Checks that a peer supports owners before a request is sent on an owner's behalf. An older release would ignore the
+   * owner header, and apply the request to the operators' pins.
+   */
   async #confirmOwner(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
     if (this.#withOwners.has(endpoint)) return
     const { transport, headers } = this.#init
@@ -183,20 +208,23 @@ async function readNoAnswer({ response, close }: Exchange): Promise<void> {
 
 const START_PAUSE_MS = 1_000
 
-/** Whether the peer has changed nothing, and expects to answer soon. A peer that waits for other nodes asks for a longer pause. */
+/**
+ * Whether the error means that the peer is still starting, has changed nothing, and expects to be ready soon. A peer
+ * that is waiting for other nodes sends a longer `Retry-After`, and does not match.
+ */
 const isStarting = (error: unknown): boolean =>
   error instanceof ApiError &&
   error.reason === 'starting' &&
   (error.retryAfterMs ?? Number.POSITIVE_INFINITY) <= START_PAUSE_MS
 
-/** How long to wait after an answer with status 429. Undefined for other errors. */
+/** Returns how long to wait after a response with status 429, or undefined for any other error. */
 function rateLimitPauseMs(error: unknown): number | undefined {
   if (!(error instanceof ApiError) || error.code !== 'rate-limited') return undefined
-  // Requests that were refused together do not return together.
+  // Add jitter, so that requests that were refused together are not all retried at the same moment.
   return Math.max(error.retryAfterMs ?? 0, 1000) + Math.random() * 250
 }
 
-/** Adds the parameter `dc`, which every route takes. */
+/** Adds the query parameter `dc`, which selects a datacenter on every route. */
 function withDatacenter(target: string, name: string | undefined): string {
   return name === undefined ? target : `${target}${target.includes('?') ? '&' : '?'}dc=${encodeURIComponent(name)}`
 }
@@ -206,7 +234,10 @@ async function* noteStart(source: AsyncIterable<BodyPart>, onStart: () => void):
   yield* source
 }
 
-/** A signal that aborts with the caller's signal or after `timeoutMs`. The caller must close it. */
+/**
+ * Creates a signal that aborts when `outer` aborts or after `timeoutMs`. The caller must call `close` to clear the
+ * timer.
+ */
 function startDeadline(
   timeoutMs: number,
   what: string,
@@ -232,7 +263,7 @@ function startDeadline(
   return { signal: controller.signal, close }
 }
 
-/** Resolves early if the signal is aborted. */
+/** Waits for `ms` milliseconds. Resolves early if the signal is aborted. */
 export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const onAbort = (): void => {

@@ -1,10 +1,11 @@
 /**
- * The interface through which the client sends HTTP requests. `node-transport.ts` sends the body while it reads the response, and reads
- * trailers. `fetch-transport.ts` does neither, because browsers do not allow it. The import map of the package selects the transport for the
- * platform; `createClient({ fetch })` selects the second one.
+ * The interface through which the client sends HTTP requests. There are two implementations. `node-transport.ts` reads
+ * trailers, and reads the response while it sends the body. `fetch-transport.ts` does neither, because browsers do not
+ * allow it. The package's import map selects the transport for the platform, and `createClient({ fetch })` always
+ * selects the `fetch` transport.
  */
 
-/** A file in a browser is sent as a Blob, so that it is not loaded into memory. */
+/** One chunk of a request body. In a browser, a file is sent as a Blob, so that it is not loaded into memory. */
 export type BodyPart = Uint8Array | Blob
 
 export interface TransportRequest {
@@ -13,40 +14,60 @@ export interface TransportRequest {
   /** Path and query, percent-encoded. */
   readonly target: string
   readonly headers: Readonly<Record<string, string>>
-  /** Iterated at most once. Closed early if the request ends first. */
+  /** The request body. It is iterated at most once, and its iterator is closed early if the request ends first. */
   readonly body?: AsyncIterable<BodyPart>
-  /** Gets a part of the body when the transport needs its memory no more. A transport need not call it. */
+  /**
+   * Called with a chunk of the body once the transport does not need its memory any more. A transport is not required
+   * to call this.
+   */
   readonly onSent?: ((part: Uint8Array) => void) | undefined
   readonly signal: AbortSignal
 }
 
 export interface TransportResponse {
   readonly status: number
-  /** @param name - in upper or lower case */
+  /** Returns a response header. The name is case-insensitive. */
   header(name: string): string | undefined
-  /** Must be read once, and either completely or closed. Throws {@link TransportError} if the connection breaks before the end. */
+  /**
+   * The response body. It must be iterated exactly once, either to the end or until the iterator is closed. Throws
+   * {@link TransportError} if the connection breaks before the end.
+   */
   readonly body: AsyncIterable<Uint8Array>
-  /** All values of a trailer joined; undefined if there was none, or if the platform cannot read trailers. Available when the body has ended. */
+  /**
+   * Returns an HTTP trailer, with multiple values joined. Trailers are available once the body has been read. Returns
+   * undefined if the trailer is absent or the platform cannot read trailers.
+   */
   trailer(name: string): string | undefined
 }
 
-/** @throws {TransportError} if there is no response; `signal.reason` if aborted; any error of the body */
+/**
+ * Sends one HTTP request, and resolves when the response headers have arrived.
+ *
+ * @throws {TransportError} if there is no response
+ * @throws `signal.reason` if the request is aborted, or any error that the request body throws
+ */
 export type Transport = (request: TransportRequest) => Promise<TransportResponse>
 
 /** The address of a peer's API. */
 export interface Endpoint {
-  /** Without a path; for a Unix socket the host is `unix`. */
+  /** The scheme, host and port, without a path. For a Unix socket, the host is `unix`. */
   readonly origin: string
-  /** The path under which a reverse proxy serves the API, without a slash at the end. The `target` of a request begins with it. */
+  /**
+   * The path under which a reverse proxy serves the API, without a trailing slash. The `target` of each request begins
+   * with this prefix.
+   */
   readonly prefix?: string
   readonly socketPath: string | undefined
-  /** Opens the connection instead, and resolves with a `Duplex` of Node. Node only. */
+  /** Opens a custom connection that is used instead of a socket, and resolves with a Node.js `Duplex`. Node.js only. */
   readonly connect?: () => Promise<unknown>
-  /** False: any certificate is accepted. Node only. */
+  /** Whether to verify the TLS certificate. If false, any certificate is accepted. Node.js only. */
   readonly verifyCertificate: boolean
 }
 
-/** There was no response: the peer does not listen, its name does not resolve, or the connection broke. Another peer may answer. */
+/**
+ * Thrown when no complete response arrived: the peer is not listening, its name does not resolve, or the connection
+ * broke. The request may succeed on another peer.
+ */
 export class TransportError extends Error {
   static override readonly name: string = 'TransportError'
   override readonly name: string
@@ -68,11 +89,14 @@ export class RequestTimeoutError extends TransportError {
   }
 }
 
-/** The error for a response whose body has ended early. */
+/** Creates the error for a response whose body was cut off. */
 export const brokenOff = ({ endpoint }: TransportRequest, cause: unknown): TransportError =>
   new TransportError('broken-off', `the answer of ${endpoint.origin} broke off: ${describeCause(cause)}`, { cause })
 
-/** The message of the system error that caused a failure. It may be inside an AggregateError of several addresses, or an error of `fetch`. */
+/**
+ * Returns the message of the system error behind a failure. It unwraps the errors of `fetch`, and the `AggregateError`
+ * that results from trying several addresses.
+ */
 export function describeCause(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) {
     return [...new Set(error.errors.map(describeCause))].join('; ')

@@ -1,4 +1,4 @@
-/** Sends files to a route that imports them. Called by `client.ts` and `version-calls.ts`. */
+/** Uploads files to a route that imports them into IPFS. Called by `client.ts` and `version-calls.ts`. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'

@@ -13,12 +13,17 @@ import type { AbortOptions, Requester } from './requester.ts'
 import { type AddCallOptions, upload } from './upload.ts'
 
 export interface PublishVersionOptions extends AbortOptions {
-  /** How many versions stay pinned, from 1 to 100. @default as many as before, at first 5 */
+  /**
+   * How many versions of the name remain pinned, from 1 to 100.
+   *
+   * @default the name's previous setting, or 5 for its first version
+   */
   readonly keep?: number
-  /** Used if the content is not pinned yet. */
+  /** The pin options to use if the content is not pinned yet. */
   readonly pin?: Partial<PinOptions>
 }
 
+/** Publishes content as numbered versions of an IPNS name, and rolls back to earlier versions. */
 export class VersionCalls {
   readonly #send: Requester
 
@@ -30,7 +35,10 @@ export class VersionCalls {
     return await this.#send.object(routes.nameVersions, { name }, {}, options)
   }
 
-  /** Like `add`, but the root is pinned as a pending version of the name. The last item is the root, for `publish`. */
+  /**
+   * Uploads content like `QuorateClient.add`, but pins the root as a pending (not yet published) version of the name.
+   * The last item yielded is the root, whose CID can be passed to `publish`.
+   */
   upload(
     name: string,
     sources: Iterable<AddSource> | AsyncIterable<AddSource>,
@@ -40,18 +48,26 @@ export class VersionCalls {
     return upload(this.#send, { route: routes.uploadVersion, params: { name } }, sources, add, options)
   }
 
-  /** Pins the content, waits for its copies, switches the name to it, and unpins the oldest versions. */
+  /**
+   * Publishes a new version: pins the content, waits for its copies, points the name to it, and unpins the oldest
+   * versions.
+   */
   async publish(name: string, cid: string, options: PublishVersionOptions = {}): Promise<NameVersions> {
     const query = { keep: options.keep ?? 0, pin: { ...defaultPinOptions, ...options.pin } }
     return await this.#send.object(routes.publishVersion, { name, cid: parseCid(cid) }, query, options)
   }
 
-  /** Switches the name to a version that is still pinned. @param options - `to`: its number, by default the one before the current one */
+  /**
+   * Points the name back to a version that is still pinned.
+   *
+   * @param options - `to` is the number of that version. It defaults to the version before the current one
+   */
   async rollBack(name: string, options: AbortOptions & { readonly to?: number } = {}): Promise<NameVersions> {
     return await this.#send.object(routes.rollBack, { name }, { to: options.to ?? 0 }, options)
   }
 }
 
+/** Manages pins that are updated automatically to whatever an IPNS path points to. */
 export class FollowCalls {
   readonly #send: Requester
 
@@ -63,12 +79,14 @@ export class FollowCalls {
     return this.#send.stream(routes.follows, {}, {}, options)
   }
 
-  /** Pins what `/ipns/…` points to, and keeps the pin up to date. */
+  /**
+   * Starts following an `/ipns/…` path: pins the content that it points to, and updates the pin whenever that changes.
+   */
   async add(path: string, pin: Partial<PinOptions> = {}, options: AbortOptions = {}): Promise<Pin> {
     return await this.#send.object(routes.follow, namedIn(path), { ...defaultPinOptions, ...pin }, options)
   }
 
-  /** The current pin stays. */
+  /** Stops following a path. The current content stays pinned. */
   async end(path: string, options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.unfollow, namedIn(path), {}, options)
   }

@@ -1,8 +1,9 @@
 /**
- * Waits until a pin has enough copies, for `--wait` of the command line. {@link waitForStatus} requests the status repeatedly, and
- * {@link judgeProgress} decides from it whether to continue.
+ * Waits until a pin has enough copies, as the command line's `--wait` does. {@link waitForStatus} polls the status, and
+ * {@link judgeProgress} decides whether to keep waiting.
  *
- * The wait fails only if the required number of copies can no longer be reached. IPFS Cluster gives up as soon as any peer reports an error.
+ * The wait fails only if the required number of copies cannot be reached any more. IPFS Cluster, in contrast, gives up
+ * as soon as any peer reports an error.
  */
 
 import { parseCid } from './api/identifiers.ts'
@@ -11,7 +12,7 @@ import type { TrackerStatus } from './api/types.ts'
 import type { QuorateClient } from './client.ts'
 import { pause } from './requester.ts'
 
-/** Statuses that do not change without another request. */
+/** The statuses that count as a failed copy. The wait does not expect them to change. */
 const failed: ReadonlySet<TrackerStatus> = new Set<TrackerStatus>([
   'undefined',
   'cluster_error',
@@ -29,28 +30,36 @@ const removed: ReadonlySet<TrackerStatus> = new Set<TrackerStatus>([
 
 export interface WaitTarget {
   readonly status: 'pinned' | 'unpinned'
-  /** The number of peers that must reach the status. 0 or less: all peers. A number above that of the peers also means all. */
+  /**
+   * The number of peers that must reach the status. A value of 0 or less, or a value above the number of peers, means
+   * all peers.
+   */
   readonly limit: number
 }
 
 export type Verdict =
   | { readonly type: 'reached' }
   | { readonly type: 'waiting' }
-  /** The reason, in one sentence. */
+  /** `reason` explains in one sentence why the target cannot be reached. */
   | { readonly type: 'failed'; readonly reason: string }
 
-/** Peers without an allocation for a pin (`remote`) are ignored when waiting for it to be pinned. So are members whose copies do not count. */
+/**
+ * Decides from a pin's status whether the target is reached, still pending, or unreachable. Storing members whose
+ * copies do not count towards the minimum are always ignored. When waiting for `pinned`, peers to which the pin is not
+ * allocated (status `remote`) are ignored too.
+ */
 export function judgeProgress(info: GlobalPinInfo, target: WaitTarget): Verdict {
   const concerned = Object.entries(info.peerMap).filter(
     ([, copy]) => copy.storing !== 'uncounted' && (target.status !== 'pinned' || copy.status !== 'remote')
   )
   if (concerned.length === 0) return { type: 'waiting' }
-  // The peer that has accepted a pin knows it at once, so a new pin does not have these statuses at all peers.
+  // This cannot be a new pin that is still propagating, because the peer that accepted a pin knows it immediately.
   if (target.status === 'pinned' && Object.values(info.peerMap).every((copy) => removed.has(copy.status)))
     return { type: 'failed', reason: `${info.cid} is not in the pinset, so no peer will pin it` }
   const needed = target.limit > 0 ? Math.min(target.limit, concerned.length) : concerned.length
   const full = concerned.filter(([, copy]) => copy.storing === undefined)
-  // Members that only store may claim copies that they do not have.
+  // Storing members may report copies that they do not have. So if any full member is involved, at least one full
+  // member must reach the status.
   const isOnlyClaimed = full.length > 0 && full.every(([, copy]) => copy.status !== target.status)
   const there = isOnlyClaimed ? 0 : concerned.filter(([, copy]) => copy.status === target.status).length
   if (there >= needed) return { type: 'reached' }
@@ -69,11 +78,11 @@ function describeCopy(peer: string, copy: PinInfoShort): string {
   return `${copy.peername || peer} is in ${copy.status}${copy.error === '' ? '' : ` (${copy.error})`}`
 }
 
-/** The required copies can no longer be reached. */
+/** Thrown when the required number of copies cannot be reached any more. */
 export class WaitFailedError extends Error {
   static override readonly name = 'WaitFailedError'
   override readonly name = 'WaitFailedError'
-  /** The last status. */
+  /** The last status of the pin that was received. */
   readonly info: GlobalPinInfo
 
   constructor(reason: string, info: GlobalPinInfo) {
@@ -89,8 +98,11 @@ export interface WaitOptions extends WaitTarget {
 }
 
 /**
- * @returns the status when the target is reached
- * @throws {WaitFailedError} if the target can no longer be reached; the signal's reason if aborted; any error of `client.status`
+ * Polls the status of a CID until enough peers have reached the target status.
+ *
+ * @returns the status at the moment when the target is reached
+ * @throws {WaitFailedError} if the target cannot be reached any more
+ * @throws the signal's reason if it is aborted, or any error of `client.status`
  */
 export async function waitForStatus(client: QuorateClient, cid: string, options: WaitOptions): Promise<GlobalPinInfo> {
   const { signal, intervalMs = 1000 } = options

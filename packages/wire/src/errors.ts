@@ -1,4 +1,7 @@
-/** The errors of calls between peers. Compare `name` or `code`, not the class, because two copies of this package may be loaded. Thrown by `rpc.ts`. */
+/**
+ * The errors of calls between peers. To identify an error, compare its `name` or `code` instead of using `instanceof`,
+ * because two copies of this package may be loaded.
+ */
 
 /** Why a peer could not be reached. */
 export type RpcUnreachableCode =
@@ -6,7 +9,7 @@ export type RpcUnreachableCode =
   | 'dial-failed'
   /** The stream was lost before the answer arrived. The peer may have received the request and executed it. */
   | 'connection-lost'
-  /** This endpoint was stopped. */
+  /** The local RPC endpoint has been stopped. */
   | 'stopped'
 
 /** The peer could not be reached, or the connection was lost before it answered. */
@@ -22,7 +25,10 @@ export class RpcUnreachableError extends Error {
   }
 }
 
-/** The answer, or its next item, did not arrive in time. The peer may have executed the request. */
+/**
+ * The response, or the next item of a streamed response, did not arrive in time. The peer may have executed the
+ * request.
+ */
 export class RpcTimeoutError extends Error {
   override readonly name = 'RpcTimeoutError'
   readonly code = 'timeout'
@@ -38,16 +44,19 @@ export class RpcTimeoutError extends Error {
 
 /** Why a request was refused. */
 export type RpcRefusedCode =
-  /** This peer may not call this method. */
+  /** The caller is not authorized to call this method. */
   | 'forbidden'
   /** The peer has no such method. */
   | 'unknown-method'
-  /** Too many calls or bytes are waiting, on this side or at the peer. Try again later. */
+  /** Too many calls or bytes are pending, either locally or on the peer. Try again later. */
   | 'busy'
-  /** The request or its answer exceeds a limit. */
+  /** The request or its response exceeds a size limit. */
   | 'too-large'
 
-/** The request was not executed, because this side or the peer refused it. */
+/**
+ * The call was refused, either locally or by the peer. The request was not executed, except when `too-large` refers to
+ * the response.
+ */
 export class RpcRefusedError extends Error {
   override readonly name = 'RpcRefusedError'
   readonly code: RpcRefusedCode
@@ -77,7 +86,7 @@ export class RpcRemoteError extends Error {
   }
 }
 
-/** The peer violated the protocol, so its stream was aborted with this error. */
+/** The error with which a stream is aborted when the peer violates the protocol. */
 export class WireProtocolError extends Error {
   override readonly name = 'WireProtocolError'
   readonly code = 'protocol'

@@ -3,7 +3,10 @@
 import type { Libp2p } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 
-/** A libp2p host. Its owner has started it. It needs a stream muxer, and a peer store or peer routing to look up addresses. */
+/**
+ * A libp2p host that the application has already started. It needs a stream muxer, and a peer store or peer routing to
+ * look up addresses.
+ */
 export type Libp2pHost = Pick<
   Libp2p,
   'peerId' | 'dialProtocol' | 'handle' | 'unhandle' | 'addEventListener' | 'removeEventListener'
@@ -15,10 +18,15 @@ export interface WireLogger {
   warn(message: string): void
 }
 
-/** An address with only a peer ID. libp2p uses an open connection, or looks up the address. @throws {Error} when `peer` is not a peer ID */
+/**
+ * Returns a multiaddr that contains only a peer ID. To dial it, libp2p reuses an open connection or looks up the peer's
+ * address.
+ *
+ * @throws {Error} when `peer` is not a peer ID
+ */
 export const peerAddress = (peer: string): Multiaddr => multiaddr(`/p2p/${peer}`)
 
-/** The peer ID at the end of an address. */
+/** Returns the last peer ID in a multiaddr, or undefined if it contains none. */
 export function peerOfAddress(address: Multiaddr): string | undefined {
   return address.getComponents().findLast((component) => component.name === 'p2p')?.value
 }

@@ -1,6 +1,7 @@
 /**
- * Messages between libp2p peers over one long-lived stream per peer, with framing, multiplexing and flow control. There are links for small messages
- * that may be dropped, and calls with answers.
+ * Messaging between libp2p peers over long-lived streams, with framing, multiplexing and flow control.
+ * {@link createLinks} sends small one-way messages that may be dropped. {@link createRpc} makes calls that have a
+ * response.
  *
  * @packageDocumentation
  */

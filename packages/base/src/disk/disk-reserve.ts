@@ -128,8 +128,9 @@ export interface DiskReserve extends DiskWatch {
 /**
  * Creates the reserve for the volume of `folder`. It creates its file when the node starts it.
  *
- * @example const disk = openDiskReserve({ folder }) const raft = await openRaft({ storage: openSegmentLog({ folder,
- *   reserve: disk }), disk, snapshots, transport, stateMachine }, init)
+ * @example
+ * const disk = openDiskReserve({ folder })
+ * const raft = await openRaft({ storage: openSegmentLog({ folder, reserve: disk }), disk, snapshots, transport, stateMachine }, init)
  */
 export function openDiskReserve(init: DiskReserveInit): DiskReserve {
   return new Reserve(init)

@@ -1,6 +1,7 @@
 /**
- * The JSON of access tokens, with which programs and people use the APIs of a cluster. IPFS Cluster's API does not have these routes. `token` of the
- * command line reads it, and `service/src/cluster/access/` creates it.
+ * The JSON formats of access tokens, invitations and upload URLs. Programs and people use access tokens to authenticate
+ * to a cluster's APIs. IPFS Cluster's API does not have these routes. The peer's side is in
+ * `service/src/cluster/access/`.
  */
 
 import { BadRequestError } from './errors.ts'
@@ -11,7 +12,11 @@ import { formatTime, parseTime } from './times.ts'
 
 export const accessRoles = ['read', 'pin', 'admin'] as const
 /**
- * What a caller may do. `read`: read everything. `pin`: also add, pin and unpin. `admin`: also manage the peers, the tokens and the configuration.
+ * What a caller may do:
+ *
+ * - `read`: read everything.
+ * - `pin`: also add, pin and unpin content.
+ * - `admin`: also manage the peers, the tokens and the configuration.
  */
 export type AccessRole = (typeof accessRoles)[number]
 
@@ -25,9 +30,9 @@ export function parseAccessRole(text: string): AccessRole {
 const role: s.Field<AccessRole> = s.parsed(parseAccessRole)
 
 const limits = {
-  /** The token sees and changes only what this owner has. */
+  /** Restricts the token to the data of this owner. */
   owner: s.optional(ownerName),
-  /** The token may only publish and roll back the names with these labels. */
+  /** Restricts the token to publishing and rolling back the IPNS names with these labels. */
   names: s.optional(s.strings())
 }
 
@@ -37,11 +42,11 @@ const accessToken = {
   name: s.text,
   role,
   createdMs: s.named('created', s.givenTime),
-  /** The token is invalid from this time on. Undefined: it does not expire. */
+  /** When the token expires. Undefined if it never expires. */
   expireAtMs: s.named('expire_at', s.converted(s.text, parseTime, formatTime)),
   ...limits
 }
-/** A token without its secret part. */
+/** An access token without its secret part. */
 export interface AccessToken extends s.Shape<typeof accessToken> {}
 export const accessTokenCodec: Codec<AccessToken> = s.object('token', accessToken)
 
@@ -51,18 +56,18 @@ function refuseEmpty(found: string, at: string): string {
 }
 
 const secret = {
-  /** The text that the holder of the token sends. The cluster does not store it. */
+  /** The secret text that a caller sends to authenticate. The cluster does not store it. */
   token: s.converted(s.text, refuseEmpty)
 }
 export interface CreatedAccessToken extends AccessToken, s.Shape<typeof secret> {}
 export const createdAccessTokenCodec: Codec<CreatedAccessToken> = s.object('token', { ...accessToken, ...secret })
 
 const invitation = {
-  /** The text for `quorate-service join`. */
+  /** The token to pass to `quorate-service join`. */
   token: s.text,
   expireAtMs: s.named('expire_at', s.givenTime)
 }
-/** Lets one new machine join the cluster, once. */
+/** A single-use invitation with which one new machine can join the cluster. */
 export interface Invitation extends s.Shape<typeof invitation> {}
 export const invitationCodec: Codec<Invitation> = s.object('invitation', invitation)
 
@@ -79,23 +84,38 @@ export interface AccessTokenRequest extends s.Shape<typeof accessTokenRequest> {
 export const accessTokenRequestCodec: Codec<AccessTokenRequest> = s.object('token', accessTokenRequest)
 
 const uploadUrlRequest = {
-  /** Who gets the pin. @default the caller */
+  /**
+   * The owner to whom the uploaded pin will belong.
+   *
+   * @default the caller
+   */
   owner: limits.owner,
-  /** Of all files together. @default 100 MB */
+  /**
+   * Maximum total size of the uploaded files.
+   *
+   * @default 100 MB
+   */
   maxBytes: s.named('max_size', s.optional(s.integer)),
-  /** The upload must begin before this time, which is at most a day from now. @default in 10 minutes */
+  /**
+   * The upload must begin before this time, which may be at most one day in the future.
+   *
+   * @default 10 minutes from now
+   */
   expireAtMs: s.named('expire_at', s.optional(s.givenTime))
 }
 export interface UploadUrlRequest extends s.Shape<typeof uploadUrlRequest> {}
 export const uploadUrlRequestCodec: Codec<UploadUrlRequest> = s.object('upload URL', uploadUrlRequest)
 
 const uploadUrl = {
-  /** It is a secret. It has the host under which the caller has reached the peer, and its path works on every peer. */
+  /**
+   * The upload URL, which must be kept secret. Its host is the one through which the caller reached the peer, but its
+   * path works on every peer.
+   */
   url: s.text,
   maxBytes: s.named('max_size', s.integer),
   expireAtMs: accessToken.expireAtMs
 }
-/** Takes one upload, from a web page of any origin. */
+/** A URL that accepts a single upload without credentials, from a web page of any origin. */
 export interface UploadUrl extends s.Shape<typeof uploadUrl> {}
 export const uploadUrlCodec: Codec<UploadUrl> = s.object('upload URL', uploadUrl)
 

@@ -1,17 +1,19 @@
+/** The JSON formats of the responses to an upload and to a garbage collection. */
+
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
 const shortfall = {
-  /** The copies that are confirmed to be on disk. */
+  /** Number of copies that are confirmed to be on disk. */
   copies: s.integer,
   /** The number of peers that should hold a copy. */
   wanted: s.integer,
-  /** One sentence for each peer that has no copy; for a few of them if there are many. */
+  /** One sentence for each peer that lacks a copy, explaining why. If many peers lack one, only a few are listed. */
   causes: s.strings(),
-  /** The minimum number of copies, only if there are fewer. */
+  /** The pin's minimum number of copies. Present only if fewer copies than this are confirmed. */
   minimum: s.optional(s.integer)
 }
-/** The copies that added content lacks. */
+/** Reports that uploaded content has fewer copies than it should. */
 export interface Shortfall extends s.Shape<typeof shortfall> {}
 const shortfallCodec: Codec<Shortfall> = s.object('added.shortfall', shortfall)
 
@@ -21,32 +23,36 @@ export const describeShortfall = ({ copies, wanted, causes }: Shortfall): string
 
 const addedOutput = {
   name: s.text,
-  /** Undefined for a progress report. */
+  /** The CID of the added entry. Undefined if this item is only a progress report. */
   cid: s.nullable(s.unlessBlank(s.cid)),
   bytes: s.omitEmpty(s.integer),
   size: s.omitEmpty(s.integer),
   allocations: s.omitEmpty(s.strings(s.peerId)),
-  /** Only on the root, if the upload has ended with fewer copies than it should have. The peers go on trying. */
+  /**
+   * Set on the root if the upload finished with fewer copies than wanted. The peers keep trying to make the missing
+   * copies.
+   */
   shortfall: s.optional(shortfallCodec),
-  /** Only on the root, if the content was pinned before, and the upload has given it an earlier expiry or fewer copies. */
+  /** Set on the root if the content was already pinned and this upload gave it an earlier expiry or fewer copies. */
   warning: s.optional(s.text)
 }
+/** One item in the response to an upload: an added file or directory, or a progress report. */
 export interface AddedOutput extends s.Shape<typeof addedOutput> {}
 export const addedOutputCodec: Codec<AddedOutput> = s.object('added', addedOutput)
 
-/** The answer with `stream-channels=false` is one array, or null if nothing was added. */
+/** The codec for the response with `stream-channels=false`, which is one array, or null if nothing was added. */
 export const addedOutputsCodec: Codec<readonly AddedOutput[]> = s.documentOf(
   'added',
   s.nullable(s.list(addedOutputCodec))
 )
 
 const repoGcKey = {
-  /** Undefined if the error does not concern a single key. */
+  /** The CID of the block. Undefined for an error that does not concern a single block. */
   key: s.nullable(s.unlessBlank(s.cid)),
-  /** Why the key could not be removed. Otherwise empty. */
+  /** Why the block could not be removed. Empty if it was removed. */
   error: s.omitEmpty(s.text)
 }
-/** A key that a garbage collection removed or failed to remove. */
+/** A block that garbage collection removed or failed to remove. */
 export interface RepoGcKey extends s.Shape<typeof repoGcKey> {}
 const repoGcKeyCodec: Codec<RepoGcKey> = s.object('gc.keys', repoGcKey)
 
@@ -54,9 +60,9 @@ const repoGc = {
   peer: s.peerId,
   peername: s.text,
   keys: s.list(repoGcKeyCodec),
-  /** The number of further keys that were removed, beyond `maxKeys`. Absent if there are none. */
+  /** Number of removed blocks that are not listed in `keys` because of `maxKeys`. Absent if all are listed. */
   omittedKeys: s.optional(s.integer),
-  /** Why the whole garbage collection failed. Otherwise empty. */
+  /** Why the garbage collection as a whole failed. Empty if it did not fail. */
   error: s.omitEmpty(s.text)
 }
 /** The result of the garbage collection of one peer. */

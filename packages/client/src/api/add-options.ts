@@ -1,6 +1,6 @@
 /**
- * The query parameters of `/add`: the options of a pin, and how the content is chunked, hashed and arranged. Unknown parameters are ignored, because
- * clients of IPFS Cluster send some that no peer uses.
+ * The query parameters of `/add`: the pin options, and the options that control how content is chunked, hashed and laid
+ * out. Unknown parameters are ignored, because IPFS Cluster's clients send some that no peer uses.
  */
 
 import { BadRequestError } from './errors.ts'
@@ -11,7 +11,7 @@ import { booleanParameter, integerParameter, type QueryCodec, textParameter } fr
 /** The options of `/add`, including those of the pin. */
 export interface AddOptions extends PinOptions {
   readonly layout: 'balanced' | 'trickle'
-  /** `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
+  /** How files are split into blocks: `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
   readonly chunker: string
   /** The name of a multihash function. */
   readonly hash: string
@@ -27,34 +27,64 @@ export interface AddOptions extends PinOptions {
   readonly streamChannels: boolean
   readonly nocopy: boolean
   readonly noPin: boolean
-  /** A set of options of IPIP-499. It gives other options their defaults, and decides the shape of large files and directories. @default 'unixfs-v0-2015' */
+  /**
+   * A preset of import options from IPIP-499. It sets the defaults of other options, and determines the structure of
+   * large files and directories.
+   *
+   * @default 'unixfs-v0-2015'
+   */
   readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
   /** Only computes the CIDs. Nothing is stored or pinned. */
   readonly onlyHash?: boolean | undefined
-  /** Puts blocks of at most `inlineLimitBytes` into their CIDs. */
+  /** Embeds each block of at most `inlineLimitBytes` directly in its CID. */
   readonly inline?: boolean | undefined
-  /** At most 128. @default 32 */
+  /**
+   * Maximum size of a block that `inline` embeds. It may be at most 128.
+   *
+   * @default 32
+   */
   readonly inlineLimitBytes?: number | undefined
-  /** The links of a node in a file. @default 174, or 1,024 with the profile `unixfs-v1-2025` */
+  /**
+   * Maximum number of links in one node of a file's DAG.
+   *
+   * @default 174, or 1,024 with the profile `unixfs-v1-2025`
+   */
   readonly maxFileLinks?: number | undefined
-  /** A directory with more entries is sharded. @default no limit */
+  /**
+   * A directory with more entries than this is sharded.
+   *
+   * @default no limit
+   */
   readonly maxDirectoryLinks?: number | undefined
-  /** The links of a shard of a directory: a power of 2 from 8 to 1,024. @default 256 */
+  /**
+   * Maximum number of links in one shard of a directory. It must be a power of 2 from 8 to 1,024.
+   *
+   * @default 256
+   */
   readonly maxHamtFanout?: number | undefined
-  /** False leaves out empty directories. @default true */
+  /**
+   * Whether to include empty directories.
+   *
+   * @default true
+   */
   readonly emptyDirs?: boolean | undefined
-  /** Stores the `mode` of each source. Like the other options for modes and times, it needs `rawLeaves` to be off. */
+  /**
+   * Stores the `mode` of each uploaded entry. Like the other options for modes and times, it requires `rawLeaves` to be
+   * off.
+   */
   readonly preserveMode?: boolean | undefined
-  /** Stores the `mtime` of each source. */
+  /** Stores the `mtime` of each uploaded entry. */
   readonly preserveMtime?: boolean | undefined
-  /** Stores these permissions, at most `0o777`, with all files and directories. */
+  /** Permissions to store with every file and directory, at most `0o777`. */
   readonly fileMode?: number | undefined
-  /** Stores this time, in seconds since 1970, with all entries. 0 counts as absent. */
+  /**
+   * A modification time to store with every entry, in seconds since the Unix epoch. The value 0 is treated as not set.
+   */
   readonly mtime?: number | undefined
   readonly mtimeNsecs?: number | undefined
 }
 
-/** The options of a request without parameters. */
+/** The options that apply when a request has no parameters. */
 export const defaultAddOptions: AddOptions = {
   ...defaultPinOptions,
   layout: 'balanced',
@@ -74,13 +104,20 @@ export const defaultAddOptions: AddOptions = {
   noPin: false
 }
 
-/** The defaults of the options under a profile. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+/**
+ * Returns the default options of an import profile.
+ *
+ * @see https://specs.ipfs.tech/ipips/ipip-0499/
+ */
 export const addDefaultsOf = (profile: AddOptions['profile']): AddOptions =>
   profile === 'unixfs-v1-2025'
     ? { ...defaultAddOptions, profile, chunker: 'size-1048576', cidVersion: 1, rawLeaves: true }
     : defaultAddOptions
 
-/** The boolean parameters and the options that they set. `raw-leaves` is not among them, because its default depends on another parameter. */
+/**
+ * The boolean parameters and the options that they set. `raw-leaves` is not among them, because its default depends on
+ * another parameter.
+ */
 const booleans = {
   local: 'local',
   recursive: 'recursive',
@@ -93,7 +130,10 @@ const booleans = {
   'no-pin': 'noPin'
 } as const
 
-/** The parameters that peers up to 0.9 ignore, with their options and defaults. An option with its default is absent. */
+/**
+ * The newer import parameters, which releases up to 0.9 ignore. Each row has the parameter, its option and its default.
+ * An option is omitted if it has its default value.
+ */
 const extended = [
   ['only-hash', 'onlyHash', false],
   ['inline', 'inline', false],
@@ -109,7 +149,10 @@ const extended = [
   ['mtime-nsecs', 'mtimeNsecs', 0]
 ] as const
 
-/** Follows the format in a request with such parameters. Those peers and IPFS Cluster then refuse it, because they check the format. */
+/**
+ * A suffix that is appended to `format` when a request uses one of the `extended` parameters. Older peers and IPFS
+ * Cluster validate the format, so they reject the request instead of silently ignoring those parameters.
+ */
 const EXTENDED_FORMAT = '-extended'
 
 function readExtended(query: URLSearchParams): Partial<AddOptions> {
@@ -130,12 +173,19 @@ function octalParameter(query: URLSearchParams, name: string, fallback: number):
   )
 }
 
-/** The default of `rawLeaves`. As in Kubo, it is off with modes or times, because a raw block has no room for them. */
+/**
+ * Returns the default of `rawLeaves` for the given options. As in Kubo, raw leaves are off when modes or times are
+ * stored, because a raw block has no room for them.
+ */
 export const usesRawLeaves = (options: Partial<AddOptions>): boolean =>
   (addDefaultsOf(options.profile).rawLeaves || options.cidVersion === 1) &&
   !(options.preserveMode || options.preserveMtime || options.fileMode || options.mtime)
 
-/** @throws {BadRequestError} `parameter <name> …` when the value is not one of `choices` */
+/**
+ * Reads a parameter that must be one of `choices`. Returns `fallback` if it is absent.
+ *
+ * @throws {BadRequestError} for any other value
+ */
 function choice<T extends string>(query: URLSearchParams, name: string, choices: readonly T[], fallback: T): T {
   const text = textParameter(query, name)
   if (text === '') return fallback
@@ -147,9 +197,9 @@ function choice<T extends string>(query: URLSearchParams, name: string, choices:
 }
 
 /**
- * Reads the options. The importer checks later whether the chunker and the hash exist.
+ * Parses the query of `/add`. Whether the chunker and the hash function exist is checked later, by the importer.
  *
- * @param nowMs - the time from which `expire-in` is counted. @default Date.now()
+ * @param nowMs - the current time, to which `expire-in` is added
  * @throws {BadRequestError} for the first invalid parameter
  */
 export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddOptions {
@@ -182,7 +232,8 @@ export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddO
 }
 
 /**
- * Writes the parameters that {@link readAddOptions} reads. Options with their default value are omitted, except `raw-leaves` and `stream-channels`.
+ * Writes the parameters that {@link readAddOptions} reads. Options with their default value are omitted, except
+ * `raw-leaves` and `stream-channels`.
  */
 export function writeAddOptions(options: AddOptions): URLSearchParams {
   const query = writePinOptions(options)

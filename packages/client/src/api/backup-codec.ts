@@ -1,4 +1,7 @@
-/** The JSON and the parameters of the routes through which a backup reads and restores a cluster. `block-frames.ts` has their binary bodies. */
+/**
+ * The JSON formats and parameters of the routes that back up and restore a cluster. Their binary bodies are defined in
+ * `block-frames.ts`.
+ */
 
 import { BadRequestError } from './errors.ts'
 import type { Codec, JsonValue } from './json.ts'
@@ -8,17 +11,17 @@ import { queryFlag, queryOf } from './routes/query-of.ts'
 import * as s from './shape.ts'
 
 export const backupLimits = {
-  /** In one request for blocks, or for the state of pins. */
+  /** Maximum number of CIDs in one request that fetches blocks or checks whether pins are stored. */
   cids: 4096,
-  /** In one request to restore. */
+  /** Maximum number of pins in one restore request. */
   pins: 10_000,
-  /** Of the lines of these pins together. */
+  /** Maximum total size of the pin lines in one restore request. */
   pinBytes: 96 * 1024 * 1024,
-  /** Of the JSON of all services, or of all tokens. */
+  /** Maximum size of the JSON of all services, of all tokens, or of all names. */
   extraBytes: 16 * 1024 * 1024,
-  /** Of the JSON of one list of versions, or of one follow. */
+  /** Maximum size of the JSON of one version list or one followed path. */
   seriesBytes: 256 * 1024,
-  /** Of the JSON of the owners and waiting pins in one request. */
+  /** Maximum size of the JSON of the owners and their waiting pins in one request. */
   ownersBytes: 1024 * 1024
 } as const
 
@@ -31,31 +34,34 @@ const pinsetHead = {
   /** A hash of all pins with their options and allocations. */
   version: s.text
 }
-/** The first line of the pinset. */
+/** The header line that precedes the pins when the pinset is exported. */
 export interface PinsetHead extends s.Shape<typeof pinsetHead> {}
 export const pinsetHeadCodec: Codec<PinsetHead> = s.object('the head of the pinset', pinsetHead)
 
-/** For each CID of the request, whether it is pinned and a peer has all of its content. */
+/** The codec for a list that says, for each requested CID, whether it is pinned and a peer has all of its content. */
 export const storedCodec: Codec<readonly boolean[]> = s.wrapped('the answer', 'stored', s.list(s.boolean))
 
 const restoredPin = {
-  /** `present`: the cluster had the pin, and has kept its options. */
+  /** `present` means that the cluster already had the pin, and kept its existing options. */
   outcome: s.oneOf(['restored', 'present', 'refused']),
-  /** Why the pin was refused, or what it lacks. Otherwise empty. */
+  /** Why the pin was refused, or what it is missing. Empty if there was no problem. */
   note: s.omitEmpty(s.text)
 }
-/** What has become of one pin of a restore. */
+/** The result of restoring one pin from a backup. */
 export interface RestoredPin extends s.Shape<typeof restoredPin> {}
 export const restoredPinCodec: Codec<RestoredPin> = s.object('a restored pin', restoredPin)
 
 export interface RestoreQuery {
-  /** Also pin what lacks blocks, and do not wait for its copies. */
+  /**
+   * Whether to restore a pin even if some of its blocks are missing. The request does not wait for the copies of such a
+   * pin.
+   */
   readonly allowIncomplete: boolean
 }
 
 export const restoreQuery: QueryCodec<RestoreQuery> = queryOf({ allowIncomplete: queryFlag('allow-incomplete') })
 
-/** `isPartial`: only some pins of the backup were restored. */
+/** The query of a restore. `isPartial` is true if only some of the backup's pins were restored. */
 export const partialQuery: QueryCodec<{ readonly isPartial: boolean }> = queryOf({ isPartial: queryFlag('partial') })
 
 /** What a backup can contain besides pins and content. */
@@ -73,8 +79,8 @@ export const extraParams: ParamsCodec<ExtraParams> = {
   write: ({ kind }) => ({ kind })
 }
 
-/** Only the peers read the JSON of services and tokens. */
+/** Passes backup data such as services and tokens through unchanged. Only the peers interpret this JSON. */
 export const extraCodec: Codec<unknown> = { encode: (value) => value as JsonValue, decode: (value) => value }
 
-/** A sentence for each thing that was left out, or that needs attention. */
+/** The codec for the messages of a restore, with one sentence for each item that was skipped or needs attention. */
 export const notesCodec: Codec<readonly string[]> = s.wrapped('the answer', 'notes', s.strings())

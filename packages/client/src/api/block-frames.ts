@@ -1,7 +1,12 @@
 /**
- * The binary bodies of the backup routes. A body is a sequence of frames. Each has the length of a CID (2 bytes), the length of the content plus one
- * (4 bytes), the CID, and the content. Numbers are big endian. A content length of 0 means that there is no content. A frame without a CID contains
- * text, whose meaning depends on the route.
+ * The binary bodies of the backup routes. A body is a sequence of frames, and each frame consists of:
+ *
+ * - the length of the CID (2 bytes, big endian)
+ * - the length of the content plus one, or 0 if the frame has no content (4 bytes, big endian)
+ * - the CID
+ * - the content
+ *
+ * A frame with an empty CID contains text, whose meaning depends on the route.
  */
 
 import { DecodeError } from './json.ts'
@@ -15,13 +20,16 @@ export const frameLimits = {
 } as const
 
 export interface BlockFrame {
-  /** Empty if the content is text. */
+  /** The binary CID. Empty if the frame contains text. */
   readonly cid: Uint8Array
   readonly bytes: Uint8Array | undefined
 }
 
 const HEAD_BYTES = 6
-/** Small frames are joined to parts of this size. Larger content is not copied. */
+/**
+ * Small frames are combined into chunks of this size. Content of at least half this size is passed on without being
+ * copied.
+ */
 const PART_BYTES = 64 * 1024
 const NO_CID = new Uint8Array(0)
 const encoder = new TextEncoder()
@@ -36,10 +44,10 @@ function checkLengths(cidBytes: number, contentBytes: number): void {
 }
 
 /**
- * Yields the bytes of the frames. Large content is a part of its own, and the same object as in its frame.
+ * Encodes frames as a stream of chunks. Large content is yielded as a chunk of its own, without being copied.
  *
- * @param onCopied - gets all other content, after it was copied
- * @throws {DecodeError} beyond `frameLimits`
+ * @param onCopied - called with each small content buffer after it has been copied, so that the caller can free it
+ * @throws {DecodeError} if a frame exceeds `frameLimits`
  */
 export async function* encodeFrames(
   frames: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
@@ -47,7 +55,9 @@ export async function* encodeFrames(
 ): AsyncGenerator<Uint8Array> {
   let buffer = new Uint8Array(0)
   let view = new DataView(buffer.buffer)
-  /** `buffer` was yielded up to `start`, and is filled up to `end`. */
+  /**
+   * The bytes of `buffer` before `start` have been yielded. The bytes from `start` to `end` are still to be yielded.
+   */
   let [start, end] = [0, 0]
   for await (const { cid, bytes } of frames) {
     checkLengths(cid.length, bytes?.length ?? 0)
@@ -75,7 +85,10 @@ export async function* encodeFrames(
   if (end > start) yield buffer.subarray(start, end)
 }
 
-/** Reads the frames of one body. Content that lies within one chunk shares its memory, and other content has its own. */
+/**
+ * Decodes the frames of one body. Content that lies within a single chunk is a view of that chunk. Content that spans
+ * several chunks is copied into a new buffer.
+ */
 export class FrameDecoder {
   readonly #onUnused: ((chunk: Uint8Array) => void) | undefined
   readonly #allocate: (bytes: number) => Uint8Array
@@ -86,19 +99,24 @@ export class FrameDecoder {
   #partial: Uint8Array | undefined
   #filled = 0
   #cid: Uint8Array = NO_CID
-  /** -1 if the frame has none. */
+  /** The content length of the current frame, or -1 if the frame has no content. */
   #contentBytes = 0
 
   /**
-   * @param onUnused - gets each chunk whose memory no frame shares, after it was copied
-   * @param allocate - makes the memory of a field that spans chunks. It need not be cleared
+   * @param onUnused - called with each input chunk that has been processed and that no frame refers to, so that the
+   *   caller can free it
+   * @param allocate - allocates the buffer for a field that spans chunks. The buffer need not be zeroed
    */
   constructor(onUnused?: (chunk: Uint8Array) => void, allocate = (bytes: number): Uint8Array => new Uint8Array(bytes)) {
     this.#onUnused = onUnused
     this.#allocate = allocate
   }
 
-  /** Returns the frames that end in this chunk. @throws {DecodeError} if a frame exceeds `frameLimits` */
+  /**
+   * Consumes a chunk, and returns the frames that it completes.
+   *
+   * @throws {DecodeError} if a frame exceeds `frameLimits`
+   */
   push(chunk: Uint8Array): BlockFrame[] {
     const frames: BlockFrame[] = []
     for (let at = 0; at < chunk.length || this.#wanted === 0; ) {
@@ -120,7 +138,11 @@ export class FrameDecoder {
     return frames
   }
 
-  /** @throws {DecodeError} in the middle of a frame */
+  /**
+   * Marks the end of the body.
+   *
+   * @throws {DecodeError} if the body ends in the middle of a frame
+   */
   end(): void {
     if (this.#step !== 'head' || this.#filled > 0) throw new DecodeError('a frame', 'the body ends in the middle of it')
   }
@@ -134,7 +156,7 @@ export class FrameDecoder {
       return undefined
     }
     const isCid = this.#step === 'cid'
-    // A copy, because a CID may be kept much longer than its chunk.
+    // Copy the CID, because it may be kept much longer than the chunk that contains it.
     if (isCid) this.#cid = new Uint8Array(field)
     const hasMore = isCid && this.#contentBytes >= 0
     this.#wanted = hasMore ? this.#contentBytes : HEAD_BYTES
@@ -143,7 +165,7 @@ export class FrameDecoder {
   }
 }
 
-/** Yields the frames that end in each chunk. See `FrameDecoder`. */
+/** Decodes a stream of chunks, and yields the frames that each chunk completes. See `FrameDecoder`. */
 export async function* decodeFrames(
   source: AsyncIterable<Uint8Array>,
   onUnused?: (chunk: Uint8Array) => void

@@ -1,3 +1,5 @@
+/** The JSON format of `/health/checks`, for which the nodes test their ports and report stalled pins. */
+
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
@@ -10,14 +12,17 @@ const portCheck = {
   name: s.text,
   network: s.oneOf(portNetworks),
   /**
-   * - `open`: one of its addresses accepts connections.
-   * - `closed`: none does.
+   * The result of the check:
+   *
+   * - `open`: one of the node's addresses accepts connections.
+   * - `closed`: none of its addresses accepts connections.
    * - `unconnected`: the port accepts connections, but the two IPFS nodes do not connect.
-   * - `dial-out`: none does, and none has to, because the node is a client that opens its connections itself.
+   * - `dial-out`: no address accepts connections, which is fine because the node is a client that opens its connections
+   *   itself.
    * - `unknown`: no TCP address of the node is known.
    */
   state: s.oneOf(portStates),
-  /** Host and port: the address that has accepted the connection, or all that have not. */
+  /** The address that accepted the connection, or else all addresses that were tried. Each is a host and a port. */
   addresses: s.strings(),
   /** Why the connections have failed. */
   error: s.omitEmpty(s.text)
@@ -28,32 +33,41 @@ const portCheckCodec: Codec<PortCheck> = s.object('check.ports', portCheck)
 
 const stalledPin = {
   cid: s.cid,
-  /** The time since its last block, or since its start. */
+  /** The time since the last block of the pin arrived, or since the attempt began if no block has arrived. */
   idleMs: s.integer
 }
-/** A running attempt to pin that gets no blocks. */
+/** A running pin operation that is not receiving any blocks. */
 export interface StalledPin extends s.Shape<typeof stalledPin> {}
 const stalledPinCodec: Codec<StalledPin> = s.object('check.stalled_pins', stalledPin)
 
 const nodeCheck = {
-  /** Undefined for another datacenter of which no server has answered. */
+  /** The ID of the node. Undefined if the entry stands for another datacenter in which no server responded. */
   id: s.unlessBlank(s.peerId),
   name: s.text,
-  /** `silent`: the node did not answer. `unsupported`: its release has no checks, or its datacenter does not permit them. */
+  /**
+   * `silent` means that the node did not respond. `unsupported` means that its release cannot run checks, or that its
+   * datacenter does not permit them.
+   */
   state: s.oneOf(['checked', 'silent', 'unsupported']),
-  /** Why the node has checked nothing. */
+  /** Why the node ran no checks. Empty if it ran them. */
   error: s.omitEmpty(s.text),
   ports: s.list(portCheckCodec),
   stalledPins: s.list(stalledPinCodec),
-  /** As in `AgentInfo`. */
+  /**
+   * The configuration sections of the APIs through which a caller without credentials can see or change the pins of all
+   * owners.
+   */
   anonymousApis: s.optional(s.strings()),
-  /** The host names and addresses under which browsers reach the web page of the node, and the content of its gateway. */
+  /**
+   * The host names and addresses at which browsers reach the node's web page. `contentHosts` is the same list for the
+   * content that its gateway serves.
+   */
   pageHosts: s.optional(s.strings()),
   contentHosts: s.optional(s.strings()),
-  /** Set if a denylist file cannot be read, or has a wrong line. */
+  /** Set if a denylist file cannot be read or contains an invalid line. */
   hasFaultyDenylist: s.optional(s.boolean)
 }
-/** What one node has observed. */
+/** The results of the checks that one node ran. */
 export interface NodeCheck extends s.Shape<typeof nodeCheck> {}
 export const nodeCheckCodec: Codec<NodeCheck> = s.object('check', nodeCheck)
 
@@ -63,7 +77,11 @@ const networkNames: Readonly<Record<PortCheck['network'], string>> = {
   wan: 'the wide-area port'
 }
 
-/** Says in one sentence that a connection has failed. @param from - names the nodes that have tried it */
+/**
+ * Describes a failed port check in one sentence.
+ *
+ * @param from - the names of the nodes that tried to connect
+ */
 export function describePortCheck(from: string, { name, network, state, addresses, error }: PortCheck): string {
   const where = `${networkNames[network]} of ${name} at ${addresses.join(', ')}`
   return state === 'unconnected'

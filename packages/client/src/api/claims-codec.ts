@@ -1,11 +1,11 @@
-/** The answer of `/pins/:cid/claims` as JSON. */
+/** The JSON formats of the responses of `/pins/:cid/claims` and `/replacements`. */
 
 import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
 import * as s from './shape.ts'
 
 const pinClaim = {
-  /** Later releases may have further kinds. */
+  /** The kind of claimant. Later releases may add more kinds. */
   holder: s.text as s.Field<
     | 'operators'
     | 'version'
@@ -18,9 +18,16 @@ const pinClaim = {
     | `owner${'' | '-series' | '-upload' | '-trash' | '-superseded'}`
     | (string & {})
   >,
-  /** The label of the name, the followed path, the datacenter, the CID of the sharded root or of the successor, the owner, or who has removed the pin. Otherwise empty. */
+  /**
+   * Identifies the claimant. Depending on `holder`, it is the label of the name, the followed path, the source
+   * datacenter, the CID of the sharded root, the CID of the replacing pin, the owner's name, or whoever removed the
+   * pin. Empty for other kinds.
+   */
   id: s.text,
-  /** The pin as it would be with only this claim. A claim of the trash keeps the content until the expiry, but makes no pin. */
+  /**
+   * The pin that would result if this were the only claim. A trash claim keeps the content until it expires, but does
+   * not create a pin.
+   */
   pin: pinCodec
 }
 /** One reason to keep a CID. */
@@ -29,26 +36,26 @@ const pinClaimCodec: Codec<PinClaim> = s.object('claims', pinClaim)
 
 const pinClaims = {
   cid: s.cid,
-  /** Empty if nothing needs the CID itself. It may still be a block inside other content. */
+  /** The claims on the CID. If there are none, the CID may still be kept as a block inside other content. */
   claims: s.list(pinClaimCodec),
-  /** The labels of the cluster's names that point to it, or into it. */
+  /** The labels of the cluster's IPNS names that point to the CID or to a path within it. */
   names: s.strings()
 }
-/** Who needs a CID. */
+/** The claims and IPNS names that refer to a CID. */
 export interface PinClaims extends s.Shape<typeof pinClaims> {}
 export const pinClaimsCodec: Codec<PinClaims> = s.object('claims', pinClaims)
 
 const replacement = {
-  /** The pin that was replaced. */
+  /** The CID of the pin that was replaced. */
   cid: s.cid,
   name: s.text,
-  /** The pin that has replaced it. It may have been replaced in turn. */
+  /** The CID of the replacing pin, which may itself have been replaced since. */
   successor: s.cid,
-  /** Empty unless the pins are an owner's. */
+  /** The owner of both pins. Empty if they do not belong to an owner. */
   owner: s.omitEmpty(s.text),
-  /** Whether the pinset still lists `cid`, because an owner or another holder needs it too. */
+  /** Whether the pinset still lists `cid`, because an owner or another claimant also needs it. */
   isListed: s.named('listed', s.boolean)
 }
-/** A replaced pin that is kept until its successor has its copies. */
+/** A pin that has been replaced, and is kept until the replacing pin has its copies. */
 export interface Replacement extends s.Shape<typeof replacement> {}
 export const replacementCodec: Codec<Replacement> = s.object('replacement', replacement)

@@ -1,4 +1,4 @@
-/** Finds the error code of a response, also if the peer has sent none. */
+/** Determines the error code of a response, even if the peer did not send one. */
 
 import { type ErrorCode, errorCodes } from './error-codes.ts'
 import { codeOf } from './older-peers.ts'
@@ -17,7 +17,8 @@ const byStatus: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([
 ])
 
 /**
- * The error code of a response: from the header if it has one, otherwise from the message, otherwise from the status, and otherwise `internal`.
+ * Returns the error code of a response. It uses the header if that contains a known code, then the message, then the
+ * HTTP status. If none of them matches, it returns `internal`.
  *
  * @param header - the value of `X-Quorate-Error`, if the response has it
  */

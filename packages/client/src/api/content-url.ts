@@ -1,5 +1,5 @@
 /**
- * Reads the address in a takedown notice.
+ * Converts a content address, such as a gateway URL from a takedown notice, to an IPFS path.
  *
  * @see https://specs.ipfs.tech/http-gateways/
  */
@@ -7,7 +7,10 @@
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
 
 const MAX_URL_LENGTH = 16_384
-/** Not `URL`, because that changes the case of a host name, which may be a CID. */
+/**
+ * Splits a URL into scheme, host and path. The `URL` class is not used, because it lowercases the host name, which may
+ * be a case-sensitive CID.
+ */
 const URL_PARTS =
   /^(?:(https?|ipfs|ipns):\/\/|(?=[^/?#]*[.:]))(?:[^/?#]*@)?([^/?#]+?)(?::\d+)?(\/[^?#]*)?(?:[?#].*)?$/is
 
@@ -20,14 +23,15 @@ function isValid(parse: (text: string) => unknown, text: string): boolean {
   }
 }
 
-/** Also a mistyped one, which should be reported as that. */
+/** Whether the text is a CID or looks like a mistyped CID. A mistyped CID should be reported as an invalid CID. */
 const isMeantAsCid = (text: string): boolean => isValid(parseCid, text) || /^(?:Qm|baf)\w{20}/.test(text)
 
 /**
- * Converts a CID, a path or a URL to a canonical path. A URL may be that of a path gateway, a subdomain gateway or a DNSLink site, or begin with
- * `ipfs://` or `ipns://`. Only a URL is percent-decoded, and loses its query and fragment.
+ * Converts a CID, a path or a URL to a canonical path. The URL may point to a path gateway, a subdomain gateway or a
+ * DNSLink site, or begin with `ipfs://` or `ipns://`. A URL is percent-decoded, and its query and fragment are removed.
+ * A plain path is taken literally.
  *
- * @throws {SyntaxError}
+ * @throws {SyntaxError} if the text is invalid
  */
 export function parseContentAddress(text: string): string {
   const url = text.trim().replace(/^<(.*)>$/s, '$1')
@@ -39,7 +43,7 @@ export function parseContentAddress(text: string): string {
   if (host.endsWith(':')) fail('it must begin with "https://", "http://", "ipfs://" or "ipns://"')
   let path = ''
   try {
-    // Browsers leave a % without two digits as it is.
+    // A `%` that is not followed by two hex digits is kept as it is, as browsers do.
     path = decodeURIComponent(escaped.replace(/%(?![\da-f]{2})/gi, '%25'))
   } catch {
     fail('its path is not UTF-8. Give the CID, which the gateway sends in the header Etag')
@@ -48,24 +52,34 @@ export function parseContentAddress(text: string): string {
   return formatContentPath(parseContentPath((start ?? fail('it has neither a CID nor a domain name')) + path))
 }
 
-/** `ipfs://ipfs/CID` is a common mistake. */
+/**
+ * Returns the start of the content path for an `ipfs://` or `ipns://` URL. It tolerates the common mistake
+ * `ipfs://ipfs/CID`.
+ */
 const startOfNative = (namespace: string, host: string): string =>
   host === namespace ? `/${namespace}` : `/${namespace}/${namespace === 'ipns' ? (nameIn(host) ?? host) : host}`
 
-/** What the host name puts before the path of the URL. */
+/**
+ * Returns the prefix that turns the path of an HTTP URL into a content path, such as `/ipfs/<cid>` for a subdomain
+ * gateway. Returns undefined if the URL has neither a CID nor a domain name.
+ */
 function startOfWeb(host: string, path: string): string | undefined {
   const [, label = '', namespace = ''] = /^(.+?)\.(ipfs|ipns)\../i.exec(host) ?? []
   if (namespace.toLowerCase() === 'ipfs' && isMeantAsCid(label)) return `/ipfs/${label}`
   const name = namespace.toLowerCase() === 'ipns' ? nameIn(label) : undefined
   if (name !== undefined) return `/ipns/${name}`
   const [, first, root = ''] = path.split('/')
-  // A site may have a folder of either name.
+  // Treat the URL as a path gateway only if a CID or name follows, because a DNSLink site may have an ordinary folder
+  // named `ipfs` or `ipns`.
   if (first === 'ipfs' ? isMeantAsCid(root) : first === 'ipns' && nameIn(root)) return ''
   const domain = URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname.replace(/\.$/, '') : ''
   return /\.[a-z][^.\]]*$/.test(domain) ? `/ipns/${domain}` : undefined
 }
 
-/** A key or a domain. To fit into one label of a host name, a domain has `-` for each dot, and `--` for each `-`. */
+/**
+ * Decodes an IPNS key or domain name from one label of a host name. To fit into one label, a domain name is encoded
+ * with `-` for each dot and `--` for each hyphen.
+ */
 function nameIn(label: string): string | undefined {
   if (isValid(parsePeerId, label)) return label
   const domain = label.includes('.') ? label : label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))

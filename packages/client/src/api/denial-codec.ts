@@ -1,4 +1,7 @@
-/** The JSON of denied content, and of finding and erasing it. IPFS Cluster's API does not have these routes. */
+/**
+ * The JSON formats for denying content, finding the pins that contain it, and erasing it. IPFS Cluster's API does not
+ * have these routes.
+ */
 
 import { pinClaimsCodec } from './claims-codec.ts'
 import { parseContentAddress } from './content-url.ts'
@@ -8,19 +11,22 @@ import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
 const denial = {
-  /** Every CID with the same hash is denied too. */
+  /** The denied CID. Every other CID with the same hash is denied too. */
   cid: s.cid,
-  /** The path that has led to the CID. Empty if the CID itself was given. For a variant, see `denial-groups.ts`. */
+  /**
+   * The path that was resolved to get the CID. Empty if the CID was given directly. In the entry of a variant, it is
+   * `/ipfs/` followed by the CID that the variant belongs to.
+   */
   path: s.omitEmpty(s.text),
   reason: s.text,
-  /** A user, `token <name>` or an address. */
+  /** Who denied the content: a user name, `token <name>`, or a network address. */
   by: s.text,
   deniedAtMs: s.named('denied_at', s.time),
-  /** Members do not store it either. */
+  /** Whether the content is also erased, which means that members do not store it. */
   erased: s.boolean,
   /** The other CIDs of the same content, which are denied and allowed together with it. */
   variants: s.optional(s.list(s.cid)),
-  /** Why the other CIDs could not be computed. Only the answer to a request for a denial has it. */
+  /** Why the variants could not be computed. Present only in the response to the request that created the denial. */
   variantsError: s.named('variants_error', s.optional(s.text))
 }
 /** A block that no peer serves or accepts. */
@@ -29,16 +35,23 @@ export const denialCodec: Codec<Denial> = s.object('denial', denial)
 
 const variants = {
   cids: s.list(s.cid),
-  /** Why they could not be computed. There may be others then. */
+  /** Why the variants could not be computed. If this is set, `cids` may be incomplete. */
   error: s.optional(s.text),
-  /** The peer is still reading the content, and a later line has the result. */
+  /** Set while the peer is still reading the content. A later line of the response has the result. */
   working: s.optional(s.boolean)
 }
-/** The other CIDs that the same file or folder gets from the ways in which Quorate adds content. */
+/**
+ * The variants of a CID: the other CIDs that the same file or folder gets from the different ways in which Quorate adds
+ * content.
+ */
 export interface Variants extends s.Shape<typeof variants> {}
 export const variantsCodec: Codec<Variants> = s.object('variants', variants)
 
-/** How long a peer may read content to compute its variants. @throws {SyntaxError} */
+/**
+ * Parses the time that a peer may spend reading content to compute its variants.
+ *
+ * @throws {SyntaxError} unless the text is a duration from 1 ms to 24 hours
+ */
 export function parseHashTimeout(text: string): number {
   const ms = parseDuration(text)
   if (ms < 1 || ms > 24 * 3_600_000) throw new SyntaxError(`${JSON.stringify(text)} is not from 1ms to 24h`)
@@ -51,7 +64,7 @@ const target = {
   hashTimeoutMs: s.named('hash_timeout', s.optional(s.parsed(parseHashTimeout, formatDuration)))
 }
 
-/** It has either `cid` or `path`. */
+/** The codec for a request to deny content. The request has either `cid` or `path`. */
 export const denialRequestCodec: Codec<{
   readonly cid?: string
   readonly path?: string
@@ -59,15 +72,17 @@ export const denialRequestCodec: Codec<{
   readonly hashTimeoutMs?: number | undefined
 }> = s.object('denial', { ...target, reason: s.text })
 
-/** With both `cid` and `path`, the path is only noted. */
+/**
+ * The codec for a request to erase content. If both `cid` and `path` are given, the path is recorded but not resolved.
+ */
 export const erasureRequestCodec: Codec<{
   readonly cid?: string | undefined
   readonly path?: string | undefined
   readonly reason?: string | undefined
-  /** Erase even if no copy of a protected pin could be searched. */
+  /** Erase even if a protected pin could not be searched for the block on any of its holders. */
   readonly allowUnsearched?: boolean | undefined
   readonly hashTimeoutMs?: number | undefined
-  /** Are erased too, in place of the variants that the peer would compute. */
+  /** Variants to erase together with the CID, instead of the variants that the peer would compute. */
   readonly variants?: readonly string[] | undefined
 }> = s.object('erasure', {
   ...target,
@@ -78,10 +93,17 @@ export const erasureRequestCodec: Codec<{
 
 export const resolvedPathCodec: Codec<{ readonly cid: string }> = s.object('path', { cid: s.cid })
 
-/** The entries of the list, and the characters of their texts. Every server has the list in memory. */
+/**
+ * The maximum number of denials, and the maximum length of each text field in characters. The limits exist because
+ * every server keeps the list in memory.
+ */
 export const denialLimits = { count: 20_000, cid: 512, reason: 1000, path: 4096 } as const
 
-/** @throws {BadRequestError} if the reason is empty, or a text is beyond `denialLimits` */
+/**
+ * Validates a denial.
+ *
+ * @throws {BadRequestError} if the reason is empty, or a text field exceeds `denialLimits`
+ */
 export function checkDenial(denial: Pick<Denial, 'cid' | 'path' | 'reason'>): void {
   if (denial.reason.trim() === '')
     throw new BadRequestError('a denial needs a reason, such as the number of the notice')
@@ -94,35 +116,38 @@ export function checkDenial(denial: Pick<Denial, 'cid' | 'path' | 'reason'>): vo
 }
 
 const peerProblem = { peer: s.text, peername: s.text, why: s.text }
-/** A peer that could not be asked, or has not finished. */
+/** A peer that could not be reached or has not finished its part, with the reason. */
 export interface PeerProblem extends s.Shape<typeof peerProblem> {}
 const peerProblems = s.list(s.object<typeof peerProblem>('peer', peerProblem))
 
 const searchReport = {
-  /** Since the last report: the roots that contain the block, each with who needs it. An entry of the trash is a claim here, also if it keeps nothing. */
+  /**
+   * The root CIDs found to contain the block since the previous report, each with its claims. A trash entry is listed
+   * as a claim here even if it does not keep the content.
+   */
   found: s.list(pinClaimsCodec),
-  /** The copies that the peers have searched so far, and how many they have. */
+  /** Number of copies that the peers have searched so far, out of `total`. */
   searched: s.integer,
   total: s.integer,
-  /** The peers that have not searched all of their copies. Complete in the last report. */
+  /** The peers that have not searched all of their copies. This list is complete only in the last report. */
   unasked: peerProblems,
   done: s.boolean
 }
-/** One line of the search for the pins that contain a block. */
+/** One progress report of the search for the pins that contain a block. */
 export interface SearchReport extends s.Shape<typeof searchReport> {}
 export const searchReportCodec: Codec<SearchReport> = s.object('search', searchReport)
 
 const erasureReport = {
-  /** Since the last report: the roots whose claims were removed. */
+  /** The root CIDs whose claims were removed since the previous report. */
   removed: s.list(pinClaimsCodec),
-  /** The peers that have confirmed that their disks are without the content. */
+  /** The IDs of the peers that have confirmed that the content is gone from their disks. */
   erasedAt: s.strings(),
   outstanding: peerProblems,
-  /** As in a denial. They are erased too. */
+  /** The other CIDs of the same content, which are erased too. */
   variants: denial.variants,
   variantsError: denial.variantsError,
   done: s.boolean
 }
-/** One line of the progress of an erasure. */
+/** One progress report of an erasure. */
 export interface ErasureReport extends s.Shape<typeof erasureReport> {}
 export const erasureReportCodec: Codec<ErasureReport> = s.object('erasure', erasureReport)

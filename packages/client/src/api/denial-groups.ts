@@ -1,17 +1,22 @@
 /**
- * Which denials are about the same content. Each CID has an entry of its own in the list, so that every release refuses it and saves it in a backup.
- * The entry of a variant has `/ipfs/<CID of another entry>` as its path, and entries that are connected in this way form a group (decision 0075).
+ * Groups the denials that refer to the same content. The same content can have several CIDs, which are called variants.
+ * Each CID has its own entry in the list of denials, so that every release refuses it and includes it in backups. A
+ * variant's entry has the path `/ipfs/<CID of another entry>`, and entries that are linked in this way form a group
+ * (decision 0075).
  */
 
 import type { Denial } from './denial-codec.ts'
 
-/** The CID whose variant this entry is. Undefined for other entries. */
+/** Returns the CID of which this entry is a variant, or undefined if the entry is not a variant. */
 export function variantOf({ cid, path }: Pick<Denial, 'cid' | 'path'>): string | undefined {
   const other = /^\/ipfs\/([^/]+)$/.exec(path)?.[1]
   return other === cid ? undefined : other
 }
 
-/** In the order of the list. Each group begins with the entry that was asked for, if the list still has it. */
+/**
+ * Groups each denial with its variants. The groups are in list order. Each group begins with the entry that was
+ * originally denied, if the list still contains it.
+ */
 export function groupDenials<Entry extends Pick<Denial, 'cid' | 'path'>>(all: readonly Entry[]): Entry[][] {
   const parents = new Map<string, string>()
   const topOf = (cid: string): string => {

@@ -1,6 +1,7 @@
 /**
- * Durations in Go's format, such as `1m30s`, `200ms` or `24h0m0s`. They occur in query parameters (`expire-in`), on the command line and in the
- * configuration of the service. In the code, a duration is a number of milliseconds, which may have a fraction.
+ * Durations in Go's format, such as `1m30s`, `200ms` or `24h0m0s`. They occur in query parameters (`expire-in`), on the
+ * command line and in the configuration of the service. In the code, a duration is a number of milliseconds, which may
+ * have a fraction.
  *
  * @see https://pkg.go.dev/time#ParseDuration
  */
@@ -16,10 +17,14 @@ const msPerUnit: Readonly<Record<string, number>> = {
   h: 3_600_000
 }
 
-/** The limit of Go, about 292 years: the largest signed 64-bit number of nanoseconds. */
+/** The longest duration that Go supports, about 292 years. It is the largest signed 64-bit number of nanoseconds. */
 const maxDurationMs = Number(2n ** 63n / 1_000_000n)
 
-/** @throws {SyntaxError} with the text and what is wrong with it */
+/**
+ * Parses a duration such as `1m30s`, and returns it in milliseconds.
+ *
+ * @throws {SyntaxError} if the text is invalid. The message quotes the text and explains the problem
+ */
 export function parseDuration(text: string): number {
   const quoted = JSON.stringify(text)
   const unsigned = text.replace(/^[-+]/, '')
@@ -48,7 +53,8 @@ export function parseDuration(text: string): number {
 /** Formats a duration like Go: `0s`, `1.5s`, `200ms`, `1m30s`, `24h0m0s`. @param ms - must be finite */
 export function formatDuration(ms: number): string {
   const sign = ms < 0 ? '-' : ''
-  // Converts whole milliseconds exactly. A multiplication by 1e6 would be inexact from 104 days on.
+  // Multiply whole milliseconds as a bigint. A floating-point multiplication by 1e6 would be inexact for durations of
+  // 104 days or more.
   const ns = Number.isInteger(ms) ? BigInt(Math.abs(ms)) * 1_000_000n : BigInt(Math.round(Math.abs(ms) * 1e6))
   if (ns === 0n) return '0s'
   if (ns < 1_000n) return `${sign}${ns}ns`
@@ -61,7 +67,7 @@ export function formatDuration(ms: number): string {
   return `${sign}${minutes / 60n}h${minutes % 60n}m${seconds}`
 }
 
-/** Formats `value` · 10^-places without trailing zeros. */
+/** Formats `value` divided by 10^`places`, without trailing zeros. For example, 1500 with 3 places gives `1.5`. */
 function decimal(value: bigint, places: number): string {
   const digits = value.toString().padStart(places + 1, '0')
   const fraction = digits.slice(-places).replace(/0+$/, '')

@@ -1,10 +1,11 @@
 /**
- * All errors of the HTTP API. The server gets the status of an error from this table, the client gets the error code of a response from it, and
- * `docs/reference/errors.md` is generated from it.
+ * The table of all errors of the HTTP API. The server uses it to choose the HTTP status of an error, and the client
+ * uses it to identify the error in a response. `docs/reference/errors.md` is generated from it.
  *
- * As in IPFS Cluster, the body of an error is `{"code": <status>, "message": "…"}`. Messages that clients compare are also those of IPFS Cluster. The
- * header {@link errorCodeHeader}, or the trailer after a stream, contains the error code. If it is missing, in a response of IPFS Cluster, the client
- * determines the code from the message, or else from the status.
+ * As in IPFS Cluster, the body of an error is `{"code": <status>, "message": "…"}`. Messages that existing clients
+ * match on have the same wording as in IPFS Cluster. The error code is sent in {@link errorCodeHeader}, as a header or
+ * as a trailer after a stream. IPFS Cluster does not send it, so the client then infers the code from the message, or
+ * else from the status.
  */
 
 export interface ErrorCodeEntry {
@@ -19,27 +20,33 @@ export interface ErrorCodeEntry {
   readonly pattern?: RegExp
 }
 
-// With `& string`, TypeScript shows the type by its name.
+// The `& string` makes TypeScript display the name of this type instead of the whole union.
 export type ErrorCode = keyof typeof table & string
 
 /** The response header with the {@link ErrorCode}. */
 export const errorCodeHeader = 'X-Quorate-Error'
 
 /**
- * Tells apart some causes of `not-ready`:
+ * Distinguishes some causes of the error `not-ready`:
  *
- * - `starting`: the peer has not finished its start.
- * - `feature-off`: the request needs a feature that stays off until every server runs a release that has it.
+ * - `starting`: the peer is still starting.
+ * - `feature-off`: the request needs a feature that is disabled until every server runs a release that supports it.
  */
 export type ErrorReason = 'starting' | 'feature-off'
 
-/** The response header, or the trailer after a stream, with the {@link ErrorReason} of an error that has one. */
+/**
+ * The response header that contains the {@link ErrorReason}, if the error has one. After a stream, it is sent as a
+ * trailer.
+ */
 export const errorReasonHeader = 'X-Quorate-Reason'
 
 /** This response header is `true` if the peer answered from its own data because there was no quorum in time. */
 export const staleHeader = 'X-Quorate-Stale'
 
-/** The trailer with the error of a stream that failed after its start. Empty on success. */
+/**
+ * The HTTP trailer that contains the error message if a streamed response fails after it has begun. It is empty on
+ * success.
+ */
 export const streamErrorTrailer = 'X-Stream-Error'
 
 const table = {

@@ -1,18 +1,23 @@
 /**
- * The errors of the API as classes. The server throws them, and `error-codes.ts` determines the response. The client throws the same class again.
- * Compare `name` or `code`. `instanceof` is not reliable, because two copies of this package may be loaded.
+ * The error classes of the API. The server throws them, and `error-codes.ts` maps them to responses. The client
+ * converts each response back to the same class. To identify an error, compare its `name` or `code`. `instanceof` is
+ * unreliable, because two copies of this package may be loaded.
  */
 
 import { type ErrorCode, type ErrorReason, errorCodes } from './error-codes.ts'
 
 export interface ApiErrorOptions extends ErrorOptions {
-  /** The status of the response, if it differs from the table because it came from a different kind of peer. */
+  /**
+   * The actual HTTP status of the response. It overrides the status in `errorCodes`, which another implementation such
+   * as IPFS Cluster may not follow.
+   */
   readonly status?: number
   /** How long to wait before the request is repeated. */
   readonly retryAfterMs?: number | undefined
   readonly reason?: ErrorReason | undefined
 }
 
+/** An error response from the API of a peer. `code` identifies the kind of error. */
 export class ApiError extends Error {
   static override readonly name: string = 'ApiError'
   override readonly name: string
@@ -20,9 +25,9 @@ export class ApiError extends Error {
   /** The HTTP status, 400 to 599. Also the `code` in the JSON body. */
   readonly status: number
   readonly retryable: boolean
-  /** From the header `Retry-After`. Undefined if the answer has none. */
+  /** How long to wait before retrying, from the `Retry-After` header. Undefined if the response has no such header. */
   readonly retryAfterMs?: number | undefined
-  /** The cause, where the code alone does not tell it. */
+  /** A more specific cause, for error codes that have several causes. */
   readonly reason?: ErrorReason | undefined
 
   constructor(code: ErrorCode, message: string, options: ApiErrorOptions = {}) {
@@ -65,7 +70,7 @@ export class RouteNotFoundError extends ApiError {
   }
 }
 
-/** The options contradict each other or the existing pin. */
+/** The pin options contradict each other or the existing pin. */
 export class InvalidPinError extends ApiError {
   static override readonly name = 'InvalidPinError'
   constructor(message: string, options?: ApiErrorOptions) {

@@ -1,6 +1,6 @@
 /**
- * The events of a cluster, as `GET /events` sends them (server-sent events of the HTML standard). The data of each event is one line of JSON, which
- * repeats the type.
+ * The cluster events that `GET /events` sends as server-sent events. The data of each event is one line of JSON, which
+ * also contains the event's type.
  *
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
@@ -21,12 +21,12 @@ const eventMember = {
   role: s.oneOf(['server', 'client']),
   status: s.oneOf(['alive', 'left', 'failed', 'removed']),
   datacenter: s.text,
-  /** Its pins move to other peers. */
+  /** Whether the member's pins are being moved to other peers. */
   draining: s.boolean,
-  /** Set for a client that only stores. */
+  /** Set only for a storing member. It says whether the member's copies count towards a pin's minimum. */
   storing: s.optional(s.oneOf<StoringCopies>(['counted', 'uncounted']))
 }
-/** A member of the cluster. `removed`: it is not a member any more. */
+/** A member of the cluster. The status `removed` means that the peer has been removed from the cluster. */
 export interface EventMember extends s.Shape<typeof eventMember> {}
 const memberCodec: Codec<EventMember> = s.object('event.member', eventMember)
 
@@ -36,17 +36,17 @@ const stateEvent = {
   pins: s.integer,
   leader: s.unlessBlank(s.peerId),
   members: s.list(memberCodec),
-  /** The newest first. */
+  /** The active alerts, newest first. */
   alerts: s.list(alertCodec),
   /** The founding ID of the cluster. Only a server sends it. */
   foundingId: s.optional(s.text)
 }
-/** The first event of each stream. Later events say what changes. */
+/** The first event of each stream, which describes the current state. Later events report changes to that state. */
 export interface StateEvent extends s.Shape<typeof stateEvent> {}
 
 const copies = s.map(s.integer) as s.Field<StatusCounts>
 const disk: Codec<Omit<DiskUse, 'peer'>> = s.object('event.peers.disk', { usedBytes: s.integer, totalBytes: s.integer })
-/** A rounded number. JSON has no integers for averages. */
+/** An average, which is rounded to two decimal places when it is encoded. */
 const average: s.Field<number> = { ...s.number, encode: (value) => Math.round(value * 100) / 100 }
 const latency: s.Field<number | undefined> = {
   ...s.orUndefined(average),
@@ -56,13 +56,15 @@ const latency: s.Field<number | undefined> = {
 const peerStats = {
   id: s.peerId,
   peername: s.text,
-  /** Why the peer does not answer. Otherwise empty. */
+  /** Why the peer did not respond. Empty if it responded. */
   error: s.omitEmpty(s.text),
   /** The number of copies of this peer in each state. */
   copies,
-  /** The number of committed log entries that the peer has not applied yet. Undefined for clients, and if it is unknown. */
+  /**
+   * The number of committed log entries that the peer has not applied yet. Undefined for clients, and if it is unknown.
+   */
   lagEntries: s.orUndefined(s.integer),
-  /** Undefined if the peer has not reported it. */
+  /** The peer's disk usage. Undefined if the peer has not reported it. */
   disk: s.orUndefined(disk)
 }
 /** One peer in a {@link StatsEvent}. */
@@ -73,27 +75,30 @@ const statsEvent = {
   type: s.oneOf(['stats']),
   timeMs: s.named('time', s.givenTime),
   pins: s.integer,
-  /** Since the previous event. */
+  /** The average rate of new pins since the previous `stats` event. */
   pinsPerSecond: average,
   unpinsPerSecond: average,
-  /** The average time from the proposal of a change until the leader has applied it. Undefined if there was no change since the previous event. */
+  /**
+   * The average time from the proposal of a change until the leader has applied it. Undefined if there was no change
+   * since the previous event.
+   */
   commitLatencyMs: latency,
-  /** The sum over all peers that answer. */
+  /** Number of copies in each status, summed over all peers that responded. */
   copies,
   peers: s.list(peerStatsCodec)
 }
-/** Sent every two seconds. */
+/** Statistics about the cluster, which are sent every two seconds. */
 export interface StatsEvent extends s.Shape<typeof statsEvent> {}
 
 /** The fields of the other events, by their type. */
 const changes = {
-  /** Changes of the pinset are missing before this event: read the pins again. */
+  /** Some changes of the pinset before this event were missed. The receiver should list the pins again. */
   restored: {},
   /** A new or changed pin. */
   pin: { pin: pinCodec },
-  /** `successor`: the CID that has replaced the pin, if this peer knows one. */
+  /** A pin was removed. `successor` is the CID that replaced it, if this peer knows of one. */
   unpin: { cid: s.text, name: s.text, successor: s.optional(s.text) },
-  /** The copy on the peer that sends the events has another status. */
+  /** The status of a copy changed on the peer that sends the events. */
   copy: { cid: s.text, name: s.text, peer: s.peerId, status: s.oneOf(trackerStatuses), error: s.omitEmpty(s.text) },
   member: { member: memberCodec },
   leader: { leader: s.unlessBlank(s.peerId) },
@@ -109,7 +114,10 @@ export type ClusterEvent =
 /** An event with its position in the stream. */
 export interface ReceivedEvent {
   readonly event: ClusterEvent
-  /** A stream that begins after this log index continues here. Undefined if it would repeat or miss events. */
+  /**
+   * The log index to pass as `after` to resume the stream after this event. Undefined if resuming here would repeat or
+   * miss events.
+   */
   readonly index: number | undefined
 }
 

@@ -1,7 +1,12 @@
+/** The JSON formats of metrics, alerts, bandwidth, connections, and the progress of draining and rebalancing. */
+
 import { type Codec, DecodeError } from './json.ts'
 import * as s from './shape.ts'
 
-/** Unix time in nanoseconds. It is written as a bigint, because a number would not be exact. */
+/**
+ * A time that is Unix nanoseconds in JSON and milliseconds in the code. It is encoded through a bigint, because a
+ * number would lose precision.
+ */
 const nanoseconds: s.Field<number> = {
   ...s.integer,
   encode: (ms) => BigInt(Math.round(ms)) * 1_000_000n,
@@ -14,21 +19,24 @@ const peerMetric = {
   value: s.text,
   expireAtMs: s.named('expire', nanoseconds),
   valid: s.boolean,
-  /** When peers are chosen by this metric, higher weights are better. */
+  /** The peer's score when pins are allocated by this metric. Peers with a higher weight are preferred. */
   weight: s.number,
-  /** Peers with the same value form a group, and the copies of a pin are distributed over the groups. */
+  /** If true, peers with the same value form a group, and the copies of a pin are spread across the groups. */
   partitionable: s.boolean,
-  /** Milliseconds since the Unix epoch, by the clock of the answering peer. This applies to all times in this file. */
+  /**
+   * When the responding peer received the metric, by its own clock. Like all times in this file, it is in milliseconds
+   * since the Unix epoch.
+   */
   receivedAtMs: s.named('received_at', nanoseconds)
 }
-/** A value that a peer measured on itself. */
+/** A metric that a peer reports about itself. */
 export interface PeerMetric extends s.Shape<typeof peerMetric> {}
 export const peerMetricCodec: Codec<PeerMetric> = s.object('metric', peerMetric)
 export const peerMetricsCodec: Codec<readonly PeerMetric[]> = s.documentOf('metrics', s.list(peerMetricCodec))
 export const metricNamesCodec: Codec<readonly string[]> = s.documentOf('metrics.names', s.strings())
 
 const trigger = { triggeredAtMs: s.named('triggered_at', s.givenTime) }
-/** A current problem. `name` is its subject, and `value` explains it. */
+/** A current problem. `name` identifies the kind of problem, and `value` explains it. */
 export interface Alert extends PeerMetric, s.Shape<typeof trigger> {}
 export const alertCodec: Codec<Alert> = s.object('alert', { ...peerMetric, ...trigger })
 export const alertsCodec: Codec<readonly Alert[]> = s.documentOf('alerts', s.list(alertCodec))
@@ -43,13 +51,16 @@ export const readyCodec: Codec<Ready> = {
 }
 
 const drainProgress = {
-  /** Pins that are still allocated to the peer. */
+  /** Number of pins that are still allocated to the peer. */
   allocated: s.integer,
-  /** Copies that the peer keeps until those at other peers are confirmed. */
+  /** Number of copies that the peer keeps until the new copies on other peers are confirmed. */
   kept: s.integer,
-  /** The pins of which only this peer has a copy, and which no other peer can take. */
+  /** Number of pins whose only copy is on this peer, and which no other peer can take over. */
   stuck: s.integer,
-  /** Removed pins whose content `cluster.keep_removed` keeps, and no other peer has yet. They are part of `kept`. Missing if there are none. */
+  /**
+   * Number of removed pins whose content is retained because of `cluster.keep_removed`, and which no other peer has
+   * yet. They are included in `kept`. Absent if there are none.
+   */
   removed: s.optional(s.omitEmpty(s.integer))
 }
 /** The progress of draining a peer. It is complete when `allocated` and `kept` are 0. */
@@ -59,14 +70,14 @@ export const drainProgressCodec: Codec<DrainProgress> = s.object('drain', drainP
 const diskUse = {
   peer: s.peerId,
   usedBytes: s.integer,
-  /** The space that the node may use. */
+  /** The storage capacity that the IPFS node may use. */
   totalBytes: s.integer
 }
-/** The storage of a peer's IPFS node. */
+/** The storage usage of a peer's IPFS node. */
 export interface DiskUse extends s.Shape<typeof diskUse> {}
 const diskUseCodec: Codec<DiskUse> = s.object('rebalance.disks', diskUse)
 
-/** Unlike other lists, it must be there. */
+/** A list of disks. Unlike other lists, it must be present in the JSON. */
 const disks: s.Field<readonly DiskUse[]> = {
   ...s.list(diskUseCodec),
   decode(json, at) {
@@ -79,14 +90,19 @@ export const rebalanceSteps = ['collecting', 'moving', 'confirming', 'done'] as 
 
 const rebalanceProgress = {
   /**
-   * The current step: deleting blocks that no pin needs, moving pins, waiting until the new copies are confirmed and the old ones removed, or done.
+   * The current step:
+   *
+   * - `collecting`: deleting blocks that no pin needs.
+   * - `moving`: moving pins.
+   * - `confirming`: waiting until the new copies are confirmed and the old copies are removed.
+   * - `done`: the rebalancing is complete.
    */
   step: s.oneOf(rebalanceSteps),
   movedPins: s.integer,
   movedBytes: s.integer,
-  /** Copies that are kept until the copies on other peers are confirmed. */
+  /** Number of old copies that are kept until the new copies on other peers are confirmed. */
   keptCopies: s.integer,
-  /** The last measured values. */
+  /** The most recently measured disk usage of each peer. */
   disks
 }
 /** The progress of a rebalance. */
@@ -99,7 +115,7 @@ const bandwidth = {
   rateIn: s.number,
   rateOut: s.number
 }
-/** The total number of bytes, and the recent number of bytes per second. */
+/** Network traffic. The totals are in bytes, and the rates are recent averages in bytes per second. */
 export interface Bandwidth extends s.Shape<typeof bandwidth> {}
 export type BandwidthByProtocol = Readonly<Record<string, Bandwidth>>
 export const bandwidthCodec: Codec<BandwidthByProtocol> = s.documentOf(
@@ -108,7 +124,7 @@ export const bandwidthCodec: Codec<BandwidthByProtocol> = s.documentOf(
 )
 
 const connectGraph = {
-  /** The answering peer. */
+  /** The ID of the responding peer. */
   clusterId: s.peerId,
   peernames: s.named('id_to_peername', s.map(s.text)),
   /** The IPFS nodes to which each IPFS node is connected. */

@@ -1,9 +1,10 @@
 /**
- * Converts CIDs, peer IDs, multiaddrs and content paths to their canonical text, so that the rest of the code can compare them as strings. The
- * codecs, the query readers and the command line use it for all input, so later code need not check them again.
+ * Converts CIDs, peer IDs, multiaddrs and content paths to their canonical text, so that the rest of the code can
+ * compare them as strings. The codecs, the query readers and the command line pass all input through it, so later code
+ * need not validate these values again.
  *
- * Multiaddrs are only checked as text: each protocol must be known, and have a value of the right form if it needs one. libp2p converts them to
- * bytes. Without that code, this package works in browsers and loads quickly.
+ * Multiaddrs are validated only as text: each protocol must be known, and must have a well-formed value if it needs
+ * one. Converting them to bytes is left to libp2p, so that this package works in browsers and loads quickly.
  *
  * @see https://github.com/multiformats/cid
  * @see https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md
@@ -22,7 +23,10 @@ import * as Digest from 'multiformats/hashes/digest'
 import { plainCidToBytes, plainCidToText } from './plain-cid.ts'
 import type { CidString, MultiaddrString, PeerIdString } from './types.ts'
 
-/** The longest accepted text. Real CIDs are much shorter. Converting much longer ones between bases could block a server. */
+/**
+ * Maximum length of a CID as text. Real CIDs are much shorter. The limit exists because converting a very long text
+ * between bases could block a server.
+ */
 export const maxCidLength = 1024
 const maxPeerIdLength = 128
 const maxMultiaddrLength = 2048
@@ -35,7 +39,7 @@ const anyCase =
   (text) =>
     base.baseDecode(text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase()))
 
-/** The bases that Kubo reads, each with its prefixes. Padding is optional. */
+/** The multibase encodings that Kubo accepts, each with its prefix characters. Padding is optional. */
 const bases: readonly (readonly [prefixes: string, decode: Decode])[] = [
   ['bBcC', anyCase(base32)],
   ['kK', anyCase(base36)],
@@ -60,13 +64,20 @@ function shown(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text)
 }
 
-/** The letters of base 58 are in the order of ASCII, so the CIDs of version 0 lie between those of the lowest and the highest digest. */
+/**
+ * Checks for a CIDv0 without decoding it. The base58 alphabet is in ASCII order, so every CIDv0 sorts between the CIDs
+ * of the lowest and the highest possible digest.
+ */
 const isVersion0 = (text: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{46}$/.test(text) &&
   text >= 'QmNLei78zWmzUdbeRB3CiUfAizWUrbeeZh5K1rhAQKCh51' &&
   text <= 'QmfZy5bvk7a3DQAjCbGNtmrPXWkyVvPrdnZMyBZ5q5ieKG'
 
-/** Parses a CID in any base. Returns version 1 in base32, and version 0 unchanged. @throws {SyntaxError} when it is invalid */
+/**
+ * Parses a CID in any base. Returns version 1 in base32, and version 0 unchanged.
+ *
+ * @throws {SyntaxError} when it is invalid
+ */
 export function parseCid(text: string): CidString {
   if (isVersion0(text)) return text
   return plainCidToBytes(text) === undefined ? decodeCid(text).toString() : text
@@ -82,7 +93,11 @@ export function cidFromBytes(bytes: Uint8Array): CidString {
   return plainCidToText(bytes) ?? CID.decode(bytes).toString()
 }
 
-/** The length of the hash in a CID. @throws {SyntaxError} when the CID is invalid */
+/**
+ * Returns the length of a CID's hash digest in bytes.
+ *
+ * @throws {SyntaxError} when the CID is invalid
+ */
 export function digestBytes(cid: CidString): number {
   const plain = plainCidToBytes(cid)
   return plain === undefined ? decodeCid(cid).multihash.size : (plain[3] as number)
@@ -97,7 +112,7 @@ function decodeCid(text: string): CID {
     const bytes = isVersion0(text) ? base58btc.baseDecode(text) : decoders.get(prefix)?.(text.slice(prefix.length))
     if (bytes === undefined) throw new Error('it does not begin with the prefix of a base')
     const cid = CID.decode(bytes)
-    // The library also takes other first bytes for version 0.
+    // The library also accepts some invalid first bytes as version 0. The length check detects that case.
     if (cid.bytes.length !== bytes.length) throw new Error('it has an unknown version')
     return cid
   } catch (error) {
@@ -105,7 +120,10 @@ function decodeCid(text: string): CID {
   }
 }
 
-/** The errors of the decoders name bases and codecs. Most users have mistyped a CID, or given a link or a path instead. */
+/**
+ * Explains to a user why a CID is invalid. The decoders' own errors talk about bases and codecs, but most users have
+ * simply mistyped the CID, or given a link or a path.
+ */
 function cidFault(text: string): string {
   const other = /[^A-Za-z0-9]/u.exec(text)?.[0]
   if (other !== undefined) return `a CID has only letters and digits, not ${JSON.stringify(other)}`
@@ -113,11 +131,18 @@ function cidFault(text: string): string {
   return /^(?:Qm|[bzkfFBmu])/.test(text) ? 'it is incomplete or mistyped' : 'a CID begins with "Qm" or "b"'
 }
 
-/** Caches peer IDs, because they are repeated in every item of a list. A cluster has a few hundred at most. */
+/**
+ * A cache of parsed peer IDs, because the same IDs recur in every item of a list. A cluster has at most a few hundred
+ * peers.
+ */
 const knownPeerIds = new Map<string, PeerIdString>()
 const maxKnownPeerIds = 1024
 
-/** Parses `12D3Koo…`, `Qm…`, or the same key as a CID. Returns base58btc. @throws {SyntaxError} when it is invalid */
+/**
+ * Parses a peer ID that is written as `12D3Koo…`, as `Qm…`, or as a CID. Returns it in base58btc.
+ *
+ * @throws {SyntaxError} when it is invalid
+ */
 export function parsePeerId(text: string): PeerIdString {
   const known = knownPeerIds.get(text)
   if (known !== undefined) return known
@@ -145,13 +170,14 @@ function decodePeerId(text: string): PeerIdString {
   } catch (error) {
     return fail(isBase58 ? 'it is incomplete or mistyped' : 'a peer ID begins with "12D3KooW" or "Qm"', error)
   }
-  // The hash of the key, or the key itself if it has at most 42 bytes.
+  // A peer ID is the SHA-256 hash of the public key, or the key itself if that has at most 42 bytes.
   const sound = digest.code === sha256Hash ? digest.size === 32 : digest.code === identityHash && digest.size <= 42
   if (!sound || digest.size === 0) fail(`neither a SHA-256 hash nor a short key`)
   return base58btc.baseEncode(digest.bytes)
 }
 
-// --- multiaddrs -------------------------------------------------------------------------------------------------------------
+// ---
+// multiaddrs -------------------------------------------------------------------------------------------------------------
 
 function isIp4(text: string): boolean {
   return /^(0|[1-9]\d{0,2})(\.(0|[1-9]\d{0,2})){3}$/.test(text) && text.split('.').every((part) => Number(part) <= 255)
@@ -177,7 +203,7 @@ const isHost = (text: string): boolean => text.length <= 253 && /^[^\s/]+$/.test
 const isPort = (text: string): boolean => /^\d{1,5}$/.test(text) && Number(text) <= 65_535
 const isToken = (text: string): boolean => /^[^\s/]+$/.test(text)
 
-/** The check of the value of each protocol. Null if the protocol has no value. */
+/** Maps each multiaddr protocol to a function that validates its value, or to null if the protocol takes no value. */
 const protocols: ReadonlyMap<string, ((value: string) => boolean) | null> = new Map<
   string,
   ((value: string) => boolean) | null
@@ -230,7 +256,11 @@ export interface MultiaddrPart {
   readonly value: string | undefined
 }
 
-/** The parts of a multiaddr, in order. Values are checked, and peer IDs are canonical. @throws {SyntaxError} when it is invalid */
+/**
+ * Splits a multiaddr into its parts. Values are validated, and peer IDs are converted to their canonical form.
+ *
+ * @throws {SyntaxError} when it is invalid
+ */
 export function splitMultiaddr(text: string): MultiaddrPart[] {
   const fail = (reason: string, cause?: unknown): never => {
     throw new SyntaxError(`invalid multiaddr ${shown(text)}: ${reason}`, { cause })
@@ -283,26 +313,32 @@ export function joinMultiaddr(parts: readonly MultiaddrPart[]): MultiaddrString 
   return text
 }
 
-/** @throws {SyntaxError} when it is invalid */
+/**
+ * Validates a multiaddr and returns its canonical text.
+ *
+ * @throws {SyntaxError} when it is invalid
+ */
 export function parseMultiaddr(text: string): MultiaddrString {
   return joinMultiaddr(splitMultiaddr(text))
 }
 
-// --- content paths ----------------------------------------------------------------------------------------------------------
+// --- content
+// paths ----------------------------------------------------------------------------------------------------------
 
 /** The parts of `/ipfs/<cid>/a/b`, `/ipld/<cid>/…` or `/ipns/<name>/…`. */
 export interface ContentPath {
   readonly namespace: 'ipfs' | 'ipns' | 'ipld'
-  /** A canonical CID, or a name or key for `ipns`. */
+  /** A canonical CID. In the namespace `ipns`, it is a domain name or a key instead. */
   readonly root: string
   /** The segments after the root. None of them is empty, `.` or `..`. */
   readonly segments: readonly string[]
 }
 
 /**
- * Parses a path. `..` removes the segment before it, but not the root. `.` and empty segments are removed.
+ * Parses and normalizes a content path. `.` and empty segments are dropped. `..` removes the preceding segment, but
+ * must not go above the root.
  *
- * @throws {SyntaxError} when it does not begin with a known namespace and a root
+ * @throws {SyntaxError} when the path does not begin with a known namespace and a root, or goes above the root
  */
 export function parseContentPath(text: string): ContentPath {
   if (text.length > maxPathLength)

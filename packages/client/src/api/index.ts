@@ -1,5 +1,6 @@
 /**
- * The HTTP API of a Quorate peer: its routes, the JSON of its objects, and its errors. Both the server and the client use these definitions.
+ * The HTTP API of a Quorate peer: its routes, the JSON of its objects, and its errors. Both the server and the client
+ * use these definitions.
  *
  * @packageDocumentation
  */
@@ -35,7 +36,10 @@ export { type Codec, DecodeError, encodeJson, type JsonValue, parseJson } from '
 export * from './mirror-codec.ts'
 export * from './name-codec.ts'
 export * from './ndjson.ts'
-/** For the programs of Quorate. Its functions are removed together with the support for the releases that need them. */
+/**
+ * Compatibility helpers that are meant only for Quorate's own programs. Each function is removed when the releases that
+ * need it are not supported any more.
+ */
 export * as olderPeers from './older-peers.ts'
 export * from './owner-codec.ts'
 export * from './peer-codec.ts'

@@ -1,9 +1,10 @@
 /**
- * Writes JSON like the peers of IPFS Cluster, and reads theirs. The writer escapes `<`, `>`, `&` and the two line separators like Go's encoder, keeps
- * the order of the members of an object, and writes a bigint in full. It sorts the keys of a map bytewise. Maps are `Map` objects, because JavaScript
- * objects move keys that look like integers to the front.
+ * Writes JSON exactly as IPFS Cluster does, and reads its JSON. Like Go's encoder, the writer escapes `<`, `>`, `&`,
+ * U+2028 and U+2029, keeps the order of an object's members, and sorts the keys of a map bytewise. It writes a bigint
+ * with all its digits. Maps are represented as `Map` objects, because a JavaScript object would move integer-like keys
+ * to the front.
  *
- * Called by `shape.ts`, which makes the codecs, by `ndjson.ts`, and by the command line for `--enc json`.
+ * Used by the codecs from `shape.ts`, by `ndjson.ts`, and by the command line for `--enc json`.
  *
  * @see https://pkg.go.dev/encoding/json#Marshal
  */
@@ -18,7 +19,9 @@ export type JsonValue =
   | ReadonlyMap<string, JsonValue>
   | { readonly [member: string]: JsonValue | undefined }
 
-/** Received data does not match the API. `at` names the place, such as `pin.allocations`. */
+/**
+ * Thrown when received data does not match the API's format. `at` names the invalid field, such as `pin.allocations`.
+ */
 export class DecodeError extends Error {
   static override readonly name = 'DecodeError'
   override readonly name = 'DecodeError'
@@ -36,19 +39,22 @@ export type JsonSchema = { readonly [keyword: string]: JsonValue }
 /** Converts a value to JSON and back. `decode` throws {@link DecodeError}. */
 export interface Codec<T> {
   encode(value: T): JsonValue
-  /** The text of `encode` in one line, made in less time. For the rows of long lists. */
+  /**
+   * An optional fast path for the rows of long lists. It returns the same single line of JSON text as serializing the
+   * result of `encode`.
+   */
   encodeLine?(value: T): string
   decode(value: unknown): T
   /** Describes what `encode` writes. */
   readonly schema?: JsonSchema | undefined
 }
 
-/** A string that does not match can be written between quotes as it is. */
+/** Matches the characters that may need escaping. A string without them can simply be put in quotes. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what JSON must escape
 const needsEscape = /["\\\u0000-\u001f<>&\u2028\u2029\ud800-\udfff]/
 const goEscapes = /[<>&\u2028\u2029]/g
 
-/** A string between quotes. */
+/** Encodes a string as JSON, with the same escapes as Go. */
 export function writeString(text: string): string {
   if (!needsEscape.test(text)) return `"${text}"`
   return JSON.stringify(text.toWellFormed()).replace(
@@ -76,15 +82,23 @@ function write(value: JsonValue, indent: string, newline: string): string {
 }
 
 /**
- * @param value - numbers must be finite. Members that are undefined are omitted.
- * @param indentSpaces - with 0, writes one line. Otherwise writes one member per line, indented by this many spaces.
- * @returns the text, without a newline at the end
+ * Serializes a value as JSON text.
+ *
+ * @param value - the value, whose numbers must be finite. Undefined members are omitted
+ * @param indentSpaces - 0 writes everything on one line. Any other value writes one member per line, indented by that
+ *   many spaces
+ * @returns the text, without a trailing newline
  */
 export function encodeJson(value: JsonValue, indentSpaces = 0): string {
   return indentSpaces === 0 ? write(value, '', '') : write(value, ' '.repeat(indentSpaces), '\n')
 }
 
-/** @throws {DecodeError} when the text is not JSON. The message contains `what`. */
+/**
+ * Parses JSON text.
+ *
+ * @param what - describes the text in the error message
+ * @throws {DecodeError} when the text is not JSON
+ */
 export function parseJson(text: string, what: string): unknown {
   try {
     return JSON.parse(text)
@@ -94,20 +108,25 @@ export function parseJson(text: string, what: string): unknown {
   }
 }
 
-// --- writing ----------------------------------------------------------------------------------------------------------------
+// ---
+// writing ----------------------------------------------------------------------------------------------------------------
 
 function compareBytewise(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Sorts the keys of a map, so that all peers write the same text. Sorts by UTF-16 unit, which is the same as bytewise for ASCII keys. */
+/**
+ * Encodes a record as a map with sorted keys, so that all peers write the same text. Keys are sorted by UTF-16 code
+ * unit, which equals bytewise order for ASCII keys.
+ */
 export function mapToJson<T>(record: Readonly<Record<string, T>>, encode: (value: T) => JsonValue): JsonValue {
   const sorted = new Map<string, JsonValue>()
   for (const key of Object.keys(record).sort(compareBytewise)) sorted.set(key, encode(record[key] as T))
   return sorted
 }
 
-// --- reading ----------------------------------------------------------------------------------------------------------------
+// ---
+// reading ----------------------------------------------------------------------------------------------------------------
 
 export type JsonObject = Readonly<Record<string, unknown>>
 
@@ -116,7 +135,11 @@ function describe(value: unknown): string {
   return Array.isArray(value) ? 'an array' : `a ${typeof value}`
 }
 
-/** The error for a value of the wrong type. @param expected - such as `a string` */
+/**
+ * Creates the error for a value of the wrong type.
+ *
+ * @param expected - the expected type, such as `a string`
+ */
 export const mismatch = (at: string, expected: string, value: unknown): DecodeError =>
   new DecodeError(at, `expected ${expected}, got ${describe(value)}`)
 

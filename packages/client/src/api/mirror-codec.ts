@@ -1,12 +1,24 @@
-/** The JSON of a mirror: how far this datacenter has copied the pins of another one, and how it recognizes the cluster there. */
+/**
+ * The JSON formats for mirrors. A mirror copies the pins of a source datacenter into this datacenter. It uses the
+ * source's `ClusterIdentity` to notice when that cluster has been rebuilt.
+ */
 
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
-/** `comparing`: it compares both pinsets. `following`: it copies each change. `waiting`: `error` says for what. */
+/**
+ * The states of a mirror:
+ *
+ * - `comparing`: it is comparing the two pinsets.
+ * - `following`: it copies each change as it happens.
+ * - `waiting`: it is blocked, and `error` gives the reason.
+ */
 export const mirrorStates = ['comparing', 'following', 'waiting'] as const
 
-/** What an operator can do with orphaned copies. Either decision ends the alert. */
+/**
+ * What an operator can do with orphaned copies, which are mirrored pins that the source lost in a rebuild. Either
+ * decision clears the alert.
+ */
 export const mirrorDecisions = ['keep', 'release'] as const
 export type MirrorDecision = (typeof mirrorDecisions)[number]
 
@@ -14,16 +26,24 @@ const mirrorStatus = {
   /** The datacenter that the pins come from. */
   from: s.text,
   state: s.oneOf(mirrorStates),
-  /** For how long the other datacenter has had changes that are not copied yet, or has not answered. 0: everything is copied. */
+  /**
+   * How long the source datacenter has had changes that are not copied yet, or has not responded. It is 0 if everything
+   * is copied.
+   */
   lagMs: s.integer,
-  /** Pins that were copied or changed, since the leader has begun to lead. */
+  /** Number of pins that were copied or updated since the current leader was elected. */
   copied: s.integer,
   removed: s.integer,
-  /** Pins that this datacenter refuses. It tries them again each minute. */
+  /** Number of pins that this datacenter refuses. They are retried every minute. */
   refused: s.integer,
-  /** Copies of pins that the other datacenter has lost when it was rebuilt or recovered. Missing if there are none. */
+  /**
+   * Number of mirrored pins that the source datacenter lost when it was rebuilt or recovered. Absent if there are none.
+   */
   orphaned: s.optional(s.integer),
-  /** What an operator has decided about the orphaned copies. Without a decision, they stay and raise an alert. */
+  /**
+   * The operator's decision about the orphaned copies. Until there is a decision, the copies are kept and an alert is
+   * raised.
+   */
   decision: s.optional(s.oneOf(mirrorDecisions)),
   error: s.omitEmpty(s.text)
 }
@@ -32,15 +52,18 @@ export const mirrorCodec: Codec<MirrorStatus> = s.object('mirror', mirrorStatus)
 
 const founding = {
   id: s.text,
-  /** Missing if the cluster has got the ID at an upgrade. */
+  /** When the cluster was bootstrapped. Absent if an existing cluster received its founding ID during an upgrade. */
   foundedAtMs: s.named('founded_at', s.optional(s.givenTime))
 }
-/** A random ID that a cluster gets once. A cluster that is rebuilt gets another one, even if its cluster ID is the same. */
+/**
+ * The founding ID, a random ID that a cluster gets once. A rebuilt cluster gets a new founding ID, even if its cluster
+ * ID stays the same.
+ */
 export interface Founding extends s.Shape<typeof founding> {}
 
 const clusterIdentity = {
   clusterId: s.text,
-  /** Missing until all servers of an existing cluster are upgraded to 0.13.0. */
+  /** The founding ID. In an existing cluster, it is absent until all servers are upgraded to 0.13.0. */
   founding: s.optional<Founding>(s.object('identity.founding', founding))
 }
 export interface ClusterIdentity extends s.Shape<typeof clusterIdentity> {}

@@ -1,4 +1,4 @@
-/** The cluster's own IPNS names as JSON, and the queries of `/names`. */
+/** The JSON formats of the cluster's own IPNS names, and the query parameters of the `/names` routes. */
 
 import { formatDuration, parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
@@ -9,64 +9,76 @@ import * as s from './shape.ts'
 const duration = s.parsed(parseDuration, formatDuration)
 
 const nameValue = {
-  /** A path below `/ipfs/` or `/ipns/`. */
+  /** The path that the name points to. It begins with `/ipfs/` or `/ipns/`. */
   value: s.text,
-  // It is a string, because it has 64 bits, which many readers of JSON would round.
+  // The sequence number is a string in JSON, because many JSON parsers would round a 64-bit number.
   sequence: s.parsed<bigint>(BigInt, String),
-  /** How long a resolver may keep the value. */
+  /** How long a resolver may cache the value. */
   ttlMs: s.named('ttl', duration),
-  /** How long each record is valid. The leader signs a new one after half of it. */
+  /** How long each signed record is valid. The leader signs a new record when half of this time has passed. */
   lifetimeMs: s.named('lifetime', duration),
   /** When the value was set. */
   publishedMs: s.named('time', s.time),
   expiresAtMs: s.named('expire_at', s.time)
 }
-/** The newest record of a name. */
+/** The latest IPNS record of a name. */
 export interface NameValue extends s.Shape<typeof nameValue> {}
 const nameValueCodec: Codec<NameValue> = s.object('name', nameValue)
 
 const nameAnnouncement = {
-  /** `private`: the leader has a private node, so only members resolve the name. `unknown`: the leader does not answer. */
+  /**
+   * `private` means that the leader's IPFS node is private, so only members can resolve the name. `unknown` means that
+   * the leader did not respond.
+   */
   state: s.oneOf(['announced', 'pending', 'failing', 'private', 'unknown'], 'unknown'),
   announcedMs: s.named('time', s.omissible(s.orUndefined(s.timeOrNever))),
   error: s.omissible(s.unlessBlank(s.text))
 }
-/** Whether the leader has given the record to the IPFS network. */
+/** Whether the leader has announced a name's record to the IPFS network. */
 export interface NameAnnouncement extends s.Shape<typeof nameAnnouncement> {}
 const announcementCodec: Codec<NameAnnouncement> = s.object('name', nameAnnouncement)
 
 const nameContent = {
   state: s.oneOf(['kept', 'not-kept', 'unknown'], 'unknown'),
-  /** Why it is not kept, or not known. Empty if it is kept. */
+  /** Why the content is not kept, or why its state is unknown. Empty if it is kept. */
   reason: s.text,
-  /** What to do. May be empty. */
+  /** What the user should do about it. May be empty. */
   advice: s.text
 }
-/** Whether the cluster keeps the content to which a name leads. */
+/** Whether the cluster keeps the content that a name points to. */
 export interface NameContent extends s.Shape<typeof nameContent> {}
 const contentCodec: Codec<NameContent> = s.object('name', nameContent)
 
 const clusterName = {
-  /** Known only in the cluster, such as `blog`. */
+  /** A short name, such as `blog`, that is used only within the cluster. */
   label: s.text,
-  /** As it is written after `/ipns/`, like `k51…`. */
+  /** The IPNS name as it is written after `/ipns/`, such as `k51…`. */
   name: s.text,
-  /** The same as a peer ID, like `12D3KooW…`. */
+  /** The same IPNS name written as a peer ID, such as `12D3KooW…`. */
   id: s.text,
   keyType: s.text,
   createdMs: s.named('created', s.time),
-  /** The newest record. Undefined until the name has a value. */
+  /** The latest record. Undefined until a value has been published. */
   published: s.omissible(s.orUndefined(nameValueCodec)),
-  /** Only in a list, and only if the name has a value. */
+  /**
+   * Whether the record has been announced. Present only when names are listed, and only for a name that has a value.
+   */
   announcement: s.omissible(s.orUndefined(announcementCodec)),
-  /** Only in a list, and only if the name has a value. Earlier releases leave it out. */
+  /**
+   * Whether the cluster keeps the name's content. Present only when names are listed, and only for a name that has a
+   * value. Older releases omit it.
+   */
   content: s.optional(s.orUndefined(contentCodec))
 }
-/** A name without its key. */
+/** An IPNS name of the cluster, without its private key. */
 export interface ClusterName extends s.Shape<typeof clusterName> {}
 export const clusterNameCodec: Codec<ClusterName> = s.object('name', clusterName)
 
-/** @throws {BadRequestError} if the parameter is none of the words */
+/**
+ * Reads a parameter that must be one of `words`. Returns undefined if it is absent.
+ *
+ * @throws {BadRequestError} for any other value
+ */
 function choiceParameter<T extends string>(query: URLSearchParams, name: string, words: readonly T[]): T | undefined {
   const text = textParameter(query, name)
   const word = words.find((known) => known === text)
@@ -89,11 +101,15 @@ const given = (parameters: Readonly<Record<string, string | number | undefined>>
 export interface NewKey {
   /** @default ed25519 */
   readonly keyType?: 'ed25519' | 'rsa' | undefined
-  /** Of an RSA key. @default 2048 */
+  /**
+   * The size of an RSA key in bits.
+   *
+   * @default 2048
+   */
   readonly bits?: number | undefined
 }
 
-/** The parameters are those of Kubo's `key gen`. */
+/** The query for creating a key. Its parameters are the same as in Kubo's `key gen`. */
 export const newKeyQuery: QueryCodec<NewKey> = {
   read: (query) => ({
     keyType: choiceParameter(query, 'type', ['ed25519', 'rsa']),
@@ -103,9 +119,17 @@ export const newKeyQuery: QueryCodec<NewKey> = {
 }
 
 export interface RecordTimes {
-  /** How long a resolver may keep the value. @default that of the last record, or one minute */
+  /**
+   * How long a resolver may cache the value.
+   *
+   * @default the TTL of the previous record, or one minute if there is none
+   */
   readonly ttlMs?: number | undefined
-  /** How long each record is valid. @default that of the last record, or 48 hours */
+  /**
+   * How long each signed record is valid.
+   *
+   * @default the lifetime of the previous record, or 48 hours if there is none
+   */
   readonly lifetimeMs?: number | undefined
 }
 
@@ -142,10 +166,10 @@ export const keyFormatQuery: QueryCodec<{ readonly format: KeyFileFormat }> = {
   write: ({ format }) => given({ format })
 }
 
-/** An RSA key of 8192 bits takes 13 kB as PEM in UTF-16. */
+/** Maximum size of a key file. It allows for an 8192-bit RSA key in a PEM file saved as UTF-16, which takes 13 kB. */
 export const maxKeyFileBytes = 16 * 1024
 
-/** The bytes of a key file, in base64. An error never quotes them. */
+/** Encodes the bytes of a key file in base64. Decoding errors never quote the key. */
 export const keyFileCodec: Codec<Uint8Array> = {
   encode: (bytes) => ({ key: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')) }),
   decode: (value) => {
@@ -153,7 +177,7 @@ export const keyFileCodec: Codec<Uint8Array> = {
     try {
       if (typeof text === 'string') return Uint8Array.from(atob(text), (character) => character.charCodeAt(0))
     } catch {
-      // Reported below.
+      // Invalid base64 is reported by the error below.
     }
     throw new DecodeError('key', 'expected the key file in base64')
   },

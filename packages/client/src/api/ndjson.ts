@@ -1,6 +1,7 @@
 /**
- * Streams of JSON with one document per line, which the API uses for lists. If a stream fails after its first item, only the trailer `X-Stream-Error`
- * can say so. It is empty on success.
+ * Streams of JSON with one document per line, which the API uses for lists. If a stream fails after its first item, the
+ * status has already been sent, so the error is reported in the trailer `X-Stream-Error`. That trailer is empty on
+ * success.
  *
  * The server writes lines with {@link encodeLine}, and the client reads them with {@link decodeLines}.
  */
@@ -8,7 +9,9 @@
 import { type Codec, DecodeError, encodeJson, parseJson } from './json.ts'
 import { decodeWithLineFeeds, isInvalidText } from './text-encoding.ts'
 
-/** The longest line that the reader accepts. A pin with the status of every peer has a few hundred kilobytes at most. */
+/**
+ * The longest line that the reader accepts. A pin with the status of every peer has a few hundred kilobytes at most.
+ */
 export const maxLineBytes = 16 * 1024 * 1024
 
 /** The media type of a request body with one JSON document per line. */
@@ -31,8 +34,9 @@ export async function* decodeLines<T>(codec: Codec<T>, source: AsyncIterable<Uin
 }
 
 /**
- * Yields the lines that end in each chunk, including empty ones. The last line needs no newline. The source may be a file with any line end and
- * encoding, as in `curl --data-binary @pins.json`.
+ * Splits a stream into lines, and yields the lines that each chunk completes, including empty lines. The last line
+ * needs no newline. Any line ending and any encoding that `text-encoding.ts` detects is accepted, because the source
+ * may be a user's file, as in `curl --data-binary @pins.json`.
  *
  * @throws {DecodeError} when a line is longer than `maxBytes`, or is not text
  * @throws any error of the source
@@ -41,7 +45,10 @@ export async function* splitLines(
   source: AsyncIterable<Uint8Array>,
   maxBytes: number
 ): AsyncGenerator<readonly string[]> {
-  /** The pieces of the current line. They are joined only at its end, because joining them at each chunk would take quadratic time. */
+  /**
+   * The pieces of the current line. They are joined only at its end, because joining them at each chunk would take
+   * quadratic time.
+   */
   let pieces: string[] = []
   let length = 0
   try {

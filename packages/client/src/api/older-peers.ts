@@ -1,9 +1,9 @@
 /**
- * The only place that reads the wording of a peer's messages. Current peers send a code or a field for everything that
- * a program must decide on, but earlier releases and IPFS Cluster said some things only in words. Each function here
- * names the releases that need it, and can be removed when those are no longer supported.
+ * The only file that makes decisions based on the wording of a peer's messages. Current peers send a code or a field
+ * for everything that a program must act on, but older releases and IPFS Cluster report some things only as text. Each
+ * function names the releases that need it, and can be removed when support for them ends.
  *
- * `test/conformance/one-of-each.test.ts` refuses such matching in other files.
+ * `test/conformance/one-of-each.test.ts` forbids such text matching in other files.
  */
 
 import { type ErrorCode, type ErrorReason, errorCodes } from './error-codes.ts'
@@ -13,7 +13,10 @@ import type { RaftPeer } from './raft-codec.ts'
 export const codeOf = (message: string): ErrorCode | undefined =>
   (Object.keys(errorCodes) as ErrorCode[]).find((code) => errorCodes[code].pattern?.test(message))
 
-/** Releases up to 0.13.0 send no reason with an error, either over HTTP or in a call between peers. */
+/**
+ * Infers the reason of an error from its message. Releases up to 0.13.0 send no reason, either over HTTP or in calls
+ * between peers.
+ */
 export function reasonOf(code: unknown, message: string): ErrorReason | undefined {
   if (code !== 'not-ready') return undefined
   if (message.startsWith('this peer is not ready yet')) return 'starting'
@@ -21,8 +24,9 @@ export function reasonOf(code: unknown, message: string): ErrorReason | undefine
 }
 
 /**
- * The system time that a server reports in its Raft status, or undefined if it reports none. Releases up to 0.13.0 have
- * it only in a note, and also drop the field `clockMs` when they pass on the status of a newer server.
+ * Returns the system time from a server's Raft status, or undefined if the status has none. Releases up to 0.13.0
+ * report the time only in a text note. They also drop the field `clockMs` when they forward the status of a newer
+ * server.
  */
 export function clockOf({ clockMs, notes }: Pick<RaftPeer, 'clockMs' | 'notes'>): number | undefined {
   const timeMs = clockMs ?? Date.parse(notes.find((note) => note.startsWith('clock: '))?.slice('clock: '.length) ?? '')
@@ -30,8 +34,8 @@ export function clockOf({ clockMs, notes }: Pick<RaftPeer, 'clockMs' | 'notes'>)
 }
 
 /**
- * How many blocks of a pin a peer has fetched, from the sentence about its next step. Undefined if the sentence does not
- * say. Releases up to 0.2.0 send no `blockCount` in the status of a copy.
+ * Extracts the number of fetched blocks from the text that describes a copy's next step. Returns undefined if the text
+ * does not contain it. Releases up to 0.2.0 send no `blockCount` in the status of a copy.
  */
 export function fetchedBlocksOf(nextStep: string): number | undefined {
   const words = /^(?:looks for a peer|fetches the content: (\d+) blocks)/.exec(nextStep)

@@ -1,13 +1,20 @@
-/** The JSON of owners: other people who use the cluster, each within limits. IPFS Cluster's API does not have these routes. */
+/**
+ * The JSON formats of owners, who are the tenants of a cluster and each have their own limits. IPFS Cluster's API does
+ * not have these routes.
+ */
 
 import { BadRequestError } from './errors.ts'
 import { type Codec, DecodeError } from './json.ts'
 import * as s from './shape.ts'
 
-/** With this request header, an admin acts as the owner that it names. */
+/** The request header with which an admin acts on behalf of an owner. Its value is the owner's name. */
 export const ownerHeader = 'X-Quorate-Owner'
 
-/** @throws {BadRequestError} */
+/**
+ * Validates the name of an owner.
+ *
+ * @throws {BadRequestError} if the name is invalid
+ */
 export function parseOwnerName(text: string): string {
   if (/^[a-z0-9][a-z0-9_.-]{0,63}$/.test(text)) return text
   throw new BadRequestError(
@@ -27,7 +34,7 @@ const limits = {
   maxPins: limit,
   maxCopies: limit
 }
-/** 0: no limit. */
+/** The limits of an owner. A value of 0 means no limit. */
 export interface OwnerLimits extends s.Shape<typeof limits> {}
 export const ownerRequestCodec: Codec<OwnerLimits & { readonly name: string }> = s.object('owner', {
   name: ownerName,
@@ -39,7 +46,7 @@ const limitChanges = {
   maxPins: s.optional(limit),
   maxCopies: s.optional(limit)
 }
-/** A limit that is missing stays as it is. */
+/** Changes to an owner's limits. An omitted limit stays unchanged. */
 export interface OwnerChanges extends s.Shape<typeof limitChanges> {}
 export const ownerChangesCodec: Codec<OwnerChanges> = s.object('limits', limitChanges)
 
@@ -47,13 +54,13 @@ const owner = {
   name: s.text,
   ...limits,
   createdMs: s.named('created', s.givenTime),
-  /** The CIDs that count for `maxPins`. */
+  /** Number of the owner's CIDs that count towards `maxPins`. */
   pins: s.integer,
-  /** The measured sizes of those CIDs, each once. */
+  /** The total measured size of the CIDs in `pins`. Each CID is counted once. */
   bytes: s.integer,
-  /** What its names, metadata and origins count for their limit. Missing if 0. */
+  /** The size of the owner's pin names, metadata and origins, as it counts towards their limit. Absent if it is 0. */
   recordBytes: s.optional(s.integer),
-  /** The size of the content that it has removed, and that peers have not deleted yet. Missing if 0. */
+  /** The size of the content that the owner has removed but the peers have not deleted yet. Absent if it is 0. */
   leftoverBytes: s.optional(s.integer)
 }
 export interface Owner extends s.Shape<typeof owner> {}

@@ -8,7 +8,9 @@ import type { Codec, JsonValue } from './json.ts'
 import * as s from './shape.ts'
 import type { PeerIdString } from './types.ts'
 
-/** In IPFS Cluster, an empty list of these objects is null, but only for a peer that did not answer. */
+/**
+ * Wraps a codec to match how IPFS Cluster writes empty lists: as `[]` if the peer responded, and as null if it did not.
+ */
 function withEmptyLists<T>(codec: Codec<T>, hasAnswered: (value: T) => boolean): Codec<T> {
   const fillLists = (json: JsonValue): JsonValue =>
     Object.fromEntries(Object.entries(json as object).map(([name, member]) => [name, member ?? []]))
@@ -18,7 +20,7 @@ function withEmptyLists<T>(codec: Codec<T>, hasAnswered: (value: T) => boolean):
 const addresses = s.nullable(s.strings(s.multiaddr))
 
 const ipfsId = {
-  /** Undefined if the node did not answer. */
+  /** The peer ID of the IPFS node. Undefined if the node did not respond. */
   id: s.omitEmpty(s.unlessBlank(s.peerId)),
   addresses,
   error: s.text
@@ -35,7 +37,7 @@ const peerInfo = {
   version: s.text,
   commit: s.text,
   rpcProtocolVersion: s.text,
-  /** Not empty if the peer did not answer. Then only `id` is known. */
+  /** Why the peer did not respond, or empty if it did. If this is set, only `id` is known. */
   error: s.text,
   ipfs: { ...ipfsIdCodec, decode: (json: unknown) => ipfsIdCodec.decode(json ?? {}) },
   peername: s.text

@@ -1,6 +1,7 @@
 /**
- * The JSON of a pin. Its options are members of the same object as its other fields, in IPFS Cluster's order. For every list and map, the reader
- * accepts both null and an empty value, because IPFS Cluster sends both.
+ * The JSON format of a pin. The pin's options and its other fields are members of one flat object, in the same order as
+ * in IPFS Cluster. The decoder accepts both null and an empty value for every list and map, because IPFS Cluster sends
+ * both.
  *
  * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#Pin
  */
@@ -26,24 +27,27 @@ function readMetadata(json: unknown, at: string): Record<string, string> {
   return entries as Record<string, string>
 }
 
-/** A map from strings to strings. Pins and their statuses contain such maps. */
+/** The field for a pin's metadata, which maps strings to strings. The status of a pin has the same field. */
 export const metadata: s.Field<Readonly<Record<string, string>>> = { ...s.map(s.text), decode: readMetadata }
 
 export const pinOptionFields = {
-  /** -1 means every peer. In a request, 0 means the default of the peer. */
+  /**
+   * The minimum number of copies. For this and the maximum, -1 means a copy on every peer. In a request, 0 selects the
+   * peer's default.
+   */
   replicationFactorMin: s.integer,
   replicationFactorMax: s.integer,
   name: s.text,
   mode: s.oneOf<PinMode>(['recursive', 'direct'], 'recursive'),
   shardSizeBytes: s.named('shard_size', s.integer),
-  /** Peers to prefer when the pin is allocated. Not stored. */
+  /** The peers to prefer when the pin is allocated. This option is not stored with the pin. */
   userAllocations: s.nullable(s.strings(s.peerId)),
-  /** Undefined if the pin does not expire. Stored with a precision of seconds. */
+  /** When the pin expires, or undefined if it never does. The time is stored with a precision of one second. */
   expireAtMs: s.named('expire_at', s.timeOrNever),
   metadata,
   pinUpdate: s.nullable(s.unlessBlank(s.cid)),
   origins: s.strings(s.multiaddr),
-  /** The pin cannot be removed until it is unprotected. Pinning the CID again without this option keeps the protection. */
+  /** Whether the pin is protected against removal. Pinning the CID again without this option keeps the protection. */
   protected: s.optional<boolean | undefined>(
     s.omitEmpty(s.converted(s.boolean, (isSet) => isSet || undefined, Boolean))
   )
@@ -53,26 +57,30 @@ export interface PinOptions extends s.Shape<typeof pinOptionFields> {}
 const pinFields = {
   cid: s.cid,
   type: s.parsed(readType),
-  /** Empty means every peer. */
+  /** The peers that must hold the content. An empty list means every peer. */
   allocations: s.strings(s.peerId),
-  /** -1 for recursive, 0 for direct. */
+  /** How deep the DAG is pinned: -1 for a recursive pin, and 0 for a direct pin. */
   maxDepth: s.integer,
   reference: s.nullable(s.unlessBlank(s.cid)),
   /** When the pin was submitted. */
   timestampMs: s.named('timestamp', s.time)
 }
 export interface Pin extends PinOptions, s.Shape<typeof pinFields> {
-  /** Only in the answer to a change that keeps the content less safely than before, for example by adding an expiry. It is not stored. */
+  /**
+   * A warning that a change has made the pin less safe, for example by adding an expiry. It appears only in the
+   * response to that change, and is not stored.
+   */
   readonly warning?: string
 }
 
-// `protected` is not part of IPFS Cluster's API, so it comes last, and is left out of most pins.
+// `protected` is not part of IPFS Cluster's API, so it is written last, and only for protected pins.
 const { protected: protection, ...clusterOptions } = pinOptionFields
 const declared: Codec<Pin> = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection })
 
 /**
- * `mode` and `max_depth` say the same, so each stands in for the other. A missing depth must not be read as 0, because that is a direct pin, which
- * does not keep the content below its first block. An unknown mode is read as recursive, as in IPFS Cluster.
+ * Reads `mode` and `max_depth`. They express the same thing, so a missing one is derived from the other. A missing
+ * depth must not be read as 0, because that would make a direct pin, which keeps only the root block. An unknown mode
+ * is read as recursive, as in IPFS Cluster.
  */
 function readDepth(json: JsonObject, type: PinType): Pick<Pin, 'mode' | 'maxDepth'> {
   const mode = s.text.decode(json.mode, 'pin.mode')
@@ -83,9 +91,10 @@ function readDepth(json: JsonObject, type: PinType): Pick<Pin, 'mode' | 'maxDept
 }
 
 /**
- * Checks `mode` and `max_depth` of a pin that is to be stored. The decoder does not, because IPFS Cluster sends answers in which they disagree.
+ * Validates `mode` and `max_depth` of a pin that is about to be stored. The decoder does not do this, because IPFS
+ * Cluster sends responses in which the two disagree.
  *
- * @throws {DecodeError} if one is invalid, or they contradict each other
+ * @throws {DecodeError} if either is invalid, or if they contradict each other
  */
 export function checkPinDepth(json: JsonObject): void {
   const mode = s.text.decode(json.mode, 'pin.mode')
@@ -94,7 +103,8 @@ export function checkPinDepth(json: JsonObject): void {
   if ((json.max_depth ?? null) === null) return
   const depth = s.integer.decode(json.max_depth, 'pin.max_depth')
   if (depth < -1) throw new DecodeError('pin.max_depth', `${depth} is less than -1`)
-  // IPFS Cluster sets only the depth of the pin that lists the shards.
+  // A `clusterdag-pin`, which lists the shards of a DAG, is exempt, because IPFS Cluster sets its depth but not its
+  // mode.
   if (mode === '' || (mode === 'direct') === (depth === 0) || json.type === 'clusterdag-pin') return
   throw new DecodeError(
     'pin',
@@ -122,7 +132,7 @@ export const pinCodec: Codec<Pin> = {
   decode: (json) => {
     const pin = declared.decode(json)
     const { mode, max_depth: depth } = json as JsonObject
-    // Peers send both members, and then there is nothing to fill in.
+    // Peers normally send both `mode` and `max_depth`, so neither has to be derived.
     const isComplete = mode === pin.mode && depth === pin.maxDepth
     return isComplete ? pin : { ...pin, ...readDepth(json as JsonObject, pin.type) }
   }
@@ -130,7 +140,7 @@ export const pinCodec: Codec<Pin> = {
 
 const warned = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection, warning: s.optional(s.text) })
 
-/** The answer to a request that changes a pin. */
+/** The codec for the response to a request that changes a pin. The pin may carry a `warning`. */
 export const changedPinCodec: Codec<Pin> = {
   encode: warned.encode,
   schema: warned.schema,

@@ -1,7 +1,7 @@
 /**
- * The limits of a single pin. A peer checks them before it writes the pin to the log, whether the pin comes from a client, from another peer or from
- * an upload. Every peer must store, list and send all pins in the log, so they must not be too large. Pins that were stored by older versions may
- * exceed the limits.
+ * The size limits of a single pin. They exist because every peer must store, list and send all pins. A peer checks them
+ * before it writes a pin to the log, whether the pin comes from a caller, another peer or an upload. Pins that older
+ * releases stored may exceed the limits.
  */
 
 import { BadRequestError } from './errors.ts'
@@ -11,18 +11,22 @@ import { maxTimeMs } from './times.ts'
 import type { PeerIdString } from './types.ts'
 
 export const pinLimits = {
-  /** The size of the hash in a CID. Kubo has the same limit. */
+  /** Maximum size of the hash digest in a CID. Kubo has the same limit. */
   digestBytes: 128,
   nameCharacters: 8 * 1024,
   metadataEntries: 1000,
-  /** The sum over all keys and values. */
+  /** Maximum total length of all metadata keys and values. */
   metadataCharacters: 64 * 1024,
   origins: 100,
-  /** The same limit applies to the allocations that a client requests. */
+  /** Maximum number of allocations. The same limit applies to the `userAllocations` that a caller requests. */
   allocations: 1024
 } as const
 
-/** @throws {BadRequestError} when a value exceeds its limit. The message names the limit. */
+/**
+ * Checks pin options against `pinLimits`.
+ *
+ * @throws {BadRequestError} when a value exceeds its limit. The message names the limit
+ */
 export function checkPinOptions(options: PinOptions): void {
   const { name, metadata, origins, userAllocations, pinUpdate, expireAtMs } = options
   const entries = Object.entries(metadata)
@@ -37,7 +41,11 @@ export function checkPinOptions(options: PinOptions): void {
     throw new BadRequestError('expire-at is past the year 9999')
 }
 
-/** Checks the options, and the fields that a peer adds to them. @throws {BadRequestError} also when a value cannot be parsed */
+/**
+ * Checks a complete pin against `pinLimits`, including the fields that a peer adds to the options.
+ *
+ * @throws {BadRequestError} when a value exceeds its limit or cannot be parsed
+ */
 export function checkPin(pin: Pin): void {
   try {
     limit('the hash of the CID', digestBytes(pin.cid), pinLimits.digestBytes, 'bytes')
@@ -52,7 +60,11 @@ export function checkPin(pin: Pin): void {
   checkPinOptions(pin)
 }
 
-/** @throws {BadRequestError} when there are too many, or one is not a peer ID */
+/**
+ * Validates a list of allocations.
+ *
+ * @throws {BadRequestError} when the list is too long, or an entry is not a peer ID
+ */
 export function checkAllocations(peers: readonly PeerIdString[]): void {
   limit('allocations', peers.length, pinLimits.allocations, 'peers')
   try {

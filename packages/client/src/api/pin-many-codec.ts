@@ -1,6 +1,7 @@
 /**
- * The lines of `POST /pins` and of its answer, as JSON. A line of the request has the fields of a pin as `GET /allocations` answers it. Only `cid`
- * is required, and fields that a peer decides itself are ignored, so that the list of one cluster can be sent to another.
+ * The JSON lines of the request and response of `POST /pins`. A request line has the same fields as a pin from
+ * `GET /allocations`, but only `cid` is required. Fields that the peer determines itself are ignored, so the pin list
+ * of one cluster can be sent to another cluster unchanged.
  */
 
 import { type Codec, DecodeError, readObject } from './json.ts'
@@ -17,16 +18,20 @@ export interface PinRequest {
   readonly cid: CidString
   readonly options: PinOptions
   /**
-   * The options that the line states. If the CID is pinned already, the pin keeps all others, and `metadata` is added to that of the pin.
-   * Undefined: `options` replace all options of the pin.
+   * The names of the options that the line sets explicitly. If the CID is already pinned, the pin keeps its other
+   * options, and `metadata` is merged into the pin's metadata. If this is undefined, `options` replaces all options of
+   * the pin.
    */
   readonly stated?: readonly PinOptionName[] | undefined
 }
 
-/** The options that a line of `POST /pins` can state. */
+/** The name of an option that a line of `POST /pins` can set. */
 export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate'>
 
-/** The members of a pin, and of the answers of `GET /pins`. Others are refused, because an option with a misspelled name would have no effect. */
+/**
+ * The JSON members that a line may have: the members of a pin, and of an item from `GET /pins`. Other members are
+ * rejected, so that a misspelled option is not silently ignored.
+ */
 export const pinMembers: ReadonlySet<string> = new Set(
   (
     'cid name mode replication_factor_min replication_factor_max shard_size user_allocations expire_at metadata origins protected ' +
@@ -34,7 +39,7 @@ export const pinMembers: ReadonlySet<string> = new Set(
   ).split(' ')
 )
 
-/** The member of a line that has each option. */
+/** Maps each option to its JSON member in a line. */
 const memberOf: Readonly<Record<PinOptionName, string>> = {
   name: 'name',
   mode: 'mode',
@@ -50,13 +55,14 @@ const memberOf: Readonly<Record<PinOptionName, string>> = {
 
 export const pinOptionNames = Object.keys(memberOf) as readonly PinOptionName[]
 
-/** The options that a line states, also with an empty value or null. */
+/** Returns the options that a line sets explicitly. An option counts as set even if its value is empty or null. */
 export const statedOptions = (line: object): readonly PinOptionName[] =>
   pinOptionNames.filter((name) => memberOf[name] in line)
 
 const lineOptions = {
   ...pinOptionFields,
-  // The pin that this one was copied from. The line has the copied options, and that pin may be gone.
+  // `pin_update` is ignored. It names the pin from which the options were copied, but the line already has those
+  // options, and that pin may have been removed.
   pinUpdate: { ...pinOptionFields.pinUpdate, decode: () => undefined },
   origins: s.strings(s.parsed(parseOrigin))
 }
@@ -64,7 +70,7 @@ const optionsCodec: Codec<PinOptions> = s.object('pin', lineOptions)
 
 export const pinRequestCodec: Codec<PinRequest> = {
   encode: ({ cid, options, stated }) => {
-    /** An option with its default value is left out, unless it is stated. */
+    /** Omits an option that has its default value, unless `stated` lists it. */
     const written = <T>(name: PinOptionName, isSet: boolean, value: T): T | undefined =>
       isSet || stated?.includes(name) === true ? value : undefined
     const { name, mode, replicationFactorMin: min, replicationFactorMax: max, userAllocations, origins } = options
@@ -107,13 +113,13 @@ export const pinRequestCodec: Codec<PinRequest> = {
 }
 
 const pinAnswer = {
-  /** The number of the line in the request, from 1 on. */
+  /** The number of the request line that this result belongs to, starting at 1. */
   line: s.integer,
-  /** Empty if the line contains no CID. */
+  /** The CID from the request line. Empty if the line contains no CID. */
   cid: s.converted(s.unlessBlank(s.cid), (found) => found ?? ''),
-  /** The reason if the pin was refused. Otherwise empty. */
+  /** Why the pin was refused. Empty if it was accepted. */
   error: s.omitEmpty(s.text),
-  /** Set if the CID was pinned before, and the line has given it an earlier expiry or fewer copies. */
+  /** Set if the CID was already pinned and this line gave it an earlier expiry or fewer copies. */
   warning: s.optional(s.text)
 }
 /** The answer to one line of `POST /pins`. */

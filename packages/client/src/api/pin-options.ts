@@ -1,9 +1,8 @@
 /**
- * The query parameters of a pin, for `POST /pins/…` and `/add`. The reader checks only their form. The peer checks whether the values fit the
- * configuration and the pinset.
+ * The query parameters of a pin, for `POST /pins/…` and `/add`. This file checks their syntax and size limits. The peer
+ * checks whether the values are consistent with its configuration and the pinset.
  *
- * There are two differences to IPFS Cluster, which ignores invalid values of these parameters: an unknown `mode`, and a `user-allocations` that is
- * not a peer ID, are refused.
+ * An unknown `mode`, and a `user-allocations` entry that is not a peer ID, are rejected. IPFS Cluster ignores both.
  */
 
 import { formatDuration, parseDuration } from './durations.ts'
@@ -25,7 +24,7 @@ import type { PinMode } from './types.ts'
 const metadataPrefix = 'meta-'
 const minExpireInMs = 1000
 
-/** The options of a request without parameters. The replication factor 0 means the default of the peer. */
+/** The options that apply when a request has no parameters. A replication factor of 0 selects the peer's default. */
 export const defaultPinOptions: PinOptions = {
   replicationFactorMin: 0,
   replicationFactorMax: 0,
@@ -69,7 +68,7 @@ function readShardSize(query: URLSearchParams): number {
     const bytes = integerParameter(query, 'shard-size', 0)
     if (bytes >= 0) return bytes
   } catch {
-    // The error message below is that of IPFS Cluster.
+    // Fall through to the error below, which has the same wording as in IPFS Cluster.
   }
   throw new BadRequestError('parameter shard_size is invalid')
 }
@@ -93,7 +92,9 @@ export function readMetadataParameters(query: URLSearchParams): Record<string, s
 }
 
 /**
- * @param nowMs - the time from which `expire-in` is counted. @default Date.now()
+ * Parses the pin options in a query.
+ *
+ * @param nowMs - the current time, to which `expire-in` is added
  * @throws {BadRequestError} for the first invalid parameter
  */
 export function readPinOptions(query: URLSearchParams, nowMs = Date.now()): PinOptions {
@@ -122,7 +123,9 @@ export function writeMetadataParameters(query: URLSearchParams, metadata: PinOpt
 
 /**
  * Writes the parameters that {@link readPinOptions} reads. Options with their default value are omitted.
- * @throws {BadRequestError} beyond `pinLimits`, because a peer may refuse the header of such a request before it reads the parameters
+ *
+ * @throws {BadRequestError} if the options exceed `pinLimits`. This is checked before sending, because a peer may
+ *   reject such a long URL without reading its parameters
  */
 export function writePinOptions(options: PinOptions): URLSearchParams {
   checkPinOptions(options)

@@ -10,19 +10,19 @@ import * as s from './shape.ts'
 import { formatStatusFilter, parseStatusFilter } from './status.ts'
 import type { CidString, TrackerStatus } from './types.ts'
 
-/** Selects pins by all of these properties. */
+/** A search for pins. A pin must match all of the conditions. */
 export interface PinSearch {
-  /** A part of the name, in upper or lower case. Empty for every name. */
+  /** Text that the pin's name must contain, ignoring case. An empty string matches every name. */
   readonly name: string
-  /** The beginning of the name. Empty for every name. */
+  /** Text with which the pin's name must begin. An empty string matches every name. */
   readonly prefix: string
-  /** Entries that the pin must have. An empty value stands for any value. */
+  /** Metadata entries that the pin must have. An empty value matches any value of that key. */
   readonly metadata: Readonly<Record<string, string>>
-  /** The pin must have a copy with one of these statuses. Undefined: all pins. */
+  /** The pin must have a copy with one of these statuses. If undefined, the status does not matter. */
   readonly statuses: ReadonlySet<TrackerStatus> | undefined
-  /** The number of pins in the answer, at most. */
+  /** Maximum number of pins in one page. */
   readonly limit: number
-  /** Continue after this pin. */
+  /** The CID after which the search continues. Pass `next` from the previous page. */
   readonly after: CidString | undefined
 }
 
@@ -65,9 +65,9 @@ export const pinSearchQuery: QueryCodec<PinSearch> = {
 }
 
 const pinPage = {
-  /** In the order of the CIDs. There may be fewer than `limit`, also none, although more follow. */
+  /** The matching pins, ordered by CID. A page may have fewer than `limit` pins, or none, even if more pages follow. */
   pins: s.list(pinCodec),
-  /** The `after` of the next page. Undefined if this is the last one. */
+  /** The value to pass as `after` to get the next page. Undefined on the last page. */
   next: s.omitEmpty(s.unlessBlank(s.cid))
 }
 export interface PinPage extends s.Shape<typeof pinPage> {}

@@ -1,12 +1,13 @@
 /**
- * Converts the most common CIDs between text and bytes: version 1 in base32, whose codec, hash function and length take one byte each. This is ten
- * times as fast as the `CID` class of `multiformats`, which matters because every pin of a list and of the log is converted. That library handles all
- * other CIDs. Used by `identifiers.ts`.
+ * A fast conversion between text and bytes for the most common CIDs, called *plain* here. A plain CID has version 1, is
+ * written in base32, and uses one byte each for its codec, hash function and digest length. This code is ten times as
+ * fast as the `CID` class of `multiformats`, which matters because every pin in a list or in the log is converted.
+ * `identifiers.ts` uses that library for all other CIDs.
  */
 
 const LETTER_B = 0x62
 const VERSION = 1
-/** Version, codec, hash function and length, one byte each. */
+/** The bytes before the digest: one each for the version, codec, hash function and digest length. */
 const HEAD_BYTES = 4
 
 const alphabet = Uint8Array.from('abcdefghijklmnopqrstuvwxyz234567', (letter) => letter.charCodeAt(0))
@@ -23,7 +24,10 @@ const isPlain = (bytes: Uint8Array): boolean =>
 /** The last converted CID. When a pin is added, the same CID is converted several times in a row. */
 let last: { readonly text: string; readonly bytes: Uint8Array } | undefined
 
-/** Returns undefined unless the text is a common CID in canonical form. Do not change the returned bytes. */
+/**
+ * Decodes a plain CID in canonical form, and returns undefined for any other text. The returned bytes are cached and
+ * must not be modified.
+ */
 export function plainCidToBytes(text: string): Uint8Array | undefined {
   if (text === last?.text) return last.bytes
   const bytes = decode(text)
@@ -47,21 +51,25 @@ function decode(text: string): Uint8Array | undefined {
     bytes[length++] = buffer >> bits
     buffer &= (1 << bits) - 1
   }
-  // The remaining bits must be zeros, and fewer than a letter has.
+  // In canonical base32, fewer than five bits are left over, and they are all zero.
   return bits < 5 && buffer === 0 && isPlain(bytes) ? bytes : undefined
 }
 
-/** For each length of a CID, the letters of the last one. They are reused, because a new array for each CID of a long list is much garbage. */
+/**
+ * Reusable arrays of character codes, indexed by the CID's length in bytes. Allocating a new array for each CID of a
+ * long list would create a lot of garbage.
+ */
 const lastLetters: number[][] = []
 
-/** Returns undefined unless the bytes are a common CID. */
+/** Encodes a plain CID as text, and returns undefined for any other bytes. */
 export function plainCidToText(bytes: Uint8Array): string | undefined {
   if (!isPlain(bytes)) return undefined
   lastLetters[bytes.length] ??= new Array<number>(1 + Math.ceil((bytes.length * 8) / 5)).fill(LETTER_B)
   const letters = lastLetters[bytes.length]!
   let length = 1
   let at = 0
-  // Five bytes are eight letters. This takes half as long as the loop below, which writes the rest.
+  // Encode five bytes as eight letters at a time. This is twice as fast as the loop below, which encodes the remaining
+  // bytes.
   for (; at + 5 <= bytes.length; at += 5) {
     setFour(letters, length, (bytes[at]! << 12) | (bytes[at + 1]! << 4) | (bytes[at + 2]! >> 4))
     setFour(letters, length + 4, ((bytes[at + 2]! & 0xf) << 16) | (bytes[at + 3]! << 8) | bytes[at + 4]!)
@@ -79,11 +87,12 @@ export function plainCidToText(bytes: Uint8Array): string | undefined {
     }
   }
   if (bits > 0) letters[length] = alphabet[buffer << (5 - bits)]!
-  // An array of numbers, because passing it as arguments is ten times as fast as with other iterables.
+  // `letters` is a plain array, because passing a plain array as arguments is ten times as fast as passing other
+  // iterables.
   return String.fromCharCode.apply(undefined, letters)
 }
 
-/** @param bits - 20 of them */
+/** Encodes the 20 bits in `bits` as four letters, starting at position `at`. */
 function setFour(letters: number[], at: number, bits: number): void {
   letters[at] = alphabet[bits >> 15]!
   letters[at + 1] = alphabet[(bits >> 10) & 0x1f]!

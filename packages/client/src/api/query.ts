@@ -1,9 +1,10 @@
 /**
- * Reads single query parameters, with the error messages of IPFS Cluster. An empty parameter counts as absent, because the command line of IPFS
- * Cluster sends many empty ones. If a parameter is repeated, the first one counts.
+ * Parses individual query parameters, with the same error messages as IPFS Cluster. An empty parameter is treated as
+ * absent, because IPFS Cluster's command line sends many empty parameters. If a parameter is repeated, the first value
+ * is used.
  *
- * Called by the readers of pin and add options and by the routes. An invalid parameter causes a {@link BadRequestError} before anything is changed.
- * IPFS Cluster answers 400 too, but pins the content anyway.
+ * An invalid parameter causes a {@link BadRequestError} before anything is changed. IPFS Cluster also responds with
+ * status 400, but pins the content anyway.
  */
 
 import { errorMessage } from './error-message.ts'
@@ -11,7 +12,10 @@ import { BadRequestError } from './errors.ts'
 
 /** Reads options from a query, and writes them to one. `read` throws {@link BadRequestError}. */
 export interface QueryCodec<T> {
-  /** @param nowMs - the time from which a parameter such as `expire-in` is counted. @default Date.now() */
+  /**
+   * @param nowMs - the current time, to which a relative parameter such as `expire-in` is added. It defaults to
+   *   `Date.now()`
+   */
   read(query: URLSearchParams, nowMs?: number): T
   write(value: T): URLSearchParams
 }
@@ -20,7 +24,11 @@ export function textParameter(query: URLSearchParams, name: string): string {
   return query.get(name) ?? ''
 }
 
-/** @returns `fallback` if the parameter is absent. @throws {BadRequestError} when it is not an integer, or too large to be exact */
+/**
+ * Reads an integer parameter. Returns `fallback` if it is absent.
+ *
+ * @throws {BadRequestError} when it is not an integer, or is too large to be represented exactly
+ */
 export function integerParameter(query: URLSearchParams, name: string, fallback: number): number {
   const text = textParameter(query, name)
   if (text === '') return fallback
@@ -35,7 +43,9 @@ const trueWords = ['1', 't', 'T', 'TRUE', 'true', 'True']
 const falseWords = ['0', 'f', 'F', 'FALSE', 'false', 'False']
 
 /**
- * Accepts the spellings of a boolean that Go accepts. @returns `fallback` if the parameter is absent. @throws {BadRequestError} for any other value
+ * Reads a boolean parameter in any spelling that Go accepts. Returns `fallback` if it is absent.
+ *
+ * @throws {BadRequestError} for any other value
  */
 export function booleanParameter(query: URLSearchParams, name: string, fallback: boolean): boolean {
   const text = textParameter(query, name)
@@ -46,8 +56,8 @@ export function booleanParameter(query: URLSearchParams, name: string, fallback:
 }
 
 /**
- * Reads a comma-separated list. Spaces around items and empty items are ignored. An error message begins with `prefix`. @throws {BadRequestError} for
- * an invalid item
+ * Reads a comma-separated list. Spaces around items and empty items are ignored. An error message begins with
+ * `prefix`. @throws {BadRequestError} for an invalid item
  */
 export function listParameter(
   query: URLSearchParams,
@@ -62,7 +72,11 @@ export function listParameter(
     .map((item) => parseParameter(item, prefix, parse))
 }
 
-/** Runs `parse`, and converts its error to a bad request whose message begins with `prefix`. @throws {BadRequestError} when `parse` throws */
+/**
+ * Runs `parse`, and converts its error to a bad request whose message begins with `prefix`.
+ *
+ * @throws {BadRequestError} when `parse` throws
+ */
 export function parseParameter<T>(text: string, prefix: string, parse: (text: string) => T): T {
   try {
     return parse(text)

@@ -1,6 +1,6 @@
 /**
- * The JSON of the Raft state of the cluster: the leader, the voters, and the log position of each peer. IPFS Cluster's API does not have these
- * routes. `peers raft` and `peers transfer` of the command line read it, and `service/src/cluster/consensus/leadership.ts` creates it.
+ * The JSON formats of the cluster's Raft state: the leader, the voters, and the log position of each peer. IPFS
+ * Cluster's API does not have these routes. The commands `peers raft` and `peers transfer` use them.
  */
 
 import type { Codec } from './json.ts'
@@ -12,27 +12,30 @@ export type RaftRole = (typeof raftRoles)[number]
 
 export const raftVoices = ['voter', 'learner', 'leaving', ''] as const
 /**
- * Whether a peer votes. `leaving`: it is a voter of the configuration that the current change replaces. Empty if it is not a member, or this is
- * unknown.
+ * Whether a peer votes. `leaving` means that it votes only in the old configuration, which a membership change in
+ * progress is replacing. The value is empty if the peer is not a member, or if its role is unknown.
  */
 export type RaftVoice = (typeof raftVoices)[number]
 
 export const raftProgressStates = ['probe', 'replicate', 'snapshot'] as const
 /**
- * `probe`: the leader does not know yet up to where the logs agree. `replicate`: the leader sends entries. `snapshot`: the follower fetches a
- * snapshot.
+ * How the leader is replicating to a follower:
+ *
+ * - `probe`: the leader is finding out up to which entry their logs match.
+ * - `replicate`: the leader is sending entries.
+ * - `snapshot`: the follower is fetching a snapshot.
  */
 export type RaftProgressState = (typeof raftProgressStates)[number]
 
 const raftFollower = {
   id: s.peerId,
   state: s.oneOf<RaftProgressState>(raftProgressStates),
-  /** The last entry that is known to be on the follower's disk. */
+  /** Index of the last entry that is known to be on the follower's disk. */
   matchIndex: s.integer,
   nextIndex: s.integer,
   /** The number of messages with entries that the follower has not answered yet. */
   inflightMessages: s.integer,
-  /** Whole milliseconds since its last answer. Undefined if there was none in this term. */
+  /** Time since the follower's last response, in whole milliseconds. Undefined if it has not responded in this term. */
   lastContactMs: s.orUndefined(s.integer)
 }
 /** The state of a follower, as its leader knows it. */
@@ -41,42 +44,48 @@ const followerCodec: Codec<RaftFollower> = s.object('raft.followers', raftFollow
 
 const raftCommits = {
   count: s.integer,
-  /** The sum of the times from the proposal of each change until the peer has applied it. */
+  /** The total commit latency of these changes, each measured from its proposal until the peer applied it. */
   totalMs: { ...s.integer, encode: Math.round }
 }
-/** Changes that a peer has proposed as the leader, since its start. */
+/** Statistics on the changes that a peer has proposed as the leader since it started. */
 export interface RaftCommits extends s.Shape<typeof raftCommits> {}
 const commitsCodec: Codec<RaftCommits> = s.object('raft.commits', raftCommits)
 
 const raftPeer = {
   id: s.peerId,
   peername: s.text,
-  /** Not empty if the peer did not answer. Then only `voice` is known, from the peer that handles the request. */
+  /**
+   * Why the peer did not respond, or empty if it did. If this is set, the only known Raft state is `voice`, which the
+   * peer that handles the request fills in.
+   */
   error: s.text,
   role: s.oneOf<RaftRole>(raftRoles),
   voice: s.oneOf<RaftVoice>(raftVoices),
   term: s.integer,
-  /** The leader that this peer knows. */
+  /** The current leader, as far as this peer knows. */
   leader: s.omitEmpty(s.unlessBlank(s.peerId)),
   /** The log begins after this index. */
   baseIndex: s.integer,
   lastIndex: s.integer,
-  /** The last entry on its disk. */
+  /** Index of the last entry that is stored on the peer's disk. */
   durableIndex: s.integer,
   commitIndex: s.integer,
-  /** The last entry that was applied to its pinset. */
+  /** Index of the last entry that the peer has applied to its pinset. */
   appliedIndex: s.integer,
   voters: s.strings(s.peerId),
   learners: s.strings(s.peerId),
-  /** The voters of the configuration that the current change replaces. */
+  /** During a membership change, the voters of the old configuration. */
   outgoing: s.strings(s.peerId),
-  /** Empty unless this peer is the leader. */
+  /** The replication state of each follower. Empty unless this peer is the leader. */
   followers: s.list(followerCodec),
-  /** Further information as text, such as `level: 2`, in order. */
+  /** Additional information as lines of text, such as `level: 2`. */
   notes: s.strings(),
-  /** Its system time, in milliseconds since 1970. Undefined if the peer did not answer or runs an older version. */
+  /**
+   * The peer's system time, in milliseconds since the Unix epoch. Undefined if the peer did not respond or runs an
+   * older release.
+   */
   clockMs: s.optional(s.orUndefined(s.integer)),
-  /** Undefined if the peer did not answer or runs an older version. */
+  /** The peer's commit statistics. Undefined if the peer did not respond or runs an older release. */
   commits: s.optional(s.orUndefined(commitsCodec))
 }
 /** The Raft state of one peer, as the peer reports it. */

@@ -1,11 +1,16 @@
-/** The shape of a route and of its answers, and the path and query of a request for it. `routes.ts` has the routes. */
+/**
+ * The types that describe a route and its response, and a function that builds the URL of a request. The routes
+ * themselves are listed in `routes.ts`.
+ */
 
 import type { AccessRole } from './access-codec.ts'
 import type { AddedOutput } from './add-codec.ts'
 import type { Codec } from './json.ts'
 import type { QueryCodec } from './query.ts'
 
-/** The path parameters from the router, percent-decoded. The part that `*` matches is called `*`. */
+/**
+ * The percent-decoded path parameters from the router. The part of the path that a wildcard matches has the key `*`.
+ */
 export type RawParams = Readonly<Record<string, string | undefined>>
 
 export interface ParamsCodec<T> {
@@ -20,7 +25,10 @@ export interface ObjectAnswer<T> {
   readonly kind: 'object'
   readonly codec: Codec<T>
 }
-/** The answer has one JSON document per line, the trailer `X-Stream-Error`, and status 200. Without items, the body is empty. */
+/**
+ * The answer has one JSON document per line, the trailer `X-Stream-Error`, and status 200. Without items, the body is
+ * empty.
+ */
 export interface StreamAnswer<T> {
   readonly kind: 'stream'
   readonly codec: Codec<T>
@@ -29,7 +37,10 @@ export interface StreamAnswer<T> {
 export interface NoAnswer {
   readonly kind: 'none'
 }
-/** The answer is a stream, or one array with `stream-channels=false`. */
+/**
+ * The response to an upload. It is a stream of added entries, or a single array if the request has
+ * `stream-channels=false`.
+ */
 export interface AddAnswer {
   readonly kind: 'add'
   readonly codec: Codec<AddedOutput>
@@ -57,21 +68,35 @@ export interface Route<Params, Query, Body, A> {
   readonly path: string
   readonly params: ParamsCodec<Params>
   readonly query: QueryCodec<Query>
-  /** `json` bodies are read with `bodyCodec`. `multipart`, `ndjson` and `frames` bodies are streams. The bodies of other routes are ignored. */
+  /**
+   * The format of the request body. A `json` body is decoded with `bodyCodec`. `multipart`, `ndjson` and `frames`
+   * bodies are read as streams. With `none`, any body is ignored.
+   */
   readonly body: 'none' | 'json' | 'multipart' | 'ndjson' | 'frames'
   readonly bodyCodec: Codec<Body> | undefined
-  /** Of a `json` body. @default 64 KiB */
+  /**
+   * Maximum size of a `json` body.
+   *
+   * @default 64 KiB
+   */
   readonly maxBodyBytes?: number
   readonly answer: A
-  /** The role that the caller needs. `none`: everybody may call the route, without credentials. */
+  /** The role that the caller needs. With `none`, anybody may call the route without credentials. */
   readonly role: AccessRole | 'none'
-  /** The role that a token of an owner needs. The handler then shows only what the owner has. @default such a token is refused */
+  /**
+   * The role that an owner's token needs for this route. The handler then exposes only that owner's data. If this is
+   * absent, owners' tokens are refused.
+   */
   readonly ownerRole?: 'read' | 'pin'
-  /** Whether a token that is limited to some names may call it. The handler then checks the name. @default false */
+  /**
+   * Whether a token that is restricted to certain IPNS names may call this route. The handler then checks the name.
+   *
+   * @default false
+   */
   readonly forNames?: boolean
 }
 
-/** The path and the query of a request, percent-encoded. Begins with `/`. */
+/** Builds the percent-encoded path and query of a request. The result begins with `/`. */
 export function routeTarget<Params, Query, Body, A>(
   route: Route<Params, Query, Body, A>,
   params: Params,

@@ -1,5 +1,6 @@
 /**
- * Every route of the HTTP API, from the declarations in `routes/`. Both the server and the client use them, so they cannot disagree.
+ * Every route of the HTTP API, from the declarations in `routes/`. Both the server and the client use them, so they
+ * cannot disagree.
  *
  * @see https://ipfscluster.io/documentation/reference/api/
  */

@@ -1,6 +1,6 @@
 /**
- * The list of denied content in a backup. It travels among the lines of `/backup/series`, because older releases save and restore those lines without
- * reading them, and so cannot drop the list.
+ * Encodes the list of denied content for a backup. The list is sent as extra lines of `/backup/series`. Older releases
+ * save and restore those lines without interpreting them, so they cannot silently drop the list.
  */
 
 import { backupLimits } from './backup-codec.ts'
@@ -8,15 +8,26 @@ import { type Denial, denialCodec } from './denial-codec.ts'
 import { encodeJson } from './json.ts'
 import * as s from './shape.ts'
 
-/** An older release quotes this when it refuses the line. */
+/**
+ * The `version` of a line of denials. It is readable text, because an older release quotes it in the error when it
+ * refuses the line.
+ */
 const VERSION = 'denied content'
 const savedCodec = s.object('line', { version: s.oneOf([VERSION]), denials: s.list(denialCodec) })
-/** Leaves room for what a peer adds to a line. */
+/**
+ * Maximum size of the denials in one line. It is half of the request limit, to leave room for what a peer adds to the
+ * line.
+ */
 const LINE_BYTES = backupLimits.seriesBytes / 2
 
+/** Whether a line of `/backup/series` contains denials. */
 export const isDenialsLine = (line: unknown): boolean => typeof line === 'object' && line !== null && 'denials' in line
 
-/** @throws {DecodeError} */
+/**
+ * Decodes the denials in a line for which `isDenialsLine` is true.
+ *
+ * @throws {DecodeError} if the line is invalid
+ */
 export const denialsOfLine = (line: unknown): readonly Denial[] => savedCodec.decode(line).denials
 
 interface Line {
@@ -24,7 +35,7 @@ interface Line {
   readonly denials: unknown[]
 }
 
-/** As few lines as fit into the requests of a restore. */
+/** Packs denials into as few lines as possible, each small enough for one restore request. */
 export function linesOfDenials(denials: Iterable<Denial>): Line[] {
   const lines: Line[] = []
   const encoder = new TextEncoder()

@@ -1,5 +1,6 @@
 /**
- * Declares an object of the API once. Its TypeScript type, its JSON, the checks of received JSON and its schema follow from the declaration:
+ * Declares an object of the API once. Its TypeScript type, its JSON, the checks of received JSON and its schema follow
+ * from the declaration:
  *
  *     const stalledPin = {
  *       cid: s.cid,
@@ -9,8 +10,9 @@
  *     export interface StalledPin extends s.Shape<typeof stalledPin> {}
  *     export const stalledPinCodec: Codec<StalledPin> = s.object('stalled pin', stalledPin)
  *
- * A comment on a field becomes that of the property. Members are written in the order of the declaration. Like Go, the readers accept null and
- * missing members as the zero value, ignore unknown members, and refuse a member of the wrong type.
+ * A comment on a field becomes that of the property. Members are written in the order of the declaration. Like Go, the
+ * readers accept null and missing members as the zero value, ignore unknown members, and refuse a member of the wrong
+ * type.
  */
 
 import { errorMessage } from './error-message.ts'
@@ -18,18 +20,27 @@ import { parseCid, parseMultiaddr, parsePeerId } from './identifiers.ts'
 import { type Codec, DecodeError, type JsonSchema, type JsonValue, mapToJson, mismatch, readObject } from './json.ts'
 import { formatTime, parseTime } from './times.ts'
 
-/** One member of an object, or the items of a list or map. Every {@link Codec} is a field too. */
+/**
+ * Describes how to encode and decode one member of an object, or the items of a list or map. Every {@link Codec} is
+ * also a field.
+ */
 export interface Field<T> {
-  /** Undefined leaves the member out. */
+  /** Encodes the value. Returns undefined to omit the member. */
   encode(value: T): JsonValue | undefined
-  /** @param json - undefined if the member is missing. @param at - the place, for a {@link DecodeError} */
+  /**
+   * @param json - the received value, or undefined if the member is missing
+   * @param at - the name of the member, for the message of a {@link DecodeError}
+   */
   decode(json: unknown, at: string): T
   readonly schema?: JsonSchema | undefined
   /** The name in JSON. @default the name of the property in snake_case */
   readonly name?: string
 }
 
-/** A field whose property may be missing. `property` says what the reader does with it if the value is undefined. */
+/**
+ * A field that makes its property optional. If the decoded value is undefined, `property` says whether the decoder
+ * omits the property or sets it to undefined.
+ */
 export interface OptionalField<T> extends Field<T> {
   readonly property: 'omitted' | 'set'
 }
@@ -45,7 +56,8 @@ export type Shape<F> = Flat<
   }
 >
 
-// --- single values ----------------------------------------------------------------------------------------------------------
+// --- single
+// values ----------------------------------------------------------------------------------------------------------
 
 const same = <T>(value: T): T => value
 
@@ -67,10 +79,10 @@ function primitive<T extends JsonValue>(type: string, zero: T, isValid: (json: u
 export const text: Field<string> = primitive<string>('string', '', (json) => typeof json === 'string')
 export const boolean: Field<boolean> = primitive<boolean>('boolean', false, (json) => typeof json === 'boolean')
 export const number: Field<number> = primitive<number>('number', 0, (json) => typeof json === 'number')
-/** Refuses an integer that is too large to be exact. */
+/** An integer field. It rejects integers that are too large to be represented exactly. */
 export const integer: Field<number> = primitive<number>('integer', 0, Number.isSafeInteger)
 
-/** A value that has another form in the code than in JSON. An error of `read` is passed on as it is. */
+/** Creates a field whose value has a different form in the code than in JSON. Errors from `read` are not wrapped. */
 export function converted<T, J>(
   field: Field<J>,
   read: (json: J, at: string) => T,
@@ -83,7 +95,10 @@ export function converted<T, J>(
   }
 }
 
-/** A string that `parse` accepts. Its error becomes the cause of a {@link DecodeError}. A missing member is parsed as `''`. */
+/**
+ * Creates a string field that is decoded with `parse`. An error from `parse` becomes the cause of a
+ * {@link DecodeError}. A missing member is parsed as `''`.
+ */
 export function parsed<T>(parse: (text: string) => T, format: (value: T) => string = same as () => string): Field<T> {
   return {
     encode: format,
@@ -103,7 +118,12 @@ export const cid: Field<string> = parsed(parseCid)
 export const peerId: Field<string> = parsed(parsePeerId)
 export const multiaddr: Field<string> = parsed(parseMultiaddr)
 
-/** @param unknown - stands for any other value, such as a word of a later release. Without it, other values are refused */
+/**
+ * Creates a field whose value must be one of `words`.
+ *
+ * @param unknown - the fallback for any other value, such as one that a later release adds. Without a fallback, other
+ *   values are rejected
+ */
 export function oneOf<const T extends string>(words: readonly T[], unknown?: NoInfer<T>): Field<T> {
   return {
     encode: same,
@@ -121,15 +141,16 @@ export function oneOf<const T extends string>(words: readonly T[], unknown?: NoI
 export const timeOrNever: Field<number | undefined> = { ...unlessBlank(parsed(parseTime)), encode: formatTime }
 /** Milliseconds since the Unix epoch, or 0 if the time is unknown. */
 export const time: Field<number> = converted(timeOrNever, (ms) => ms ?? 0)
-/** Like {@link time}, but the member must be there. */
+/** Like {@link time}, but the member must be present. */
 export const givenTime: Field<number> = converted(text, (found) => parseTime(found) ?? 0, formatTime)
 
-// --- names, and values that may be missing ----------------------------------------------------------------------------------
+// --- names, and values that may be
+// missing ----------------------------------------------------------------------------------
 
-/** For a member whose name in JSON is not that of the property in snake_case. */
+/** Sets the JSON name of a field. Use it where that name is not the property's name in snake_case. */
 export const named = <F extends Field<unknown>>(name: string, field: F): F => ({ ...field, name })
 
-/** Undefined stands for a missing member. */
+/** Makes a field accept undefined, which corresponds to a missing member in JSON. */
 export function orUndefined<T>(field: Field<T>): Field<T | undefined> {
   return {
     ...field,
@@ -143,18 +164,18 @@ export function unlessBlank<T>(field: Field<T>): Field<T | undefined> {
   return { ...orUndefined(field), decode: (json, at) => ((json ?? '') === '' ? undefined : field.decode(json, at)) }
 }
 
-/** The property is missing if the member is missing, or is read as undefined. */
+/** Makes a property optional. The decoder omits the property if the member is missing or decodes to undefined. */
 export const optional = <T>(field: Field<T>): OptionalField<T> => ({
   ...(orUndefined(field) as Field<T>),
   property: 'omitted'
 })
 
-/** The writer of a value may leave the property out. The reader always sets it. */
+/** Makes a property optional for code that constructs the object. The decoder always sets the property. */
 export const omissible = <T>(field: Field<T>): OptionalField<T> => ({ ...field, property: 'set' })
 
 const isEmpty = (value: unknown): boolean => !value || (Array.isArray(value) && value.length === 0)
 
-/** Does not write `''`, 0, false and `[]`, like Go's `omitempty`. */
+/** Omits the member if its value is `''`, 0, false or `[]`, like Go's `omitempty`. */
 export function omitEmpty<T>(field: Field<T>): Field<T> {
   return { ...field, encode: (value) => (isEmpty(value) ? undefined : field.encode(value)) }
 }
@@ -170,7 +191,8 @@ export function nullable<T>(field: Field<T>): Field<T> {
   }
 }
 
-// --- lists, maps and objects ------------------------------------------------------------------------------------------------
+// --- lists, maps and
+// objects ------------------------------------------------------------------------------------------------
 
 export function list<T>(item: Field<T>): Field<readonly T[]> {
   return {
@@ -184,7 +206,7 @@ export function list<T>(item: Field<T>): Field<readonly T[]> {
   }
 }
 
-/** A list of strings, in which null does not stand for `''`. */
+/** Creates a field for a list of strings. Unlike `list(text)`, it rejects a null item instead of reading it as `''`. */
 export function strings(item: Field<string> = text): Field<readonly string[]> {
   const decode = (json: unknown, at: string): string => {
     if (typeof json !== 'string') throw mismatch(at, 'strings', json)
@@ -193,12 +215,12 @@ export function strings(item: Field<string> = text): Field<readonly string[]> {
   return { ...list({ ...item, decode }), encode: same }
 }
 
-/** An object whose keys are data. Accepts every key, even `__proto__`. */
+/** Creates a field for an object with arbitrary keys. Every key is accepted, even `__proto__`. */
 export function map<T>(item: Field<T>): Field<Readonly<Record<string, T>>> {
   return {
     encode: (record) => mapToJson(record, (value) => item.encode(value) ?? null),
     decode(json, at) {
-      // In a copy, `__proto__` is an own property, so the assignment does not change the prototype.
+      // Spreading copies `__proto__` as an own property, so assigning to it below does not change the prototype.
       const record: Record<string, unknown> = { ...readObject(json ?? {}, at) }
       for (const key of Object.keys(record)) record[key] = item.decode(record[key], at)
       return record as Record<string, T>
@@ -207,7 +229,11 @@ export function map<T>(item: Field<T>): Field<Readonly<Record<string, T>>> {
   }
 }
 
-/** @param at - names the object in errors, such as `pin` in `cannot decode pin.cid` */
+/**
+ * Creates the codec for an object with the given fields.
+ *
+ * @param at - the object's name in error messages, such as `pin` in `cannot decode pin.cid`
+ */
 export function object<F extends Fields>(at: string, fields: F): Codec<Shape<F>> {
   const members = Object.entries(fields).map(([key, field]) => {
     const name = field.name ?? key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
@@ -237,7 +263,7 @@ export function object<F extends Fields>(at: string, fields: F): Codec<Shape<F>>
   }
 }
 
-/** A whole document that is a list or a map. */
+/** Creates the codec for a JSON document whose top level is a list or a map. */
 export function documentOf<T>(at: string, field: Field<T>): Codec<T> {
   return {
     encode: (value) => field.encode(value) ?? null,
@@ -246,7 +272,7 @@ export function documentOf<T>(at: string, field: Field<T>): Codec<T> {
   }
 }
 
-/** A document that is an object with one member, whose value stands for it in the code. */
+/** Creates the codec for a JSON object with a single member, `name`. The code sees only the value of that member. */
 export function wrapped<T>(at: string, name: string, field: Field<T>): Codec<T> {
   const { encode, decode, schema } = object(at, { value: named(name, field) }) as Codec<{ readonly value: T }>
   return { encode: (value) => encode({ value }), decode: (json) => decode(json).value, schema }

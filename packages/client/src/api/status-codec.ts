@@ -19,11 +19,14 @@ const pinInfoShort = {
   timestampMs: s.named('timestamp', s.time),
   /** The cause of the problem. Empty if there is none. */
   error: s.text,
-  /** What happens next, when, and what the user can do, as a text for users. Empty for `pinned`. */
+  /**
+   * A text for users that says what happens next, when it happens, and what the user can do. Empty if the status is
+   * `pinned`.
+   */
   next: s.omitEmpty(s.text),
   attemptCount: s.integer,
   priorityPin: s.boolean,
-  /** Set if the peer only stores. The cluster cannot check what it says of its copy. */
+  /** Set if the peer is a storing member. The cluster cannot verify the status that such a member reports. */
   storing: s.optional(s.orUndefined(s.oneOf<StoringCopies>(['counted', 'uncounted'], 'uncounted')))
 }
 /** The copy of a pin on one peer, as part of a `GlobalPinInfo`. */
@@ -50,15 +53,22 @@ const globalPinInfo = {
   metadata,
   peerMap: s.map(pinInfoShortCodec)
 }
+/** The status of one pin on all peers. `peerMap` has the status of each copy, keyed by peer ID. */
 export interface GlobalPinInfo extends s.Shape<typeof globalPinInfo> {}
 
-/** The text of a copy around its time. Thousands of copies in a list differ only in the time. */
+/**
+ * The cached JSON of a copy, split into the text before and after its timestamp. It can be reused, because thousands of
+ * copies in a list differ only in their timestamps.
+ */
 interface CopyText {
   readonly of: PinInfoShort
   readonly head: string
   readonly tail: string
 }
-/** The last copy of each peer in a list, which all have the same array of addresses. */
+/**
+ * The most recently encoded copy of each peer. The key is the peer's array of IPFS addresses, which all of its copies
+ * in one list share.
+ */
 const lastCopies = new WeakMap<readonly string[], CopyText>()
 const TIME_KEY = '"timestamp":"'
 
@@ -90,7 +100,7 @@ export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
     let copies = ''
     let last = ''
     for (const peer in info.peerMap) {
-      // `encode` sorts the peers.
+      // The peers must be written in sorted order. If they are not sorted, fall back to `encode`, which sorts them.
       if (peer < last) return encodeJson(globalPinInfoCodec.encode(info))
       copies += `${last === '' ? '' : ','}${writeString(peer)}:${copyText(info.peerMap[peer]!)}`
       last = peer
@@ -101,7 +111,7 @@ export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
   }
 }
 
-/** The reader leaves out the statuses of later releases. */
+/** The number of copies in each status. The decoder ignores unknown statuses from later releases. */
 const copies: s.Field<StatusCounts> = {
   ...(s.map(s.integer) as s.Field<StatusCounts>),
   decode(json, at) {
@@ -114,7 +124,7 @@ const copies: s.Field<StatusCounts> = {
 const peerStatusCount = {
   peername: s.text,
   copies,
-  /** Why the copies of this peer are unknown. Otherwise empty. */
+  /** Why this peer's copies could not be counted. Empty if they were counted. */
   error: s.text
 }
 export interface PeerStatusCount extends s.Shape<typeof peerStatusCount> {}
@@ -123,7 +133,7 @@ const peerStatusCountCodec: Codec<PeerStatusCount> = s.object('count.peer_map', 
 const globalStatusCount = {
   /** The number of pins in the pinset. */
   pins: s.integer,
-  /** The sum over all peers that answered. */
+  /** Number of copies in each status, summed over all peers that responded. */
   copies,
   peerMap: s.map(peerStatusCountCodec)
 }

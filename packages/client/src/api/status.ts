@@ -1,6 +1,6 @@
 /**
- * The statuses of a copy, and filters for them. The API uses only their names. IPFS Cluster represents them as bits, and has two names, `error` and
- * `queued`, for several statuses together.
+ * The statuses of a copy, and filters for them. The API uses only their names. IPFS Cluster represents them as bits,
+ * and has two names, `error` and `queued`, for several statuses together.
  *
  * Used by the routes (`/pins?filter=`, `/allocations?filter=`), by the tracker and by the command line.
  */
@@ -35,18 +35,19 @@ export const pinTypes: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin'
 
 const statusByName: ReadonlyMap<string, TrackerStatus> = new Map(trackerStatuses.map((status) => [status, status]))
 
-/** An unknown name, for example from a newer peer, is read as `undefined`. */
+/** Parses the name of a status. An unknown name, for example from a newer peer, becomes the status `'undefined'`. */
 export function parseStatus(name: string): TrackerStatus {
   return statusByName.get(name) ?? 'undefined'
 }
 
-/** The message begins like that of IPFS Cluster. */
+/** Creates the error for a filter without any known name. The message begins with the same words as in IPFS Cluster. */
 const invalidFilter = (text: string, known: readonly string[]): BadRequestError =>
   new BadRequestError(`invalid filter value: ${JSON.stringify(text.slice(0, 80))} has none of ${known.join(', ')}`)
 
 /**
- * Parses a comma-separated list of statuses and group names. As in IPFS Cluster, unknown names are ignored if at least one name is known. `undefined`
- * has no bit there, so it counts as unknown.
+ * Parses a comma-separated list of statuses and the group names `error` and `queued`. As in IPFS Cluster, unknown names
+ * are ignored if at least one name is known. The status `undefined` counts as unknown, because IPFS Cluster has no bit
+ * for it.
  *
  * @returns undefined for an empty list, which means all statuses
  * @throws {BadRequestError} when no name is known

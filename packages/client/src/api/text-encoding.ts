@@ -1,18 +1,20 @@
 /**
- * The one decoder of the files that people write or move around. They are UTF-8, or UTF-16 as Notepad and PowerShell on Windows save it. A byte order
- * mark is not part of the text. Excel and older editors save Windows-1252, which has no mark.
+ * Detects the encoding of text files that users write or copy, and decodes them. Such a file may be UTF-8, or UTF-16 as
+ * Notepad and PowerShell save it on Windows. A byte order mark is removed from the text. Excel and older editors save
+ * Windows-1252, which has no byte order mark.
  */
 
 const CARRIAGE_RETURN = 0x0d
 const LINE_FEED = 0x0a
-/** What a decoder puts in place of invalid bytes. */
+/** The character that a decoder substitutes for invalid bytes. */
 const REPLACEMENT = '\ufffd'
 
 function encodingOf(start: Uint8Array): string {
   const [first, second] = start
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   if (first === 0xfe && second === 0xff) return 'utf-16be'
-  // Without a mark, the zero bytes of ASCII characters show UTF-16. Only the first line counts, because others may have been appended.
+  // Without a byte order mark, UTF-16 is recognized by the zero bytes in its ASCII characters. Only the first line is
+  // examined, because later lines may have been appended in another encoding.
   const head = start.subarray(0, 256)
   const lineEnd = head.findIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN)
   const pairs = Math.min(head.length, lineEnd < 0 ? head.length : lineEnd + 2) >> 1
@@ -26,12 +28,20 @@ function encodingOf(start: Uint8Array): string {
   return balance === 0 || pairs === 0 ? 'utf-8' : balance > 0 ? 'utf-16le' : 'utf-16be'
 }
 
-/** @param start - the first bytes of the text; at least two, if it has as many */
+/**
+ * Creates a decoder for the encoding that the first bytes of a text indicate.
+ *
+ * @param start - the first bytes of the text. Pass at least two, unless the text is shorter
+ */
 export function decoderFor(start: Uint8Array, options?: TextDecoderOptions): TextDecoder {
   return new TextDecoder(encodingOf(start), options)
 }
 
-/** @param onGuess - called if the text is not Unicode, and is read as Windows-1252 */
+/**
+ * Decodes a whole text file, and detects its encoding.
+ *
+ * @param onGuess - called if some of the text is not valid Unicode and is decoded as Windows-1252
+ */
 export function decodeText(bytes: Uint8Array, onGuess?: () => void): string {
   const decoder = decoderFor(bytes)
   return decoder.encoding === 'utf-8' ? decodeLinesOfBytes(bytes, onGuess) : decoder.decode(bytes)
@@ -39,7 +49,10 @@ export function decodeText(bytes: Uint8Array, onGuess?: () => void): string {
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true })
 
-/** Decides for each line, because one line from another editor must not garble the others. */
+/**
+ * Decodes each line as UTF-8 if it is valid, and as Windows-1252 otherwise. The choice is made per line, so that one
+ * line from another editor does not garble the others.
+ */
 function decodeLinesOfBytes(bytes: Uint8Array, onGuess: (() => void) | undefined): string {
   try {
     return strictUtf8.decode(bytes)
@@ -47,25 +60,29 @@ function decodeLinesOfBytes(bytes: Uint8Array, onGuess: (() => void) | undefined
     onGuess?.()
   }
   const [utf8, windows] = [new TextDecoder(), new TextDecoder('windows-1252')]
-  // The mark of UTF-8 would be three letters in Windows-1252.
+  // Remove a UTF-8 byte order mark, which Windows-1252 would decode as three letters.
   const body = bytes.subarray(bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0)
-  // Without `stream`, early releases of Node 24 decode Latin-1, in which € and the typographic quotes are control characters.
+  // Without the option `stream`, early releases of Node 24 decode Latin-1 instead, which turns € and typographic quotes
+  // into control characters.
   const guesses = windows.decode(body, { stream: true }).split(/([\r\n])/)
   const lines = utf8.decode(body).split(/([\r\n])/)
-  // A valid line can contain the replacement character too. Its three bytes are these letters.
+  // A valid UTF-8 line may contain a literal replacement character. In Windows-1252, its three bytes appear as the
+  // three characters tested here.
   return lines
     .map((line, at) => (!line.includes(REPLACEMENT) || guesses[at]!.includes('ï¿½') ? line : guesses[at]))
     .join('')
 }
 
-/** Bytes that wait for the end of their line. A longer line is decoded in parts. */
+/** Maximum number of bytes that are buffered while waiting for the end of a line. A longer line is decoded in parts. */
 const MAX_WAITING_BYTES = 64 * 1024
 
 /**
- * Decodes a file while it is read. Where the chunks end has no effect on the text.
+ * Decodes a text file as it is read. The result does not depend on where the chunks are split.
  *
- * @param onGuess - called whenever a part is not Unicode, and is read as Windows-1252. Without it, such a part is an error
- * @throws {TypeError} if the bytes are not valid text. The text before them has been yielded, so the caller knows the line
+ * @param onGuess - called whenever a part is not valid Unicode and is decoded as Windows-1252. Without this callback,
+ *   such a part is an error
+ * @throws {TypeError} if the bytes are not valid text. The text before the invalid bytes is yielded first, so that the
+ *   caller can report the line number
  */
 export async function* decodeChunks(chunks: AsyncIterable<Uint8Array>, onGuess?: () => void): AsyncGenerator<string> {
   let decoder: TextDecoder | undefined
@@ -79,7 +96,10 @@ export async function* decodeChunks(chunks: AsyncIterable<Uint8Array>, onGuess?:
     }
     if (text !== '') yield text
   }
-  /** Joined only when a line ends, because joining at each chunk would take quadratic time. */
+  /**
+   * The chunks that are not decoded yet. They are joined only when a line ends, because joining at each chunk would
+   * take quadratic time.
+   */
   let waiting: Uint8Array[] = []
   let length = 0
   for await (const chunk of chunks) {
@@ -112,10 +132,10 @@ function joined(pieces: readonly Uint8Array[], length: number): Uint8Array {
   return bytes
 }
 
-/** The number of bytes that can be decoded without those that follow. */
+/** Returns how many leading bytes can be decoded without splitting a character. */
 function completeBytes(bytes: Uint8Array, encoding: string): number {
   if (encoding === 'utf-8') {
-    // An ASCII byte ends a character in UTF-8 and in Windows-1252.
+    // In both UTF-8 and Windows-1252, it is safe to split after an ASCII byte.
     return (
       bytes.findLastIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN) + 1 ||
       bytes.findLastIndex((byte) => byte < 0x80) + 1 ||
@@ -144,6 +164,6 @@ export async function* decodeWithLineFeeds(
   }
 }
 
-/** Whether a decoder has thrown this error because of its input. */
+/** Whether an error comes from a `TextDecoder` that was given invalid bytes. */
 export const isInvalidText = (error: unknown): boolean =>
   (error as { code?: unknown } | undefined)?.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'

@@ -1,12 +1,16 @@
 /**
- * RFC 3339 times of the API. In the code, a time is the number of milliseconds since the Unix epoch. Go's zero time, the first moment of year 1,
- * means "never" or "unknown". Some versions of IPFS Cluster wrote the Unix epoch instead, so both are read as undefined.
+ * Parses and formats the API's RFC 3339 times. In the code, a time is the number of milliseconds since the Unix epoch.
+ * Go's zero time, which is the start of the year 1, means "never" or "unknown". Some versions of IPFS Cluster wrote the
+ * Unix epoch with that meaning, so both are parsed as undefined.
  */
 
-/** Go's `time.Time{}`. */
+/** Go's zero time, `time.Time{}`, which the API uses for "never" or "unknown". */
 export const zeroTime = '0001-01-01T00:00:00Z'
 
-/** Also as databases and people write it: with a space, in lower case, without seconds, or with a zone such as ` UTC`, `+01` or ` +0100 CET`. */
+/**
+ * Matches RFC 3339, and the variations that databases and people write: a space instead of `T`, lower case, no seconds,
+ * or a zone such as ` UTC`, `+01` or ` +0100 CET`.
+ */
 const rfc3339 =
   /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,18}))?)? ?(?:Z|UTC|GMT|([+-])(\d\d)(?::?(\d\d))?(?: [A-Z]{3,5})?)$/i
 const withoutZone = /^\d{4}-\d\d-\d\d(?:[T ][\d:.,]+)?$/i
@@ -55,8 +59,9 @@ export function parseTime(text: string): number | undefined {
 }
 
 /**
- * Formats a time in UTC, with as many decimals as necessary. Returns the zero time for undefined, 0 and everything before year 1. Returns the last
- * possible time for everything after year 9999, because one such item must not make a whole list fail.
+ * Formats a time in UTC, with as many decimals as necessary. Returns the zero time for undefined, 0 and everything
+ * before year 1. Returns the last possible time for everything after year 9999, because one such item must not make a
+ * whole list fail.
  */
 export function formatTime(ms: number | undefined): string {
   if (ms === undefined || ms === 0 || ms < minTimeMs) return zeroTime
@@ -68,7 +73,7 @@ export function formatTime(ms: number | undefined): string {
   return text
 }
 
-/** The rows of a list share many times. */
+/** Caches of formatted and parsed times, because the same times recur in many rows of a list. */
 const formatted = new Map<number, string>()
 const parsed = new Map<string, number>()
 const maxCached = 1024

@@ -1,4 +1,4 @@
-/** The removed pins of `/trash` as JSON, and the query that selects some of them. */
+/** The JSON formats of the `/trash` routes, and the query that selects removed pins. */
 
 import { BadRequestError } from './errors.ts'
 import { parseCid } from './identifiers.ts'
@@ -10,19 +10,28 @@ import { formatTime, parseTime } from './times.ts'
 import type { CidString } from './types.ts'
 
 const removedPin = {
-  /** As it was when it was removed. */
+  /** The pin as it was at the time of its removal. */
   pin: pinCodec,
   removedAtMs: s.named('removed_at', s.time),
-  /** A user, `token <name>`, a datacenter or an address. The cluster itself is `expiry`, `mirror` or `state import`. */
+  /**
+   * Who removed the pin: a user name, `token <name>`, a datacenter, or a network address. If the cluster itself removed
+   * it, this is `expiry`, `mirror` or `state import`.
+   */
   by: s.text,
-  /** The peers keep the content until then. Undefined without `cluster.keep_removed`. */
+  /** The time until which the peers keep the content. Undefined if `cluster.keep_removed` is not set. */
   keptUntilMs: s.named('kept_until', s.orUndefined(s.timeOrNever))
 }
 /** A pin in the trash. */
 export interface RemovedPin extends s.Shape<typeof removedPin> {}
 export const removedPinCodec: Codec<RemovedPin> = s.object('removed pin', removedPin)
 
-/** `present`: a peer has all blocks. `collected`: no peer has all of them. `unknown`: a holder did not answer, or not in time. */
+/**
+ * Whether the content of a restored pin still exists:
+ *
+ * - `present`: at least one peer has all blocks.
+ * - `collected`: no peer has all blocks.
+ * - `unknown`: a holder did not respond in time.
+ */
 export const contentStates = ['present', 'collected', 'unknown'] as const
 export type ContentState = (typeof contentStates)[number]
 
@@ -30,7 +39,7 @@ const trashOutcome = {
   cid: s.cid,
   name: s.text,
   content: s.oneOf<ContentState>(contentStates, 'unknown'),
-  /** The pin came back without its expiry, because that had passed. */
+  /** True if the pin's expiry time had passed, so the pin was restored without an expiry. */
   hadExpired: s.boolean,
   /** Why the pin was not restored; empty if it was. */
   error: s.omitEmpty(s.text)
@@ -41,17 +50,20 @@ export const trashOutcomeCodec: Codec<TrashOutcome> = s.object('restored pin', t
 
 /** Selects the removed pins that meet all conditions. */
 export interface TrashSelection {
-  /** At most {@link maxTrashCids}. Empty: any. */
+  /** The CIDs to select, at most {@link maxTrashCids}. An empty list matches every CID. */
   readonly cids: readonly CidString[]
-  /** Removed at this time, or later. */
+  /** Selects the pins that were removed at or after this time. */
   readonly sinceMs?: number | undefined
-  /** Exactly as in {@link RemovedPin}. */
+  /** Selects the pins whose `by` in {@link RemovedPin} equals this text exactly. */
   readonly by?: string | undefined
-  /** A restore or purge without a condition needs this, so that a missing parameter does not select everything. */
+  /**
+   * Must be set to restore or purge without any other condition. This prevents a forgotten parameter from selecting
+   * everything.
+   */
   readonly all?: boolean | undefined
 }
 
-/** They fit into the address of a request. */
+/** Maximum number of CIDs in one selection, so that they fit into the URL of a request. */
 export const maxTrashCids = 100
 
 export const trashQuery: QueryCodec<TrashSelection> = {

@@ -1,7 +1,10 @@
 /**
- * The values that many objects of the HTTP API share. The `*-codec.ts` files declare the objects, with their JSON of IPFS Cluster 1.1. The code uses
- * camelCase, times in milliseconds since the Unix epoch, and `undefined` for missing values. CIDs, peer IDs and multiaddrs are strings in canonical
- * form: a CIDv0 in base58btc, a CIDv1 in base32, and a peer ID in base58btc.
+ * The basic types that many objects of the HTTP API share. The `*-codec.ts` files declare the objects and their JSON,
+ * which matches IPFS Cluster 1.1.
+ *
+ * In the code, names are in camelCase, times are milliseconds since the Unix epoch, and missing values are `undefined`.
+ * CIDs, peer IDs and multiaddrs are strings in canonical form: a CIDv0 in base58btc, a CIDv1 in base32, and a peer ID
+ * in base58btc.
  */
 
 export type CidString = string
@@ -10,10 +13,10 @@ export type MultiaddrString = string
 
 export type PinMode = 'recursive' | 'direct'
 
-/** `pin` is ordinary content. The others belong to sharded DAGs. */
+/** The type of a pin. Ordinary content has the type `pin`. The other types are the parts of a sharded DAG. */
 export type PinType = 'pin' | 'meta-pin' | 'clusterdag-pin' | 'shard-pin'
 
-/** The names of IPFS Cluster. Some, such as `pin_error`, only apply to the copy of a single peer. */
+/** The status of a pin's copy on one peer. The names are the same as in IPFS Cluster. */
 export type TrackerStatus =
   | 'undefined'
   | 'cluster_error'
@@ -29,14 +32,14 @@ export type TrackerStatus =
   | 'sharded'
   | 'unexpectedly_unpinned'
 
-/** A value of a filter: a status, or the name of several statuses. */
+/** A value in a status filter: either a status, or `error` or `queued`, each of which stands for several statuses. */
 export type TrackerStatusFilter = TrackerStatus | 'error' | 'queued'
 
 /** The number of copies in each state. States without copies may be missing. */
 export type StatusCounts = Readonly<Partial<Record<TrackerStatus, number>>>
 
-/** The required freshness when a single pin is read. `docs/reference/errors.md` explains what happens without a quorum. */
+/** How up to date the result of a read must be. `docs/reference/errors.md` explains what happens without a quorum. */
 export type Consistency = 'default' | 'linearizable' | 'local'
 
-/** Whether the copies of a member that only stores count towards the minimum of a pin. */
+/** Whether the copies on a storing member count towards a pin's minimum number of copies. */
 export type StoringCopies = 'counted' | 'uncounted'

@@ -1,4 +1,7 @@
-/** The JSON and the parameters of `/versions` and `/follows`: content that is replaced from time to time. */
+/**
+ * The JSON formats and parameters of `/versions` and `/follows`. A *version* is content that was published under one of
+ * the cluster's IPNS names. A *follow* is a pin that is updated to whatever an IPNS path points to.
+ */
 
 import { BadRequestError } from './errors.ts'
 import type { Codec } from './json.ts'
@@ -10,13 +13,13 @@ import * as s from './shape.ts'
 export const versionLimits = { defaultKeep: 5, keep: 100 } as const
 
 const nameVersion = {
-  /** Counts from 1. */
+  /** The version number, starting at 1. */
   number: s.integer,
   cid: s.cid,
   publishedAtMs: s.named('published_at', s.time),
-  /** Who has published it. */
+  /** Who published this version. */
   by: s.text,
-  /** Whether the name points to it. */
+  /** Whether the name currently points to this version. */
   isCurrent: s.named('current', s.boolean)
 }
 export interface NameVersion extends s.Shape<typeof nameVersion> {}
@@ -24,25 +27,25 @@ const nameVersionCodec: Codec<NameVersion> = s.object('versions', nameVersion)
 
 const nameVersions = {
   name: s.text,
-  /** The name below `/ipns/`. */
+  /** The IPNS name, as it is written after `/ipns/`. */
   key: s.text,
   /** How many versions stay pinned. */
   keep: s.integer,
-  /** The newest first. */
+  /** The versions of the name, newest first. */
   versions: s.list(nameVersionCodec),
-  /** Content that is pinned for this name, and was not published yet. */
+  /** Content that is pinned for this name but has not been published yet. */
   pending: s.list(s.object('versions', { cid: s.cid, sinceMs: s.named('since', s.time) }))
 }
 export interface NameVersions extends s.Shape<typeof nameVersions> {}
 export const nameVersionsCodec: Codec<NameVersions> = s.object('versions', nameVersions)
 
 const follow = {
-  /** `/ipns/…` */
+  /** The followed path, which begins with `/ipns/`. */
   path: s.text,
-  /** The content that is pinned for it. */
+  /** The CID that is currently pinned for the path. */
   cid: s.cid,
   sinceMs: s.named('since', s.time),
-  /** The successor, while it waits for its copies. */
+  /** The CID that will replace `cid` as soon as it has its copies. Undefined if no update is in progress. */
   next: s.omissible(s.unlessBlank(s.cid)),
   /** Why the pin may be out of date. Empty if the last check has succeeded. */
   error: s.omitEmpty(s.text)
@@ -51,9 +54,9 @@ export interface Follow extends s.Shape<typeof follow> {}
 export const followCodec: Codec<Follow> = s.object('follow', follow)
 
 export interface PublishVersionQuery {
-  /** 0: as many as before. */
+  /** How many versions remain pinned. 0 keeps the name's previous setting. */
   readonly keep: number
-  /** Used if the content is not pinned yet. */
+  /** The pin options to use if the content is not pinned yet. */
   readonly pin: PinOptions
 }
 
@@ -72,7 +75,7 @@ export const publishVersionQuery: QueryCodec<PublishVersionQuery> = {
 }
 
 export interface RollBackQuery {
-  /** The number of a version. 0: the one before the current one. */
+  /** The number of the version to roll back to. 0 selects the version before the current one. */
   readonly to: number
 }
 

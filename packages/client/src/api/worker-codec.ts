@@ -1,28 +1,32 @@
+/** The JSON format of `/workers`, which lists the background workers of a peer. */
+
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
 /**
+ * The states of a background worker:
+ *
  * - `working`: a run is in progress.
- * - `idle`: it waits for the next run.
- * - `failing`: the last run has failed, and none has succeeded since.
+ * - `idle`: the worker is waiting for its next run.
+ * - `failing`: the last run failed, and no run has succeeded since.
  * - `standby`: another peer does this work.
- * - `off`: the configuration turns it off.
- * - `unknown`: the peer cannot ask the worker, or reports a state of a later release.
+ * - `off`: the worker is disabled in the configuration.
+ * - `unknown`: the peer cannot get the worker's status, or reports a state that a later release added.
  */
 const workerStates = ['working', 'idle', 'failing', 'standby', 'off', 'unknown'] as const
 
 const workerStatus = {
   name: s.text,
   state: s.converted(s.text, (found) => workerStates.find((known) => known === found) ?? 'unknown'),
-  /** What it does or waits for, in words. May be empty. */
+  /** A description of what the worker is doing or waiting for. May be empty. */
   detail: s.omitEmpty(s.text),
-  /** Of the current run, or else of the last one. `total` is missing if it is not known. */
+  /** The progress of the current run, or of the last run if none is in progress. `total` is absent if it is unknown. */
   progress: s.optional(s.object('worker.progress', { done: s.integer, total: s.optional(s.integer), unit: s.text })),
   /** When a run last succeeded. */
   finishedAtMs: s.named('finished_at', s.optional(s.timeOrNever as s.Field<number>)),
-  /** It stays after a later run has succeeded. */
+  /** The most recent error. It is kept even after a later run has succeeded. */
   lastError: s.optional(s.object('worker.last_error', { message: s.text, atMs: s.named('at', s.time) }))
 }
-/** Times are milliseconds since the Unix epoch. */
+/** The status of one background worker of a peer. Times are milliseconds since the Unix epoch. */
 export interface WorkerStatus extends s.Shape<typeof workerStatus> {}
 export const workerCodec: Codec<WorkerStatus> = s.object('worker', workerStatus)

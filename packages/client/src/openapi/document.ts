@@ -1,6 +1,6 @@
 /**
- * Describes the HTTP API as an OpenAPI 3.1 document, for clients in other languages. Generated from the table of routes, so it cannot be outdated. Served
- * at `/openapi.json`.
+ * Describes the HTTP API as an OpenAPI 3.1 document, for clients in other languages. The document is generated from the
+ * table of routes, so it cannot become outdated. Peers serve it at `/openapi.json`.
  *
  * @see https://spec.openapis.org/oas/v3.1.0
  */
@@ -12,7 +12,7 @@ import type { Answer } from '../api/route.ts'
 import { type RouteNotes, typesOf } from '../api/routes/declare.ts'
 import { type Routes, routes } from '../api/routes.ts'
 
-/** The description of each route, and the names of the parameters of its query. */
+/** The description of each route, and the names of its query parameters. */
 export const routeNotes = Object.fromEntries(
   Object.entries(routes).map(([name, { meaning, parameters }]) => [name, { meaning, parameters }])
 ) as Readonly<Record<keyof Routes, RouteNotes>>
@@ -21,7 +21,10 @@ type Json = { readonly [key: string]: unknown }
 
 const ofType = (type: string, ...names: string[]) => Object.fromEntries(names.map((name) => [name, type]))
 
-/** The parameters that are not text, in the queries that `queryOf` has not made. */
+/**
+ * The types of the non-string parameters in hand-written query codecs. Queries that are declared with `queryOf` carry
+ * their own types.
+ */
 const parameterTypes: Readonly<Record<string, string>> = {
   ...ofType('integer', 'replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'),
   ...ofType(
@@ -38,7 +41,7 @@ const parameterTypes: Readonly<Record<string, string>> = {
   ...ofType('boolean', 'raw-leaves', 'wrap-with-directory', 'progress', 'stream-channels', 'no-pin', 'shard')
 }
 
-/** Removes the links of Markdown, which lead to pages of the manual. */
+/** Replaces Markdown links with their text, because the links point to pages of the manual. */
 const plainText = (text: string): string => text.replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
 
 function responseOf(answer: Answer): Json {
@@ -97,7 +100,7 @@ export function openApiDocument(version: string): JsonValue {
   const paths: Record<string, Record<string, Json>> = {}
   for (const name of Object.keys(routes) as (keyof Routes)[]) {
     const { method, path } = routes[name]
-    // OpenAPI has no parameter with slashes, so clients must not escape those in `{path}`.
+    // OpenAPI cannot describe a path parameter that contains slashes. Clients must not escape the slashes in `{path}`.
     const template = path.replaceAll(/:(\w+)/g, '{$1}').replace('*', '{path}')
     paths[template] = { ...paths[template], [method.toLowerCase()]: operationOf(name) }
   }

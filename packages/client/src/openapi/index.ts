@@ -1,5 +1,6 @@
 /**
- * The HTTP API of a Quorate peer as an OpenAPI document. Not part of `@quorate/client/api`, because only the server and the documentation need it.
+ * The HTTP API of a Quorate peer as an OpenAPI document. Not part of `@quorate/client/api`, because only the server and
+ * the documentation need it.
  *
  * @packageDocumentation
  */

@@ -1,12 +1,13 @@
-/** The peers that a libp2p host is connected with. Used by the cluster network and by the embedded IPFS node. */
+/** Tracks the peers to which a libp2p host is connected. Used by the cluster network and by the embedded IPFS node. */
 
 import type { Libp2p } from '@libp2p/interface'
 
 /**
- * Callers ask for each pin or block, so the IDs are collected only after a peer has come or gone.
+ * Creates a function that returns the IDs of the connected peers. The set is cached, because callers need it for every
+ * pin or block.
  *
- * @param always - IDs that are in the result without a connection
- * @returns a function that returns the same set until a peer comes or goes
+ * @param always - IDs to include even when they are not connected
+ * @returns a function that returns the same set until a peer connects or disconnects
  */
 export function connectedPeers(
   libp2p: Pick<Libp2p, 'getPeers' | 'addEventListener'>,

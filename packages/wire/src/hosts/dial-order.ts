@@ -1,8 +1,10 @@
 /**
- * Decides in which order a libp2p host dials the addresses of a peer. Used by the cluster network and by the embedded IPFS node.
+ * Decides in which order a libp2p host dials the addresses of a peer. Used by the cluster network and by the embedded
+ * IPFS node.
  *
- * libp2p dials one address after the other, public ones first. But members should use their private network if they have one. Also, an address behind a
- * firewall may use up the time limit of every attempt, so it goes to the end of the list once it has done that.
+ * libp2p dials the addresses one after the other, and by default tries public addresses first. That order has two
+ * problems. Members should use their private network if they have one. And an address behind a firewall can use up the
+ * whole timeout of every attempt, so an address that has failed slowly is moved to the end of the list.
  */
 
 import type { Address, Transport } from '@libp2p/interface'
@@ -10,21 +12,27 @@ import { isLoopback, isPrivate } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { BoundedMap } from '@quorate/base'
 
-/** An address that fails sooner does not hold up the others. */
+/**
+ * A dial that takes at least this long to fail moves its address to the end of the list. Faster failures hardly delay
+ * the other addresses.
+ */
 const SLOW_MS = 1000
 const MAX_SLOW_ADDRESSES = 1024
 
 export class DialOrder {
   readonly #prefersPrivate: (address: Multiaddr) => boolean
-  /** When each address failed slowly for the last time, by `performance.now()`. The oldest is first. */
+  /** The time of each address's most recent slow failure, from `performance.now()`. The oldest entry is first. */
   readonly #failedAtMs = new BoundedMap<string, number>(MAX_SLOW_ADDRESSES)
 
-  /** @param prefersPrivate - whether the address is that of a peer whose private addresses come before its public ones */
+  /**
+   * @param prefersPrivate - given an address, returns whether that peer's private addresses should be dialled before
+   *   its public addresses
+   */
   constructor(prefersPrivate: (address: Multiaddr) => boolean) {
     this.#prefersPrivate = prefersPrivate
   }
 
-  /** For the option `addressSorter` of libp2p. */
+  /** The comparison function to pass as libp2p's `addressSorter` option. */
   readonly compare = (a: Address, b: Address): -1 | 0 | 1 => {
     const order =
       this.#lastFailureMs(a) - this.#lastFailureMs(b) ||
@@ -33,7 +41,7 @@ export class DialOrder {
     return Math.sign(order) as -1 | 0 | 1
   }
 
-  /** Wraps a transport of libp2p, to learn which addresses fail. */
+  /** Wraps a libp2p transport in order to record which addresses fail slowly. */
   watch<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
     return (components) => {
       const transport = make(components)
@@ -58,7 +66,7 @@ export class DialOrder {
   }
 
   #rank({ multiaddr }: Address): number {
-    // A name stays valid when the IP address of a peer changes.
+    // DNS names come first, because they stay valid when a peer's IP address changes.
     if (multiaddr.toString().startsWith('/dns')) return 0
     if (isLoopback(multiaddr)) return 3
     return isPrivate(multiaddr) === this.#prefersPrivate(multiaddr) ? 1 : 2

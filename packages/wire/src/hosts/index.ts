@@ -1,5 +1,6 @@
 /**
- * What the libp2p hosts of a node share: their addresses, the order in which they dial, and the proof of their identity.
+ * Helpers that all libp2p hosts of a node share: choosing the addresses to announce, ordering the addresses to dial,
+ * and proving the host's identity over TLS.
  *
  * @packageDocumentation
  */

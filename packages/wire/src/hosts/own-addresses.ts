@@ -1,4 +1,7 @@
-/** Decides which of its addresses a libp2p host tells to others, and in which order. Used by the cluster network and by the embedded IPFS node. */
+/**
+ * Decides which of its own addresses a libp2p host announces, and in which order. Used by the cluster network and by
+ * the embedded IPFS node.
+ */
 
 import { BlockList } from 'node:net'
 import { isPrivateIp } from '@libp2p/utils'
@@ -8,7 +11,7 @@ import { isContainerBridge, isLoopbackIp, type MachineAddress, machineAddresses 
 export const withoutPeerId = (address: Multiaddr | string): string => address.toString().replace(/\/p2p\/[^/]+$/, '')
 
 /**
- * Returns a filter that removes addresses from a list.
+ * Returns a filter that removes the `hidden` addresses from a list.
  *
  * @param hidden - exact addresses, or masks such as `/ip4/10.0.0.0/ipcidr/8`
  */
@@ -33,8 +36,9 @@ export const hostOf = (address: Multiaddr | string): string => address.toString(
 export const isLoopbackAddress = (address: Multiaddr | string): boolean => isLoopbackIp(hostOf(address))
 
 /**
- * The addresses that other machines get, the best one first: private before public ones, and those of the default route before others. Container
- * bridges come last. Loopback is left out unless there is no other address.
+ * Returns the addresses to announce to other machines, best first. IPv4 comes before IPv6, then private before public
+ * addresses, then the interface of the default route before other interfaces. Container bridges come last. Loopback
+ * addresses are omitted unless there is no other address.
  */
 export function offered<Address extends Multiaddr | string>(
   addresses: readonly Address[],

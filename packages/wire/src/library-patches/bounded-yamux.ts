@@ -1,11 +1,13 @@
 /**
- * Limits the memory that the other end of a connection can make yamux use. Used by the application when it creates a host.
+ * Limits how much memory a remote peer can make the yamux library use. It fixes two problems:
  *
- * - The library collects a whole frame before it checks the window of its stream, and a frame may announce 4 GiB. Here, the data of a frame is passed on
- *   as it arrives.
- * - The library answers every ping, also if the peer reads nothing. Here, such a connection is closed.
+ * - The library buffers a whole frame before it checks the stream's window, and a frame may announce 4 GiB. With this
+ *   patch, a frame's data is passed on as it arrives.
+ * - The library answers every ping, even if the peer reads nothing, so the replies pile up. With this patch, such a
+ *   connection is closed.
  *
- * This replaces private fields of the muxer. `test/attacks/yamux.e2e.ts` fails if a new version has other ones.
+ * The patch replaces private fields of the muxer. `test/attacks/yamux.e2e.ts` fails if a new version of the library
+ * changes those fields.
  *
  * @see https://github.com/hashicorp/yamux/blob/master/spec.md
  */
@@ -18,9 +20,15 @@ import type { Bytes } from './fewer-copies.ts'
 const HEADER_BYTES = 12
 const DATA = 0
 const WINDOW_UPDATE = 1
-/** FIN and RST. They take effect after the data of their frame, and the other flags before it. */
+/**
+ * The flags FIN and RST. They take effect after a frame's data, so a split frame carries them in its last part. All
+ * other flags go in the first part.
+ */
 const ENDING_FLAGS = 0x4 | 0x8
-/** Streams stop writing while the connection is full, so only short answers add up. This many take about 2 MB. */
+/**
+ * Maximum number of frames that may be queued while the connection's write buffer is full. Streams stop writing in that
+ * state, so only short control frames accumulate. This many take about 2 MB.
+ */
 const MAX_UNSENT_FRAMES = 10_000
 const MAX_BUFFER_PER_BYTE = 8
 
@@ -31,15 +39,18 @@ interface Header {
   readonly length: number
 }
 
-/** Copies a small part of a large buffer. Streams limit the bytes that they keep, but each part keeps its whole buffer in memory. */
+/**
+ * Copies a view that covers only a small part of its buffer. Streams limit the number of bytes that they queue, but
+ * each view keeps its whole underlying buffer in memory.
+ */
 const compact = (part: Uint8Array): Uint8Array =>
   part.buffer.byteLength > MAX_BUFFER_PER_BYTE * part.length ? new Uint8Array(part) : part
 
-/** Reads frames. A data frame that arrives in parts becomes several frames. */
+/** Decodes yamux frames. A data frame that arrives in several chunks is emitted as several smaller frames. */
 export class YamuxDecoder {
-  /** Between two calls, this has less than a header. */
+  /** The received bytes that are not decoded yet. Between calls, this is less than one header. */
   readonly #received = new Uint8ArrayList()
-  /** The part of the current data frame that has not arrived yet. */
+  /** A header that describes the rest of the current data frame, which has not arrived yet. */
   #rest: Header | undefined;
 
   /** @throws {WireProtocolError} if the bytes are not frames of yamux */
@@ -80,7 +91,7 @@ export class YamuxDecoder {
 
 interface YamuxMuxer {
   decoder: Pick<YamuxDecoder, 'emitFrames'>
-  /** Sends one frame. Returns false if the connection is full. */
+  /** Sends one frame. Returns false if the connection's write buffer is full. */
   send(frame: Bytes): boolean
 }
 
@@ -91,7 +102,8 @@ function bound(muxer: YamuxMuxer, connection: MessageStream): void {
     try {
       return sendOrThrow(frame)
     } catch (error) {
-      // yamux sends some window updates in a later microtask, where the error of a closed connection would end the process.
+      // yamux sends some window updates from a later microtask. If the connection has closed by then, the uncaught
+      // error would crash the process.
       if ((error as Error).name === 'StreamStateError' && frame.subarray(1, 2)[0] === WINDOW_UPDATE) return false
       throw error
     }
@@ -109,7 +121,7 @@ function bound(muxer: YamuxMuxer, connection: MessageStream): void {
 }
 
 /**
- * Wraps the yamux muxer of libp2p.
+ * Wraps libp2p's yamux muxer to limit how much memory a remote peer can make it use.
  *
  * @example
  * createLibp2p({ streamMuxers: [boundedYamux(yamux())] })

@@ -1,4 +1,7 @@
-/** Makes the multipart parser Busboy accept the forms that clients of IPFS send. Only programs written against earlier releases use it. */
+/**
+ * Makes the multipart parser Busboy accept the forms that IPFS clients send. Only programs written against earlier
+ * releases use this patch.
+ */
 
 import type { EventEmitter } from 'node:events'
 
@@ -6,14 +9,21 @@ interface PartsParser extends EventEmitter {
   readonly _hparser: { buffer: string; _parseHeader(): void }
 }
 
-/** @param busboy - a new parser of `@fastify/busboy` for a multipart form */
+/**
+ * Patches a Busboy parser so that it accepts the multipart forms of IPFS clients.
+ *
+ * @param busboy - a newly created `@fastify/busboy` parser for a multipart form
+ */
 export function acceptIpfsForms(busboy: object): void {
   const { parser } = (busboy as { readonly _parser: { readonly parser: PartsParser } })._parser
   acceptAnyDisposition(parser)
   acceptLineBreaks(parser)
 }
 
-/** Busboy skips parts whose `Content-Disposition` is not `form-data`. The Java client of IPFS sends `file`, and Kubo accepts everything. */
+/**
+ * Rewrites every `Content-Disposition` to `form-data`, because Busboy skips parts with any other value. The Java IPFS
+ * client sends `file`, and Kubo accepts any value.
+ */
 function acceptAnyDisposition(parts: PartsParser): void {
   parts.prependListener('part', (part: EventEmitter) => {
     part.on('header', (headers: Record<string, string[]>) => {
@@ -24,8 +34,9 @@ function acceptAnyDisposition(parts: PartsParser): void {
 }
 
 /**
- * Kubo's client sends the path of each file on its machine as the header `Abspath`, with the line breaks that are in the name. Busboy ignores all headers from
- * such a line on, so the part would lose its name and its place in the directory.
+ * Replaces stray line breaks in the headers of a part with spaces. Kubo's client sends each file's local path in the
+ * header `Abspath`, including any line breaks in the name. Busboy would ignore all headers from that line on, so the
+ * part would lose its name and its place in the directory.
  */
 function acceptLineBreaks({ _hparser: headers }: PartsParser): void {
   const parse = headers._parseHeader

@@ -1,4 +1,4 @@
-/** Counts the bytes of a libp2p stream. Used for the bandwidth of each protocol in the cluster network. */
+/** Counts the bytes of a libp2p stream, to measure the bandwidth of each protocol in the cluster network. */
 
 import type { Stream, StreamMessageEvent } from '@libp2p/interface'
 
@@ -9,7 +9,8 @@ export function countBytes(stream: Stream, count: { in: number; out: number }): 
     count.out += data.byteLength
     return send(data)
   }
-  // A listener would make the stream flow before its handler listens, and lose the first bytes.
+  // Wrap `dispatchEvent` instead of adding a listener. A listener would start the flow of data before the stream's
+  // handler is listening, and the first bytes would be lost.
   const dispatch = stream.dispatchEvent.bind(stream)
   stream.dispatchEvent = (event) => {
     if (event.type === 'message') count.in += (event as StreamMessageEvent).data.byteLength

@@ -1,10 +1,12 @@
 /**
- * Makes the Noise encryption of libp2p cheaper, without a change of its protocol. Used by the application when it creates a host.
+ * Reduces the CPU cost of libp2p's Noise encryption without changing the protocol:
  *
- * - Node prepares a key that is given as bytes again for each message, which takes longer than encrypting 10 KB. `KeyObject`s are prepared once.
- * - `quiet-lengths.ts` avoids an error for each received message, and `fewer-copies.ts` some copies of it.
+ * - If a key is passed as bytes, Node imports it again for every message, which takes longer than encrypting 10 KB.
+ *   This patch imports each key once, as a `KeyObject`.
+ * - `quiet-lengths.ts` avoids a thrown error for each received message.
+ * - `fewer-copies.ts` avoids some copies of each message.
  *
- * This uses private fields of the encrypter. If they are not as expected, the library encrypts the messages itself.
+ * The patch uses private fields of the encrypter. If they are not as expected, the library's own encryption is used.
  */
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
@@ -15,7 +17,7 @@ import { quietLengths } from './quiet-lengths.ts'
 
 const ALGORITHM = 'chacha20-poly1305'
 
-/** Encrypts or decrypts one message. `ad`: associated data. */
+/** Encrypts or decrypts one message. `ad` is the associated data. */
 type Cipher = (bytes: Bytes, nonce: Uint8Array, ad: Uint8Array, key: Uint8Array, into?: Uint8Array) => Bytes
 
 interface NoiseCrypto {
@@ -34,10 +36,16 @@ function keyObjectOf(key: Uint8Array): KeyObject {
   return object
 }
 
-/** A message of the largest size usually arrives in two or three parts. */
+/**
+ * A message with more chunks than this is concatenated first. Even a message of the maximum size usually arrives in
+ * only two or three chunks.
+ */
 const MAX_PARTS = 4
 
-/** Joins many parts to one. A peer can send each byte on its own, and each part of the text would take a hundred bytes until it is read. */
+/**
+ * Returns the chunks of a message, concatenated if there are many. A peer could send each byte separately, and each
+ * decrypted chunk would then occupy about a hundred bytes until it is read.
+ */
 function partsOf(bytes: Bytes): readonly Uint8Array[] {
   const parts = bytes instanceof Uint8Array ? [bytes] : [...bytes]
   return parts.length > MAX_PARTS ? [bytes.subarray()] : parts
@@ -53,7 +61,7 @@ const encrypt: Cipher = (plaintext, nonce, ad, key) => {
   return sealed
 }
 
-/** @throws {Error} when the message was changed on its way */
+/** @throws {Error} when authentication fails because the message was modified in transit */
 const decrypt: Cipher = (ciphertext, nonce, ad, key) => {
   const length = ciphertext.byteLength - TAG_BYTES
   const decipher = createDecipheriv(ALGORITHM, keyObjectOf(key), nonce, { authTagLength: TAG_BYTES })
@@ -66,7 +74,7 @@ const decrypt: Cipher = (ciphertext, nonce, ad, key) => {
 }
 
 /**
- * Wraps the Noise encrypter of libp2p.
+ * Wraps libp2p's Noise encrypter so that it uses less CPU time. The protocol is unchanged.
  *
  * @example
  * createLibp2p({ connectionEncrypters: [fastNoise(noise())] })

@@ -1,10 +1,12 @@
 /**
- * Makes Noise copy messages less often. Used by `fast-noise.ts`.
+ * Removes unnecessary copies and writes from the Noise library. Used by `fast-noise.ts`.
  *
- * - Received: the library joins the chunks of each message to get memory for the text. Node's cipher does not use it.
- * - Sent: the library writes the length of each message on its own, so that each takes two system calls and two packets.
+ * - When receiving, the library concatenates the chunks of each message to get a buffer for the plaintext. Node's
+ *   cipher does not use that buffer, so the patch skips this step.
+ * - When sending, the library writes each length prefix separately, so a message takes two system calls and two
+ *   packets. The patch writes the prefix and the message together.
  *
- * This uses private fields of the connection. If they are not as expected, it stays unchanged.
+ * The patch uses private fields of the connection. If they are not as expected, the connection is left unchanged.
  */
 
 import type { ConnectionEncrypter } from '@libp2p/interface'
@@ -13,22 +15,26 @@ import { onSecured } from './on-secured.ts'
 
 export type Bytes = Uint8Array | Uint8ArrayList
 
-/** Smaller messages are decrypted by WebAssembly, which uses the memory. */
+/**
+ * Messages below this size are decrypted by the library's WebAssembly cipher, which does need the concatenated buffer.
+ */
 export const SMALL_MESSAGE_BYTES = 800
 export const TAG_BYTES = 16
 const LENGTH_BYTES = 2
-/** The most bytes of text in a message, whose length has 16 bits. */
+/**
+ * Maximum size of the plaintext in one message. The length prefix has 16 bits, and also covers the authentication tag.
+ */
 const MAX_TEXT_BYTES = 0xffff - TAG_BYTES
 
 interface NoiseConnection {
   readonly handshake: { encrypt(text: Bytes): Bytes; decrypt(sealed: Bytes): Bytes }
   readonly metrics?: Record<'encryptedPackets' | 'decryptedPackets' | 'decryptErrors', { increment(): void }>
   encrypt(text: Bytes): Bytes
-  /** @param sealed - one message without its length */
+  /** @param sealed - one encrypted message without its length prefix */
   decrypt(sealed: Bytes): Bytes
 }
 
-/** Does not copy. */
+/** Returns a range of `bytes` without copying it. */
 export const partOf = (bytes: Bytes, start: number, end: number): Bytes =>
   bytes instanceof Uint8Array ? bytes.subarray(start, end) : bytes.sublist(start, end)
 

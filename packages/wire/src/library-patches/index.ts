@@ -1,5 +1,6 @@
 /**
- * Changes to libraries at run time that only the daemon needs. Each works with one version of its library, which the README of this folder names.
+ * Run-time patches to third-party libraries, meant for the Quorate daemon. Each patch works with one version of its
+ * library, which is listed in this folder's README.
  *
  * @packageDocumentation
  */

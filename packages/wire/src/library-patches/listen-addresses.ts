@@ -5,8 +5,10 @@ interface AddressManager {
 }
 
 /**
- * A service of libp2p. Without it, libp2p leaves out the public addresses until other nodes have confirmed them by AutoNAT, which these hosts do not run. A
- * rented server would then announce only 127.0.0.1. Confirming the addresses at the start would miss those that the machine gets later.
+ * A libp2p service that marks all listen addresses as verified. Without it, libp2p announces a public address only
+ * after other nodes have confirmed it through AutoNAT, which these hosts do not run. A server with only a public
+ * address would then announce nothing but 127.0.0.1. Confirming the addresses once at startup is not enough, because
+ * the machine may get more addresses later.
  */
 export function announceListenAddresses({ addressManager }: { readonly addressManager: AddressManager }): void {
   const known = addressManager.getAddressesWithMetadata.bind(addressManager)

@@ -1,8 +1,11 @@
-/** Changes the connections that an encrypter of libp2p makes. Used by `quiet-lengths.ts` and `fewer-copies.ts`. */
+/**
+ * A hook for patching the connections that a libp2p encrypter creates. Used by `quiet-lengths.ts` and
+ * `fewer-copies.ts`.
+ */
 
 import type { ConnectionEncrypter } from '@libp2p/interface'
 
-/** Wraps an encrypter, so that `change` gets each new connection before it is used. */
+/** Wraps an encrypter so that `change` is called with each new connection before the connection is used. */
 export function onSecured<Components>(
   make: (components: Components) => ConnectionEncrypter,
   change: (connection: object) => void

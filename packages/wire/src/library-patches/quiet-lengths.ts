@@ -1,8 +1,9 @@
 /**
- * Makes Noise read its stream without throwing. Its decoder of lengths throws an error for nearly every chunk, and catches it at once. Creating and
- * unwinding the error costs as much as decrypting a small message. Used by `fast-noise.ts`.
+ * Stops the Noise library from throwing internally while it reads. Its decoder for length prefixes throws and
+ * immediately catches an error for nearly every chunk. That error costs as much as decrypting a small message. Used by
+ * `fast-noise.ts`.
  *
- * This uses private fields of the encrypter. If they are not as expected, the connection stays unchanged.
+ * The patch uses private fields of the encrypter. If they are not as expected, the connection is left unchanged.
  */
 
 import type { ConnectionEncrypter } from '@libp2p/interface'
@@ -32,7 +33,8 @@ function quiet(connection: object): void {
   const decoder = decoderOf(connection)
   if (decoder === undefined) return
   const decode = decoder.lengthDecoder
-  // The result 0 means "no message yet", so the decoder waits for more bytes, as it does after the error.
+  // The decoder treats a length of 0 as "no message yet" and waits for more bytes, just as it does after catching the
+  // error.
   decoder.lengthDecoder = (data) => (data.byteLength < LENGTH_BYTES ? 0 : decode(data))
 }
 

@@ -1,6 +1,7 @@
 /**
- * Makes a yamux stream send a window update only after half the window is used. By default yamux answers every data frame with a window update, which
- * costs one more encryption, write and wake-up per message. Used by `framed-stream.ts`.
+ * Makes a yamux stream send a window update only after half the window is used. By default yamux answers every data
+ * frame with a window update, which costs one more encryption, write and wake-up per message. Used by
+ * `framed-stream.ts`.
  *
  * This uses private fields of the stream. If they are not as expected, the stream stays unchanged.
  */
@@ -8,7 +9,7 @@
 import type { Stream } from '@libp2p/interface'
 
 interface WindowedStream {
-  /** Gives the peer enough credit to fill the window. Returns nothing. */
+  /** Sends a window update that restores the peer's credit to the full window. */
   sendWindowUpdate: () => void
   /** The size of the full window, in bytes. */
   recvWindow: number
@@ -24,8 +25,11 @@ const isWindowed = (stream: object): stream is WindowedStream => {
 }
 
 /**
- * @param stream - must be negotiated already, because the first window updates also open the stream
- * @param windowBytes - the least size of the window. Yamux enlarges it by itself only if round trips are slow
+ * Makes a yamux stream delay its window updates until half of the window is used.
+ *
+ * @param stream - a stream whose protocol is already negotiated, because the first window updates also open the stream
+ * @param windowBytes - the minimum size of the receive window. Yamux enlarges the window on its own only if round trips
+ *   are slow
  */
 export function thinWindowUpdates(stream: Stream, windowBytes = 0): void {
   if (!isWindowed(stream)) return

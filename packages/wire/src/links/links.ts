@@ -1,12 +1,15 @@
 /**
- * Links between peers for small and frequent messages that may be lost (consensus, gossip): one long-lived stream to each wanted peer, which is
- * dialled again when it breaks.
+ * Links carry small, frequent messages that may be lost, such as consensus and gossip messages. A link keeps one
+ * long-lived stream open to a peer, and redials when the stream breaks. The application chooses the *wanted* peers with
+ * `setPeers`.
  *
- * Each side sends on the stream that it opened and receives on the other's. So either side can dial again on its own, two peers that dial at the same
- * moment need no tie-break, and a stream that breaks in one direction is noticed by the side that must act. This costs one more stream per pair.
+ * Each side sends on the stream that it opened, and receives on the stream that the other side opened. This costs one
+ * more stream per pair, but has three benefits. Either side can redial on its own. Two peers that dial at the same
+ * moment need no tie-break. And a failure in one direction is noticed by the side that must redial.
  *
- * The first frame on a stream is a hello from the application. The receiver accepts it, or refuses it with a reason that the sender gets. A frame
- * that does not fit the bounded queue is dropped, because the protocols above repeat their messages.
+ * The first frame on a stream is a *hello* from the application. The receiver accepts it, or refuses it and sends back
+ * the reason. A frame that does not fit into the bounded send queue is dropped, because the protocols that use links
+ * retransmit their messages.
  */
 
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
@@ -28,78 +31,109 @@ export interface LinksInit {
   readonly libp2p: Libp2pHost
   /** The protocol ID, such as `/quorate/raft/1`. */
   readonly protocol: string
-  /** The largest frame that is sent or accepted. If a peer announces a larger one, its stream is aborted. */
+  /** Maximum size of a frame that is sent or accepted. If a peer announces a larger frame, its stream is aborted. */
   readonly maxFrameBytes: number
-  /** The most bytes that wait for one peer. Further frames are dropped. */
+  /** Maximum number of bytes queued for one peer. Frames that do not fit are dropped. */
   readonly maxQueuedBytes: number
-  /** Returns the first frame of each stream that this side opens. At most 4 KiB. */
+  /** Returns the hello, which is the first frame on each stream that this side opens. It must be smaller than 4 KiB. */
   readonly hello: () => Uint8Array
-  /** Checks the first frame of each stream that a peer opens. @returns the reason of a refusal, for the operator of the peer; undefined to accept */
+  /**
+   * Checks the hello, which is the first frame on each stream that a peer opens.
+   *
+   * @returns undefined to accept the stream, or the reason for refusing it. The reason is sent to the peer for its
+   *   operator to read
+   */
   readonly onHello: (peer: string, hello: Uint8Array) => string | undefined
   readonly logger?: WireLogger
   /** The first pause before dialling again, in milliseconds. @default 50 */
   readonly minRedialMs?: number
   /** The longest pause before dialling again, in milliseconds. @default 1000 */
   readonly maxRedialMs?: number
-  /** The time limit of one attempt, from dialling to the answer to the hello, in milliseconds. @default 3000 */
+  /**
+   * The timeout of one connection attempt in milliseconds, from dialling until the peer has answered the hello.
+   *
+   * @default 3000
+   */
   readonly dialTimeoutMs?: number
-  /** Returns a random number in [0, 1), which varies the pauses. @default Math.random */
+  /**
+   * Returns a random number in [0, 1), which adds jitter to the pauses before redialling.
+   *
+   * @default Math.random
+   */
   readonly random?: () => number
 }
 
-/** The events of links. Called synchronously from the events of the network. Must not throw. */
+/** The callbacks for link events. They are called synchronously from network events, and must not throw. */
 export interface LinksHandler {
   /**
-   * A frame arrived. The frames of one peer keep their order. The frame shares memory with the network's buffers, so it must not be changed, but may
-   * be kept.
+   * Called when a frame arrives. The frames of one peer arrive in order. The frame shares memory with the network
+   * buffers, so it may be kept but must not be modified.
    *
-   * @returns undefined if the frame is valid. Otherwise the reason why no correct peer can have sent it. The stream of the peer is then aborted, and
-   * the peer must open a new one.
+   * @returns undefined if the frame is valid, or else a reason why no correct peer could have sent it. In that case the
+   *   stream is aborted, and the peer must open a new one
    */
   onFrame(peer: string, frame: Uint8Array): string | undefined
-  /** Frames can be sent to the peer from now on. */
+  /** Called when the link to a peer is up, so that frames can be sent to it. */
   onUp(peer: string): void
-  /** The stream to the peer was lost. Called at once when the process of the peer dies, because its operating system then resets the connection. */
+  /**
+   * Called when the stream to a peer is lost. If the peer's process dies, this happens immediately, because its
+   * operating system resets the connection.
+   */
   onDown(peer: string): void
-  /** The peer refused the hello of this side, with this reason. Called at most every ten seconds for the same peer and reason. */
+  /**
+   * Called when a peer has refused this side's hello. It is called at most every ten seconds for the same peer and
+   * reason.
+   */
   onRefused?(peer: string, reason: string): void
-  /** An attempt to open the stream to the peer failed. Another attempt follows automatically. */
+  /** Called when an attempt to open a stream to a peer has failed. Another attempt follows automatically. */
   onFailed?(peer: string, error: Error): void
 }
 
+/**
+ * Sends frames to peers, and receives their frames, over streams that reconnect automatically. Frames may be dropped.
+ */
 export interface FrameLinks {
   /** Starts to accept streams and to dial. */
   start(handler: LinksHandler): Promise<void>
   /**
-   * Sets the peers to keep links to. Peers that keep a link to this side also get one, so that they can be answered. The own ID and duplicates are
-   * ignored.
+   * Sets the peers to keep links to. A link is also kept to every peer that wants a link to this side, so that replies
+   * can be sent. This host's own ID and duplicates are ignored.
    */
   setPeers(peers: Iterable<string>): void
   /**
-   * Queues a frame of at least one byte. All frames for a peer that are queued in one turn of the event loop are sent in one write. @returns false if
-   * the frame was dropped
+   * Queues a frame of at least one byte. All frames for a peer that are queued in one turn of the event loop are sent
+   * in one write. @returns false if the frame was dropped
    */
   send(peer: string, frame: Frame): boolean
   isUp(peer: string): boolean
-  /** Whether the peer has opened a stream and its hello was accepted. */
+  /** Whether frames can be received from the peer: it has opened a stream to this side, and its hello was accepted. */
   hears(peer: string): boolean
-  /** The number of bytes that wait for this peer. */
+  /** Returns the number of bytes that are queued for sending to this peer. */
   queuedBytes(peer: string): number
-  /** Accepts no more frames from this peer until `resume`. The peer must wait once its window is full. */
+  /**
+   * Stops reading frames from this peer until `resume` is called. The peer has to stop sending once its flow-control
+   * window is full.
+   */
   pause(peer: string): void
   resume(peer: string): void
-  /** Closes all streams, and accepts no more. */
+  /** Closes all streams and stops accepting new streams. */
   stop(): Promise<void>
 }
 
 /** A stream without a hello is aborted after this time. */
 const HELLO_TIMEOUT_MS = 5000
 const REFUSED_THROTTLE_MS = 10_000
-/** The number of refused peers that are remembered, so that each refusal is logged once, and not at every attempt. */
+/**
+ * Maximum number of peers whose last refusal is remembered. Refusals are remembered so that they are not logged again
+ * at every attempt.
+ */
 const MAX_REFUSED_PEERS = 256
-/** How often a peer may change, on one stream, whether it wants the link. Each change costs this side a dial, but the peer only 4 bytes. */
+/**
+ * Maximum number of times that a peer may toggle, on one stream, whether it wants the link. Each toggle can cost this
+ * side a dial, but costs the peer only 4 bytes.
+ */
 const MAX_WISHES = 64
-/** The most peers that may keep a stream to this side although this side does not want a link to them. */
+/** Maximum number of peers that may have a stream open to this side without being listed in `setPeers`. */
 const MAX_UNASKED_PEERS = 256
 
 /**
@@ -124,13 +158,16 @@ class Links implements FrameLinks {
   #handler: LinksHandler | undefined
   #wanted: ReadonlySet<string> = new Set()
   readonly #outgoing = new Map<string, PeerLink>()
-  /** The accepted streams that peers opened. There is one for each peer; a new one replaces the old. */
+  /** The accepted inbound stream of each peer. A new stream from a peer replaces its old stream. */
   readonly #incoming = new Map<string, FramedStream>()
-  /** The peers that want the link. The others in `#incoming` only answer this side. */
+  /**
+   * The peers that want a link to this side. The other peers in `#incoming` opened their stream only to reply to this
+   * side.
+   */
   readonly #wantedBy = new Set<string>()
   /** Streams whose hello has not been checked yet. */
   readonly #strangers = new Set<FramedStream>()
-  /** The last refusals, by peers and of peers. */
+  /** The last refusal received from each peer. `#lastRefused` is the last refusal sent to each peer. */
   readonly #lastRefusal = new BoundedMap<string, Refusal>(MAX_REFUSED_PEERS)
   readonly #lastRefused = new BoundedMap<string, Refusal>(MAX_REFUSED_PEERS)
   readonly #onConnected = (event: CustomEvent<PeerId>) => this.#outgoing.get(event.detail.toString())?.hurry()
@@ -197,7 +234,9 @@ class Links implements FrameLinks {
     this.#incoming.get(peer)?.resume()
   }
 
-  /** Opens and closes links, so that they match the peers that this side wants and those that want this side. */
+  /**
+   * Opens and closes outgoing links, so that there is one for each peer that this side wants or that wants this side.
+   */
   #reconcile(): void {
     if (this.#handler === undefined) return
     for (const peer of [...this.#wanted, ...this.#wantedBy]) {
@@ -277,7 +316,10 @@ class Links implements FrameLinks {
     this.#strangers.add(framed)
   }
 
-  /** Handles a frame of an accepted stream. If the frame is invalid, ends the stream, because its later frames cannot be trusted either. */
+  /**
+   * Handles a frame from an accepted stream. If the frame is invalid, the stream is aborted, because its later frames
+   * cannot be trusted either.
+   */
   #take(peer: string, framed: FramedStream, frame: Uint8Array): void {
     const reason = this.#handler?.onFrame(peer, frame)
     if (reason === undefined) return
@@ -285,7 +327,7 @@ class Links implements FrameLinks {
     framed.abort(new WireProtocolError(reason))
   }
 
-  /** Answers the hello. @returns whether it is accepted */
+  /** Checks a peer's hello and sends the reply. Returns whether the stream is accepted. */
   #judge(peer: string, framed: FramedStream, hello: Uint8Array): boolean {
     const reason = this.#refusal(peer, hello.subarray(1))
     if (reason !== undefined) {
@@ -331,7 +373,10 @@ interface Refusal {
   readonly atMs: number
 }
 
-/** Whether to log a refusal: if it is the first, has a new reason, or was last logged long ago. Remembers it in that case. */
+/**
+ * Throttles the reporting of refusals. Returns true, and records the refusal, if it is the peer's first, has a new
+ * reason, or was last reported at least `REFUSED_THROTTLE_MS` ago.
+ */
 function isNews(known: BoundedMap<string, Refusal>, peer: string, reason: string): boolean {
   const last = known.get(peer)
   const atMs = performance.now()

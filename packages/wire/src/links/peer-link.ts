@@ -1,12 +1,14 @@
 /**
- * The sending half of a link. It keeps one outgoing stream to one peer open for as long as the peer is wanted, and dials again when it breaks.
- * (libp2p 3 does not do this by itself, and gives up on tagged peers after five attempts.) Created by `links.ts`.
+ * The sending half of a link (see `links.ts`). It keeps one outgoing stream to a peer open, and redials when the stream
+ * breaks. libp2p 3 does not do that by itself, and gives up even on tagged peers after five attempts.
  *
- * A stream counts as up once the peer has answered the hello with ACCEPTED. The answer comes on the same stream, in the direction that is otherwise
- * unused: one byte, and after REFUSED the reason as text.
+ * The first frame on the stream is the *hello*. The link is up once the peer has replied with `HELLO_ACCEPTED`. The
+ * reply comes back on the same stream, whose reverse direction is otherwise unused. It is one byte, and `HELLO_REFUSED`
+ * is followed by the reason as text.
  *
- * The hello begins with a byte that says whether this side wants the link, or only responds to a peer that wants it. An empty frame announces a
- * change. Otherwise two sides that only respond to each other would keep the link forever.
+ * The first byte of the hello says whether this side wants the link itself, or keeps it only to reply to a peer that
+ * wants it. A later empty frame toggles that flag. Without the flag, two sides that only reply to each other would keep
+ * the link open forever.
  */
 
 import { asError, backoffMs, Wakeup } from '@quorate/base'
@@ -16,7 +18,10 @@ import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 export const HELLO_REFUSED = 0
 export const HELLO_ACCEPTED = 1
 
-/** The first byte of a hello. */
+/**
+ * The values of the first byte of a hello. `LINK_ANSWERS` means that the sender keeps the link only to reply, and
+ * `LINK_WANTED` that it wants the link itself.
+ */
 export const LINK_ANSWERS = 0
 export const LINK_WANTED = 1
 
@@ -25,7 +30,7 @@ const EMPTY = new Uint8Array(0)
 /** The longest hello, including its first byte. */
 export const MAX_HELLO_BYTES = 4096
 
-/** The longest reason that is accepted from a peer. */
+/** Maximum length of the reason for a refusal. A longer reason is truncated. */
 export const MAX_REASON_BYTES = 1024
 
 export interface PeerLinkInit {
@@ -36,14 +41,14 @@ export interface PeerLinkInit {
   readonly maxQueuedBytes: number
   readonly minRedialMs: number
   readonly maxRedialMs: number
-  /** The time limit of one attempt: dialling, opening the stream, and the answer to the hello. */
+  /** The timeout of one attempt, which covers dialling, opening the stream, and receiving the reply to the hello. */
   readonly dialTimeoutMs: number
   readonly random: () => number
   readonly hello: () => Uint8Array
   readonly onUp: () => void
   readonly onDown: () => void
   readonly onRefused: (reason: string) => void
-  /** An attempt failed. */
+  /** Called when a connection attempt has failed. */
   readonly onFailed: (error: Error) => void
 }
 
@@ -55,11 +60,13 @@ export class PeerLink {
   /** The number of failed attempts in a row. */
   #failures = 0
   #wanted: boolean
-  /** Whether the peer was last told, on the current stream, that this side wants the link. */
+  /** The value of `#wanted` that was last sent to the peer on the current stream. */
   #toldWanted = false
   readonly #wakeup = new Wakeup()
 
-  /** @param wanted - whether this side wants the link, or only answers a peer that wants it */
+  /**
+   * @param wanted - true if this side wants the link itself, and false if it keeps the link only to reply to the peer
+   */
   constructor(init: PeerLinkInit, wanted: boolean) {
     this.#init = init
     this.#wanted = wanted
@@ -79,7 +86,7 @@ export class PeerLink {
     return this.#up?.send(frame) ?? false
   }
 
-  /** Sets whether this side wants the link from now on. */
+  /** Sets whether this side wants the link itself, and tells the peer about a change. */
   set wanted(wanted: boolean) {
     this.#wanted = wanted
     this.#tellWanted()
@@ -88,21 +95,23 @@ export class PeerLink {
   #tellWanted(): void {
     if (this.#up === undefined || this.#toldWanted === this.#wanted) return
     this.#toldWanted = this.#wanted
-    // If this change were lost, the peer would never learn it. A new stream begins with the current value.
+    // If the toggle frame is dropped, the peer would never learn of the change. So abort the stream, because the hello
+    // of the next stream carries the current value.
     if (!this.#up.send(EMPTY)) this.#up.abort(new Error('the queue is full'))
   }
 
-  /** Dials again at once, because the peer is probably reachable now. */
+  /** Skips the current backoff pause and redials immediately. Call this when the peer has probably become reachable. */
   hurry(): void {
     this.#wakeup.wake()
   }
 
-  /** Ends the link permanently. Sends the waiting data if this is possible within a short time. */
+  /** Closes the link permanently. Queued frames are still sent if that is possible within a short time. */
   async stop(): Promise<void> {
     if (this.#stopped.signal.aborted) return
     const up = this.#up
     this.#up = undefined
-    // Closes the stream before the abort below, which would discard the waiting data of a new stream.
+    // Close the stream before aborting `#stopped`, because the abort would discard the queued data of a recently opened
+    // stream.
     const closing = up?.close()
     this.#stopped.abort()
     await closing
@@ -122,7 +131,10 @@ export class PeerLink {
     }
   }
 
-  /** Opens the stream and sends the hello. Resolves when the stream has ended. Rejects if it was never up. */
+  /**
+   * Opens the stream and sends the hello. Resolves when the stream has closed. Rejects if the stream fails before the
+   * hello is accepted.
+   */
   async #connectAndHold(): Promise<void> {
     const { host, peer, protocol, maxFrameBytes, maxQueuedBytes, dialTimeoutMs } = this.#init
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(dialTimeoutMs)])
@@ -168,8 +180,8 @@ export class PeerLink {
   }
 
   /**
-   * Waits before the next attempt. The pause doubles from `minRedialMs` to `maxRedialMs`. Half of it is random, so that peers do not dial at the same
-   * time.
+   * Waits before the next attempt. The maximum pause doubles after each failure, from `minRedialMs` up to
+   * `maxRedialMs`. The actual pause is a random 50 to 100 % of that, so that peers do not all dial at the same time.
    */
   #pause(): Promise<boolean> {
     const { minRedialMs, maxRedialMs, random } = this.#init

@@ -1,23 +1,25 @@
 /**
- * The private network of a cluster: only peers that know its secret can connect. Each connection begins with a greeting, so that a wrong secret can
- * be distinguished from a network problem. After that, the connection is encrypted with the secret (`sealed-connection.ts`).
+ * A libp2p connection protector that lets only peers that know the cluster's secret connect. Each connection begins
+ * with a *greeting*, and is then encrypted with the secret (see `sealed-connection.ts`).
  *
- * With only a pre-shared key, two peers with different keys could not decrypt each other's data, and would report a timeout or an oversized message.
- * So each side first sends 60 unencrypted bytes:
+ * The greeting makes it possible to tell a wrong secret from a network problem. Without it, two peers with different
+ * secrets could not decrypt each other's data, and would report a timeout or an oversized message. The greeting is 60
+ * unencrypted bytes, which each side sends first:
  *
- * | bytes | what |
+ * | bytes | content |
  * | --- | --- |
  * | 4 | `QRT2` |
  * | 24 | a fresh nonce |
- * | 16 | the tag of the secret: HMAC-SHA-256(secret, role and nonce), cut; zeros if there is no secret |
+ * | 16 | the tag of the secret: HMAC-SHA-256(secret, role and nonce), truncated; zeros if there is no secret |
  * | 16 | the tag of the previous secret; random bytes if there is none |
  *
- * Two peers can connect if they have one secret in common. So a cluster can change its secret without downtime: peers that know both secrets can
- * connect to peers that know one of them.
+ * Two peers can connect if they have at least one secret in common. A cluster can therefore change its secret without
+ * downtime, because peers that know both secrets can connect to peers that know only one.
  *
- * A tag proves that the sender knows the secret, and reveals nothing about a secret of 32 random bytes. The role is "dials" or "listens". Because of
- * it, an attacker that dials a peer and gets its greeting cannot send the same greeting back. A tag does not authenticate the peer; the Noise
- * handshake within the connection does. libp2p uses this as its connection protector.
+ * A tag proves that the sender knows the secret, and reveals nothing about a secret of 32 random bytes. The role is
+ * "dials" or "listens". Including the role in the tag prevents an attacker from dialling a peer and sending that peer's
+ * own greeting back. A tag does not authenticate the peer's identity. The Noise handshake inside the connection does
+ * that.
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
@@ -26,7 +28,7 @@ import { byteStream } from '@libp2p/utils'
 import { SealedConnection } from './sealed-connection.ts'
 
 const MAGIC = Buffer.from('QRT2')
-/** Sent instead of a greeting by a machine that does not know the secret yet, but has an invitation. */
+/** The bytes that a machine sends instead of a greeting if it has an invitation but does not know the secret yet. */
 export const INVITED = Buffer.from('QRTJ')
 const NONCE_BYTES = 24
 const TAG_BYTES = 16
@@ -42,14 +44,14 @@ const explanations: Record<SecretProblem, (key: string) => string> = {
   'not-quorate': () => 'the program at this address is not a Quorate peer'
 }
 
-/** The other side of a connection has a different secret. */
+/** Thrown when the other side of a connection does not have the same secret, or is not a Quorate peer. */
 export class SecretMismatchError extends Error {
   static override readonly name = 'SecretMismatchError'
   override readonly name = 'SecretMismatchError'
   readonly code: SecretProblem
   readonly address: string
 
-  /** @param key the key of the configuration that has the secret */
+  /** @param key the configuration key that contains the secret, for the error message */
   constructor(code: SecretProblem, address: string, key = 'cluster.secret') {
     super(`Cannot connect with the peer at ${address}: ${explanations[code](key)}`)
     this.code = code
@@ -57,21 +59,28 @@ export class SecretMismatchError extends Error {
   }
 }
 
-/** The bytes that a peer sends first on each connection. */
+/** The length in bytes of the greeting that a peer sends first on each connection. */
 export const greetingBytes = GREETING_BYTES
 
 export interface SecretProtectorInit {
-  /** 32 bytes. Undefined for a cluster without a private network. */
+  /** The shared secret, 32 bytes long. Undefined for a cluster without a private network. */
   readonly secret: Uint8Array | undefined
-  /** The previous secret, 32 bytes. Needed while some peers do not know the new one. */
+  /**
+   * The previous secret, 32 bytes long. Set it during a change of the secret, while some peers do not know the new
+   * secret yet.
+   */
   readonly previousSecret?: Uint8Array | undefined
-  /** The key of the configuration that has the secret, for error messages. @default 'cluster.secret' */
+  /**
+   * The configuration key that contains the secret, for error messages.
+   *
+   * @default 'cluster.secret'
+   */
   readonly secretKey?: string | undefined
-  /** Called on both sides for every connection that fails for this reason. */
+  /** Called for every inbound or outbound connection that fails because the secrets do not match. */
   readonly onMismatch: (error: SecretMismatchError) => void
   /**
-   * Answers a machine that has an invitation, over the bare connection, which is closed afterwards. Asked for each such connection; undefined while there
-   * are no invitations.
+   * Called for each connection from a machine that presents an invitation. It returns the handler for that connection,
+   * or undefined if there are no open invitations. The handler gets the raw connection, which is closed afterwards.
    */
   readonly answerInvited?:
     | (() => ((connection: MultiaddrConnection, options: AbortOptions) => Promise<void>) | undefined)
@@ -92,7 +101,10 @@ function greetingOf(secrets: readonly Uint8Array[], role: Role, nonce: Uint8Arra
   return Buffer.concat([MAGIC, nonce, tag, previousTag])
 }
 
-/** Returns the secret to encrypt the connection with, undefined if neither side has one, or the reason why the peers cannot connect. */
+/**
+ * Compares the other side's greeting with the local secrets. Returns the secret with which to encrypt the connection,
+ * which is undefined if neither side has a secret. If the peers cannot connect, returns the reason instead.
+ */
 function judge(
   greeting: Buffer,
   secrets: readonly Uint8Array[],
@@ -109,7 +121,8 @@ function judge(
     const expected = tagOf(secret, theirRole, nonce)
     return timingSafeEqual(tag, expected) || timingSafeEqual(previousTag, expected)
   })
-  // If both secrets are known to both sides, each side must choose the same one. So the order does not depend on which of them is the new one.
+  // If the two sides share both secrets, they must choose the same one. Sorting by value makes the choice independent
+  // of which secret each side considers new.
   const [secret] = common.sort(Buffer.compare)
   return secret === undefined ? 'different-secret' : { secret }
 }
@@ -131,7 +144,8 @@ export function secretProtector(init: SecretProtectorInit): () => ConnectionProt
     const read = async (length: number) => Buffer.from((await bytes.read({ bytes: length, signal })).subarray())
     const readGreeting = async (): Promise<Buffer> => {
       const magic = await read(MAGIC.length)
-      // The other side may use another protocol, whose first message may be shorter than a greeting.
+      // Check the magic bytes before reading on, because a program that speaks another protocol may never send as many
+      // bytes as a greeting has.
       return magic.equals(MAGIC) ? Buffer.concat([magic, await read(GREETING_BYTES - MAGIC.length)]) : magic
     }
     const [theirs] = await Promise.all([

@@ -1,10 +1,12 @@
 /**
- * A connection encrypted with the cluster's secret: ChaCha20 (RFC 8439, without the tag), with a separate key for each direction, derived from the
- * secret and the nonces of both sides. It hides the traffic from parties without the secret. The security handshake inside (Noise) proves integrity
- * and identity.
+ * A connection that is encrypted with the cluster's secret, to hide the traffic from anybody without that secret. The
+ * cipher is ChaCha20 (RFC 8439, without the authentication tag). Each direction has its own key, which is derived from
+ * the secret and the nonces of both sides. Integrity and identity are provided by the Noise handshake inside this
+ * connection. Created by `private-network.ts`.
  *
- * `@libp2p/pnet` is not used, because its cipher (`xsalsa20` 1.2) keeps one WebAssembly memory for all connections, and views of it become invalid
- * when another connection makes it grow. Two busy connections then make it grow without end, until the process dies. Created by `private-network.ts`.
+ * `@libp2p/pnet` is not used, because its cipher (`xsalsa20` 1.2) shares one WebAssembly memory among all connections.
+ * When one connection grows that memory, the views of the other connections become invalid. Two busy connections then
+ * make it grow without limit, until the process dies.
  */
 
 import { type Cipheriv, createCipheriv, createHmac } from 'node:crypto'
@@ -15,16 +17,19 @@ import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
 type Chunks = Parameters<AbstractMultiaddrConnection['sendData']>[0]
 
 export interface SealedConnectionInit {
-  /** 32 bytes. */
+  /** The secret that both sides share, 32 bytes long. */
   readonly secret: Uint8Array
-  /** Random bytes of this side and of the other side, from the greetings. They differ. */
+  /**
+   * The random nonce from this side's greeting. It differs from `theirNonce`, which comes from the other side's
+   * greeting.
+   */
   readonly ourNonce: Uint8Array
   readonly theirNonce: Uint8Array
 }
 
 /**
- * The counter and nonce of the cipher, in the format of OpenSSL. They may be constant, because each key is used for only one direction of one
- * connection.
+ * The cipher's initial counter and nonce, in OpenSSL's format. A constant is safe, because each key is used for only
+ * one direction of one connection.
  */
 const INITIAL_VECTOR = Buffer.alloc(16)
 

@@ -1,13 +1,13 @@
 /**
- * Passes the items of a streamed answer from the network's callbacks to an async loop with one reader. The credit given to the sender limits its
- * size. Used by `rpc.ts`.
+ * A queue that passes the items of a streamed response from network callbacks to a single async reader. It needs no
+ * size limit of its own, because flow control limits how much the sender may send ahead. Used by `rpc.ts`.
  */
 
 import { Wakeup } from '@quorate/base'
 
 export class ItemQueue {
   #items: Uint8Array[] = []
-  /** The index of the next item. The items before it were removed. */
+  /** The index of the next item to return. The items before it have been consumed. */
   #head = 0
   #ended = false
   #error: Error | undefined
@@ -30,7 +30,8 @@ export class ItemQueue {
   /**
    * Returns the next item, or undefined at the end.
    *
-   * @throws the error with which the sequence ended, or the error of `onTimeout` after `timeoutMs` without an item
+   * @throws the error that was passed to `end`, or the error that `onTimeout` creates if no item arrives within
+   *   `timeoutMs`
    */
   async next(timeoutMs: number, onTimeout: () => Error): Promise<Uint8Array | undefined> {
     if (this.#head === this.#items.length && !this.#ended && !(await this.#wakeup.wait(timeoutMs))) throw onTimeout()

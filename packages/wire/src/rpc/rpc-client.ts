@@ -1,6 +1,7 @@
 /**
- * The caller's end of a stream of calls: numbers the calls, passes answers to the waiting callers, and gives the server credit for what was consumed.
- * `rpc.ts` creates it at the first call to a peer, and closes it when it is idle.
+ * The calling side of an RPC stream. It assigns an ID to each call and passes the responses to the waiting callers. For
+ * flow control, it grants the server *credit*, which is permission to send more bytes, as response items are consumed.
+ * `rpc.ts` creates a client at the first call to a peer, and closes it when it is idle.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -25,7 +26,7 @@ import {
 } from './rpc-frames.ts'
 import type { RpcLimits } from './rpc-handler.ts'
 
-/** Receives the answer to one call, in order. `onEnd` is called last, and once. */
+/** Receives the items of one call's response, in order. `onEnd` is called once, after the last item. */
 export interface RpcReceiver {
   onItem(payload: Uint8Array): void
   /** @param error - undefined when the answer is complete */
@@ -35,10 +36,14 @@ export interface RpcReceiver {
 interface Pending {
   readonly method: string
   readonly receiver: RpcReceiver
-  /** The number of bytes that the server may still send. It may exceed this with one item, and then must wait until the number is above 0 again. */
+  /**
+   * Number of bytes that the server may still send. One item may take this below zero, and the server must then wait
+   * until it is positive again.
+   */
   credit: number
   /**
-   * The consumed bytes for which the server has not got credit yet. `credit`, `owed` and the items that wait to be consumed add up to `windowBytes`.
+   * Number of consumed bytes that have not been granted back to the server as credit yet. `credit`, `owed` and the cost
+   * of the unconsumed items add up to `windowBytes`.
    */
   owed: number
 }
@@ -112,7 +117,9 @@ export class RpcClient {
     return id
   }
 
-  /** An item was consumed. Gives the server new credit each time half of the window is used up. */
+  /**
+   * Records that an item was consumed. Sends new credit to the server whenever half of the window has been consumed.
+   */
   grant(id: number, item: Uint8Array): void {
     const call = this.#pending.get(id)
     if (call === undefined) return
@@ -122,13 +129,13 @@ export class RpcClient {
     call.owed = 0
     call.credit += bytes
     if (!this.#framed.send(creditFrame(id, bytes))) {
-      // The credit could not be sent, so the answer would never continue. This happens only if the peer does not read megabytes of data. So the
-      // stream is ended.
+      // The credit could not be sent, so the response would stall forever. Abort the stream instead. This happens only
+      // if the peer has left megabytes of data unread.
       this.#framed.abort(new Error('the peer does not read'))
     }
   }
 
-  /** Removes the call. Its receiver is not called any more. */
+  /** Cancels a call and notifies the server. The call's receiver is not called again. */
   cancel(id: number): void {
     if (this.#pending.delete(id)) this.#framed.send(frameHead(RpcFrame.cancel, id))
     this.#lastUsedMs = performance.now()
@@ -143,7 +150,7 @@ export class RpcClient {
     const call = this.#pending.get(head.id)
     switch (head.type) {
       case RpcFrame.response:
-        // Removes the call first, because a complete answer needs no credit.
+        // Remove the call first, so that no credit is sent for a response that is already complete.
         this.#forget(head.id)
         call?.receiver.onItem(payloadOfFrame(frame))
         call?.receiver.onEnd(undefined)

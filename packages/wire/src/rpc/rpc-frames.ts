@@ -1,24 +1,28 @@
 /**
- * The frames of the call protocol, as bytes. Little endian. Every frame begins with its type (1 byte) and the ID of the call (4 bytes, chosen by the
- * caller, unique on its stream). Used by `rpc-client.ts` and `rpc-server.ts`.
+ * The binary format of the RPC frames. Numbers are little endian. Every frame begins with its type (1 byte) and the ID
+ * of the call (4 bytes). The caller chooses the ID, which is unique within its stream. *Credit* is the number of
+ * response bytes that the server may send. In the table, sizes in bytes are in parentheses.
  *
- * | type | from | then |
+ * | type | sender | rest of the frame |
  * | --- | --- | --- |
- * | REQUEST | caller | credit (4), length of the method's name (1), the name, the request |
- * | CREDIT | caller | bytes (4) that the answer may be longer |
- * | CANCEL | caller | |
- * | RESPONSE | server | the whole answer; the call is over |
- * | ITEM | server | one item of an answer that comes in pieces; costs credit (`itemCost`) |
- * | END | server | the call is over |
- * | FAILURE | server | refused or failed (1), then name, code and message, each with its length (2); the call is over |
+ * | REQUEST | caller | initial credit (4), length of the method name (1), the method name, the request |
+ * | CREDIT | caller | additional credit (4) |
+ * | CANCEL | caller | nothing |
+ * | RESPONSE | server | the whole response; completes the call |
+ * | ITEM | server | one item of a streamed response; uses up credit (see `itemCost`) |
+ * | END | server | nothing; completes a streamed response |
+ * | FAILURE | server | refused or failed (1), then name, code and message, each after its length (2); ends the call |
  */
 
 export const RpcFrame = { request: 1, credit: 2, cancel: 3, response: 4, item: 5, end: 6, failure: 7 } as const
 
-/** The longest name, code or message of an error that is sent. */
+/** The name, code and message of an error are each truncated to this length before they are sent. */
 const MAX_TEXT_BYTES = 4096
 
-/** The largest possible frame: a request with the longest method name, or a failure with the longest texts. */
+/**
+ * Returns the size of the largest possible frame, which is either a request with the longest method name or a failure
+ * with the longest texts.
+ */
 export const maxRpcFrameBytes = (maxMessageBytes: number): number =>
   Math.max(1 + 4 + 4 + 1 + 255 + maxMessageBytes, 1 + 4 + 1 + 3 * (2 + MAX_TEXT_BYTES))
 
@@ -55,7 +59,11 @@ export function creditFrame(id: number, bytes: number): Uint8Array {
   return frame
 }
 
-/** Encodes everything before the payload of a request. @throws {RangeError} when the method's name is longer than 255 bytes */
+/**
+ * Encodes everything before the payload of a request.
+ *
+ * @throws {RangeError} when the method's name is longer than 255 bytes
+ */
 export function requestHead(id: number, credit: number, method: string): Uint8Array {
   const name = encoder.encode(method)
   if (name.length > 255)
@@ -92,7 +100,10 @@ export function readHead(frame: Uint8Array): { type: number; id: number } | unde
   return { type: frame[0]!, id: readU32(frame, 1) }
 }
 
-/** Each item counts this many bytes more than its payload. Otherwise empty items could fill the memory of either side. */
+/**
+ * Each item uses this much credit in addition to its payload. Otherwise an unlimited number of empty items could fill
+ * the memory of either side.
+ */
 const ITEM_OVERHEAD_BYTES = 64
 
 /** The credit that an item uses. Both sides compute the same number. */

@@ -1,24 +1,52 @@
-/** What both sides of a call have in common: the limits, and the function that answers a request. */
+/** The types that the RPC client and server share: the limits, and the handler of a method. */
 
 export interface RpcLimits {
-  /** The largest request, answer, or item of a streamed answer. @default 4 MiB */
+  /**
+   * Maximum size of a request, a response, or one item of a streamed response.
+   *
+   * @default 4 MiB
+   */
   readonly maxMessageBytes: number
-  /** The most bytes that wait for one peer. @default 16 MiB */
+  /**
+   * Maximum number of bytes that are queued for sending to one peer.
+   *
+   * @default 16 MiB
+   */
   readonly maxQueuedBytes: number
-  /** The most simultaneous calls to one peer, and from one peer. @default 256 */
+  /**
+   * Maximum number of concurrent calls to one peer. The same limit applies to the calls from one peer.
+   *
+   * @default 256
+   */
   readonly maxCalls: number
   /**
-   * The most bytes of one streamed answer that are sent but not consumed. Each item counts 64 bytes more than its size. One item may exceed the
-   * limit. @default 256 KiB
+   * The flow-control window of one streamed response: how many bytes may be sent but not yet consumed. Each item counts
+   * as its size plus 64 bytes. The last item sent may exceed the limit.
+   *
+   * @default 256 KiB
    */
   readonly windowBytes: number
-  /** The bytes of all calls together that a peer may send before this side has read them, up to 16 MiB. @default as yamux chooses, from 256 KiB */
+  /**
+   * The receive window of the underlying stream: how many bytes a peer may send, across all calls, before this side has
+   * read them. It may be up to 16 MiB.
+   *
+   * @default chosen by yamux, starting at 256 KiB
+   */
   readonly streamWindowBytes?: number
-  /** The largest answer that `call` joins from items. From the thousandth item on, each counts 64 bytes more than its size. @default 64 MiB */
+  /**
+   * Maximum size of a response that `call` assembles from streamed items. After the first 1,000 items, each item counts
+   * as its size plus 64 bytes.
+   *
+   * @default 64 MiB
+   */
   readonly maxAnswerBytes: number
   /** A stream without calls is closed after this time, in milliseconds. @default 60000 */
   readonly idleMs: number
-  /** The time limit for opening a connection and a stream, in milliseconds. It is part of the time limit of the call. @default 10000 */
+  /**
+   * The time limit for opening a connection and a stream, in milliseconds. It is part of the time limit of the call.
+   *
+   * @default 10000
+   */
   readonly dialTimeoutMs: number
 }
 
@@ -30,8 +58,9 @@ export interface RpcContext {
 }
 
 /**
- * Answers one call with bytes, or with a sequence of items, which are sent as fast as the caller consumes them. If the handler throws an error, the
- * caller gets an {@link RpcRemoteError} with the same name, code and message.
+ * Handles one call. It returns either the response bytes, or a sequence of items, which are sent as fast as the caller
+ * consumes them. If the handler throws, the caller gets an {@link RpcRemoteError} with the name, code and message of
+ * the thrown error.
  */
 export type RpcHandler = (
   request: Uint8Array,

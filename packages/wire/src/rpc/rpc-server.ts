@@ -1,6 +1,7 @@
 /**
- * The server's end of a stream of calls: runs the handlers, limits how many run and how much their answers may queue, and sends answers only as fast
- * as the caller gives credit. `rpc.ts` creates one for each stream that a peer opens.
+ * The serving side of an RPC stream. It runs the handlers, and limits both the number of concurrent calls and the size
+ * of the queued responses. A streamed response is sent only as fast as the caller grants *credit*, which is permission
+ * to send more bytes. `rpc.ts` creates one server for each stream that a peer opens.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -26,7 +27,11 @@ export interface RpcServerInit {
   readonly limits: RpcLimits
   readonly handler: (method: string) => RpcHandler | undefined
   readonly authorize: (peer: string, method: string) => boolean
-  /** Counts a new call of the peer, over all of its streams. @returns false if it has too many calls in progress */
+  /**
+   * Counts a new call towards the peer's limit, which applies across all of its streams.
+   *
+   * @returns false if the peer already has too many calls in progress
+   */
   readonly begin: () => boolean
   readonly end: () => void
   readonly onClose: () => void
@@ -35,7 +40,7 @@ export interface RpcServerInit {
 /** A call that is being answered. */
 interface Serving {
   readonly abort: AbortController
-  /** The number of bytes that may still be sent. Items are sent as a whole, so it can become negative. */
+  /** Number of bytes that may still be sent. It can become negative, because an item is never split. */
   credit: number
   /** Woken when `credit` has increased, or the stream accepts data again. */
   readonly wakeup: Wakeup
@@ -124,7 +129,7 @@ export class RpcServer {
     const { peer, authorize, handler } = this.#init
     const { method } = request
     const run = handler(method)
-    // A peer that may not call a method does not learn whether it exists.
+    // Check the authorization first, so that an unauthorized peer does not learn whether the method exists.
     if (!authorize(peer, method)) {
       this.#refuse(id, 'forbidden', `Peer ${peer} may not call ${method}`)
       return
@@ -145,7 +150,7 @@ export class RpcServer {
     })
   }
 
-  /** Never rejects. */
+  /** Runs the handler, and sends its response or error. Never rejects. */
   async #run(id: number, call: Serving, run: RpcHandler, request: RpcRequest): Promise<void> {
     const { signal } = call.abort
     try {
@@ -178,10 +183,13 @@ export class RpcServer {
     await this.#send([frameHead(type, id), payload], call)
   }
 
-  /** Waits until the frame fits into the queue. Stops waiting if the call is cancelled or the stream ends. */
+  /**
+   * Sends a frame, and waits for room in the queue if necessary. Gives up if the call is cancelled or the stream
+   * closes.
+   */
   async #send(frame: Uint8Array | readonly Uint8Array[], call: Serving): Promise<void> {
     while (!this.#framed.closed && !call.abort.signal.aborted && !this.#framed.send(frame)) {
-      // No more requests are read from a peer that does not read its answers.
+      // Stop reading requests from a peer that is not reading its responses.
       this.#framed.pause()
       await call.wakeup.wait()
     }

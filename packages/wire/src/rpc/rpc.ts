@@ -1,8 +1,9 @@
 /**
- * Calls between peers: a request has a method name and bytes, an answer is bytes or a sequence of bytes. All calls of one peer to another share one
- * stream, which is opened at the first call and closed when it is idle. A stream per call would cost fifty times as much.
+ * Remote procedure calls between peers. A request consists of a method name and bytes. A response is either bytes or a
+ * stream of byte arrays. All calls from one peer to another share one libp2p stream, which is opened at the first call
+ * and closed when it is idle. Opening a stream for each call would cost fifty times as much.
  *
- * Any peer may call; `authorize` decides about each call.
+ * By default any peer may open a stream, and `authorize` decides whether each call is allowed.
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
@@ -22,7 +23,11 @@ export interface RpcInit {
   /** The protocol ID, such as `/quorate/rpc/1`. */
   readonly protocol: string
   readonly limits?: Partial<RpcLimits>
-  /** Whether `peer` may open a stream. From other peers, not even a part of a message is kept in memory. Must not throw. @default every peer may */
+  /**
+   * Decides whether `peer` may open a stream at all. Nothing that a rejected peer sends is buffered. Must not throw.
+   *
+   * @default every peer is accepted
+   */
   readonly accept?: (peer: string) => boolean
   /** Whether `peer` may call `method`. Must not throw. */
   readonly authorize: (peer: string, method: string) => boolean
@@ -30,29 +35,39 @@ export interface RpcInit {
 
 export interface RpcCallOptions {
   readonly signal?: AbortSignal
-  /** For `call`, the time limit of the whole call. For `stream`, the time limit for opening the stream, and then for each item. @default 10000 */
+  /**
+   * For `call`, the time limit of the whole call. For `stream`, the time limit for opening the stream, and then for
+   * each item.
+   *
+   * @default 10000
+   */
   readonly timeoutMs?: number
 }
 
+/** Makes calls to other peers, and serves their calls. */
 export interface RpcEndpoint {
-  /** Starts to accept calls. Outgoing calls work before that too. */
+  /** Starts accepting calls. Outgoing calls work even before this is called. */
   start(): Promise<void>
   /** Registers the handler of `method`. @throws {Error} when the method already has one */
   handle(method: string, handler: RpcHandler): void
   /**
-   * Calls a method, and returns the whole answer. The items of a streamed answer are joined.
+   * Calls a method and returns the whole response. The items of a streamed response are concatenated.
    *
    * @param peer - a peer ID, or a multiaddr that ends with one
-   * @throws {RpcUnreachableError} when no stream can be opened, or it is lost. Its code tells whether the request may have arrived.
+   * @throws {RpcUnreachableError} when no stream can be opened, or the stream is lost. The error's `code` says whether
+   *   the request may have arrived
    * @throws {RpcTimeoutError} when the call takes longer than `timeoutMs`
    * @throws {RpcRefusedError} when either side refused the request
    * @throws {RpcRemoteError} when the handler failed
-   * @throws the reason of `signal` when it aborts. The handler is then cancelled.
+   * @throws the reason of `signal` when it aborts. The remote handler is then cancelled
    */
   call(peer: string, method: string, request: Frame, options?: RpcCallOptions): Promise<Uint8Array>
-  /** Calls a method, and yields the items of the answer as they arrive. Leaving the loop cancels the call. Throws the same errors as `call`. */
+  /**
+   * Calls a method, and yields the items of the answer as they arrive. Leaving the loop cancels the call. Throws the
+   * same errors as `call`.
+   */
   stream(peer: string, method: string, request: Frame, options?: RpcCallOptions): AsyncGenerator<Uint8Array, void>
-  /** Ends all calls, and accepts no more. */
+  /** Aborts all calls in progress, and stops accepting new calls. */
   stop(): Promise<void>
 }
 
@@ -68,7 +83,10 @@ const defaultLimits: RpcLimits = {
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const MAX_STREAMS_PER_PEER = 8
-/** The first items of an answer, up to this number, count only with their bytes. Each further one counts with its overhead too. */
+/**
+ * The first items of a response, up to this number, count towards `maxAnswerBytes` with their size only. Each further
+ * item also counts with the overhead from `itemCost`.
+ */
 const FREE_ITEMS = 1000
 
 /**
@@ -88,12 +106,12 @@ class Endpoint implements RpcEndpoint {
   readonly #init: RpcInit
   readonly #limits: RpcLimits
   readonly #handlers = new Map<string, RpcHandler>()
-  /** The streams that this side opened or is opening, by peer. A closed one is replaced at the next call. */
+  /** The outgoing stream to each peer, which may still be opening. A closed stream is replaced at the next call. */
   readonly #clients = new Map<string, Promise<RpcClient>>()
-  /** The open streams that this side opened. */
+  /** The outgoing streams that are currently open. */
   readonly #standing = new Set<RpcClient>()
   readonly #servers = new Set<RpcServer>()
-  /** The number of calls that are being answered, by peer. Peers without any have no entry. */
+  /** Number of incoming calls in progress for each peer. A peer without such calls has no entry. */
   readonly #serving = new Map<string, number>()
   readonly #stopped = new AbortController()
   #sweep: NodeJS.Timeout | undefined
@@ -183,7 +201,7 @@ class Endpoint implements RpcEndpoint {
         const item = await items.next(timeoutMs, () => new RpcTimeoutError(peer, method, timeoutMs))
         if (item === undefined) return
         yield item
-        // The credit is given only after the item was consumed.
+        // Grant new flow-control credit only after the caller has consumed the item.
         client.grant(id, item)
       }
     } finally {
@@ -203,10 +221,10 @@ class Endpoint implements RpcEndpoint {
     const { peer, address } = parseTarget(target)
     if (this.#stopped.signal.aborted)
       throw new RpcUnreachableError('stopped', peer, `Cannot call ${method}: this end is stopped`)
-    // The stream may have closed in the meantime. In that case, opens another one.
+    // A cached stream may have closed in the meantime. In that case, the second attempt opens a new stream.
     for (let tries = 0; tries < 2; tries++) {
       const opening = this.#clients.get(peer) ?? this.#open(peer, address)
-      // Other callers share the dial, so the time limit of this caller does not end it.
+      // Other calls share this dial, so this call's timeout stops only the wait, not the dial.
       const client = await raceAbort(opening, signal, timeoutMs, () => new RpcTimeoutError(peer, method, timeoutMs))
       if (!client.closed) return client
       this.#forget(peer, opening)

@@ -1,40 +1,43 @@
 /**
- * Splits a stream of bytes into frames: a length of 4 bytes, little endian, then that many bytes. A frame may arrive in several chunks, and a chunk
- * may contain several frames. Used by `framed-stream.ts`.
+ * Splits a stream of bytes into frames. Each frame is a 4-byte little-endian length followed by that many bytes. A
+ * frame may arrive in several chunks, and a chunk may contain several frames. Used by `framed-stream.ts`.
  *
- * A frame that lies within one chunk shares memory with it. A frame that spans chunks is joined once it is complete, so a peer that announces a large
- * frame and sends little does not cost memory. Small pieces are copied together as they arrive, because a view of one byte takes a hundred bytes and
- * keeps the network's buffer alive.
+ * A frame that lies within one chunk is a view of that chunk. A frame that spans chunks is concatenated only once it is
+ * complete, so a peer cannot use up memory by announcing a large frame and sending little of it. Small pieces are
+ * copied into a shared buffer as they arrive, because even a view of one byte costs about a hundred bytes and keeps the
+ * whole network buffer alive.
  */
 
 /** The length of the header before each frame. */
 export const FRAME_HEADER_BYTES = 4
 
-/** Pieces of at least this size are not copied. They keep the network's buffer in memory. */
+/** Pieces of at least this size are kept as views of the network buffer. Smaller pieces are copied. */
 const SMALL_PIECE_BYTES = 4096
 const TAIL_BYTES = 4 * SMALL_PIECE_BYTES
 
+/** Splits a stream of bytes into frames, each of which is prefixed with its length as 4 bytes, little endian. */
 export class FrameParser {
-  /** The largest accepted frame, without its header. A change applies from the next header on. */
+  /** Maximum size of a frame, excluding its header. A change takes effect when the next header is read. */
   maxFrameBytes: number
   readonly #onFrame: (frame: Uint8Array) => void
   readonly #onCopied: ((piece: Uint8Array) => void) | undefined
   /** The received part of the header. Valid while `#missing` is undefined. */
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES)
   #headerBytes = 0
-  /** The number of missing bytes of the current frame. Undefined while its header is incomplete. */
+  /** Number of bytes of the current frame that have not arrived yet. Undefined while its header is incomplete. */
   #missing: number | undefined
   /** The received pieces of the current frame. */
   #pieces: Uint8Array[] = []
-  /** The buffer for small pieces. Filled up to `#tailAt`. */
+  /** The buffer into which small pieces are copied. It is filled up to `#tailAt`. */
   #tail = new Uint8Array(0)
   #tailAt = 0
   #failure: string | undefined
 
   /**
-   * @param maxFrameBytes - the largest accepted frame, without its header
-   * @param onFrame - called with each frame, in order. Must not throw.
-   * @param onCopied - called with each piece of a frame after the pieces were joined
+   * @param maxFrameBytes - maximum size of a frame, excluding its header
+   * @param onFrame - called with each frame, in order. Must not throw
+   * @param onCopied - for a frame that spans chunks, called with each piece after it has been copied into the complete
+   *   frame
    */
   constructor(maxFrameBytes: number, onFrame: (frame: Uint8Array) => void, onCopied?: (piece: Uint8Array) => void) {
     this.#onCopied = onCopied
@@ -43,9 +46,10 @@ export class FrameParser {
   }
 
   /**
-   * Parses the next bytes.
+   * Parses the next chunk, and calls `onFrame` for each frame that it completes.
    *
-   * @returns undefined, or the reason why the bytes are not valid frames. After that, all further bytes are ignored.
+   * @returns undefined on success, or the reason why the bytes are invalid. After a failure, all further input is
+   *   ignored
    */
   push(chunk: Uint8Array): string | undefined {
     let at = 0
@@ -79,7 +83,10 @@ export class FrameParser {
     return this.#failure
   }
 
-  /** Stores a piece of a frame. The memory is at most a few times its size, however small the piece is. */
+  /**
+   * Stores a piece of an incomplete frame. Small pieces are copied together, so that they use at most a few times their
+   * size in memory.
+   */
   #keep(piece: Uint8Array): void {
     if (piece.length >= SMALL_PIECE_BYTES) {
       this.#pieces.push(piece)
@@ -103,7 +110,10 @@ export class FrameParser {
     }
   }
 
-  /** @returns the position where the content of the frame begins, or the end of the chunk */
+  /**
+   * Reads header bytes from a chunk. Returns the position after the header, or the end of the chunk if the header is
+   * still incomplete.
+   */
   #takeHeader(chunk: Uint8Array, start: number): number {
     let at = start
     while (this.#headerBytes < FRAME_HEADER_BYTES && at < chunk.length) this.#header[this.#headerBytes++] = chunk[at++]!

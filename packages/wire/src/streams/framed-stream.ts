@@ -1,9 +1,14 @@
 /**
- * A libp2p stream that carries frames in both directions. It parses what arrives. Everything sent within one turn of the event loop becomes one
- * write, because multiplexing and encryption cost per write. Used by `links.ts`, `peer-link.ts`, `rpc-client.ts` and `rpc-server.ts`.
+ * Sends and receives length-prefixed frames over a libp2p stream. All frames that are sent within one turn of the event
+ * loop are combined into one write, because multiplexing and encryption have a fixed cost per write. Links and RPC are
+ * both built on it.
  *
- * It also hides three properties of libp2p streams. `send` accepts any amount and only returns false, so the queue here is limited and waits for
- * `drain`. A receiver can slow its sender only by `pause`. An exception in an event listener would end the process, so all are caught.
+ * It also handles three pitfalls of libp2p streams:
+ *
+ * - Their `send` buffers any amount of data, and merely returns false when the buffer is full. This class bounds its
+ *   queue and waits for `drain`.
+ * - A receiver can slow down the sender only by calling `pause`.
+ * - An exception in an event listener would crash the process, so this class catches them.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -14,43 +19,65 @@ import { thinWindowUpdates } from '../library-patches/window-updates.ts'
 import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { ReadGate } from './read-gate.ts'
 
-/** One message, as bytes or as a list of its parts. Must not be changed after it was passed on. */
+/**
+ * One message, either as a byte array or as a list of parts. It must not be modified after it has been passed to a
+ * sending method.
+ */
 export type Frame = Uint8Array | readonly Uint8Array[]
 
-/** The most bytes in one write to libp2p. Larger writes would be more efficient, but would delay the heartbeats of other streams. */
+/**
+ * A write to libp2p stops taking more frames once it has this size. Larger writes would be more efficient, but would
+ * delay the heartbeats on other streams.
+ */
 const MAX_WRITE_BYTES = 256 * 1024
 
-/** The largest receive window of yamux is 16 MiB. After `pause`, this many bytes may still arrive, and must not count as an error. */
+/**
+ * Size of the read buffer. It must exceed yamux's largest receive window of 16 MiB, because that much data may still
+ * arrive after `pause`.
+ */
 const MAX_READ_BUFFER_BYTES = 17 * 1024 * 1024
 
 /** The time limit for closing a stream: sending the waiting data, and waiting until the peer closes its side. */
 const CLOSE_TIMEOUT_MS = 1000
 
 export interface FramedStreamInit {
-  /** The largest frame that is sent, or accepted until `allowFrames` changes it. Without its header. */
+  /**
+   * Maximum size of a frame, excluding its header. It applies to both directions, but `allowFrames` can change the
+   * limit for received frames.
+   */
   readonly maxFrameBytes: number
-  /** The most bytes that wait to be sent, including headers. */
+  /** Maximum number of bytes that are queued for sending, including headers. */
   readonly maxQueuedBytes: number
-  /** The peer may send this many bytes before this side has read them. Yamux may allow more. @default as yamux chooses, from 256 KiB */
+  /**
+   * The minimum receive window: how many bytes the peer may send before this side has read them. Yamux may allow more.
+   *
+   * @default chosen by yamux, starting at 256 KiB
+   */
   readonly receiveWindowBytes?: number | undefined
-  /** A frame arrived. It shares memory with the network's buffers, so it must not be changed, but may be kept. */
+  /**
+   * Called when a frame arrives. The frame shares memory with the network buffers, so it may be kept but must not be
+   * modified.
+   */
   readonly onFrame: (frame: Uint8Array) => void
-  /** The stream has ended, for any reason. Called exactly once, and never from within a method of this class. */
+  /**
+   * Called exactly once, when the stream has closed for any reason. It is never called synchronously from a method of
+   * this class.
+   */
   readonly onClose: (error: Error | undefined) => void
-  /** The queue is empty again after `send` has returned false. */
+  /** Called when the queue has drained after `send` dropped a frame because the queue was full. */
   readonly onWritable?: () => void
 }
 
-/** Larger parts are not copied. */
+/** Parts up to this size are concatenated before they are written. Larger parts are written without being copied. */
 const MAX_COPIED_BYTES = 16 * 1024
 
 interface QueuedFrame {
   readonly parts: readonly Uint8Array[]
-  /** The sum of their sizes. */
+  /** The total size of `parts`. */
   readonly bytes: number
 }
 
-/** Encodes the frames with their headers. Joins small parts, because encryption costs per chunk. */
+/** Encodes frames with their headers. Small parts are concatenated, because encryption has a fixed cost per chunk. */
 function* chunksOf(frames: readonly QueuedFrame[]): Generator<Uint8Array> {
   let small: Uint8Array[] = []
   for (const { parts, bytes } of frames) {
@@ -77,7 +104,7 @@ export class FramedStream {
   readonly #gate: ReadGate
   readonly #init: FramedStreamInit
   readonly #parser: FrameParser
-  /** The waiting frames, the oldest first, each as a list of parts. `#queuedBytes` is the sum of their sizes and headers. */
+  /** The frames that are waiting to be sent, oldest first. `#queuedBytes` is their total size, including headers. */
   #queue: QueuedFrame[] = []
   #queuedBytes = 0
   #flushScheduled = false
@@ -108,14 +135,14 @@ export class FramedStream {
       this.#scheduleFlush()
     })
     stream.addEventListener('close', (event) => this.#onEnd(event.error))
-    // The peer sends no more. Neither side uses a half-closed stream, so the stream ends.
+    // The peer has closed its sending side. Half-closed streams are not used, so close this side too.
     stream.addEventListener('end', () => {
       void this.close()
     })
     if (stream.status !== 'open') queueMicrotask(() => this.#onEnd(undefined))
   }
 
-  /** Accepts frames of up to `bytes`, beginning with the next one. */
+  /** Sets the maximum size of received frames, starting with the next frame. */
   allowFrames(bytes: number): void {
     this.#parser.maxFrameBytes = bytes
   }
@@ -132,7 +159,8 @@ export class FramedStream {
   /**
    * Queues a frame. It is sent together with all others of this turn of the event loop.
    *
-   * @returns false if it was dropped, because the stream has ended, the queue is full, or the frame is larger than `maxFrameBytes`
+   * @returns false if it was dropped, because the stream has ended, the queue is full, or the frame is larger than
+   *   `maxFrameBytes`
    */
   send(frame: Frame): boolean {
     if (this.#closed) return false
@@ -140,7 +168,7 @@ export class FramedStream {
     let bytes = 0
     for (const part of parts) bytes += part.length
     if (bytes > this.#init.maxFrameBytes) return false
-    // An empty queue accepts one frame of any size.
+    // An empty queue always accepts one frame, even if it is larger than `maxQueuedBytes`.
     const queued = this.queuedBytes
     if (queued > 0 && queued + bytes + FRAME_HEADER_BYTES > this.#init.maxQueuedBytes) {
       this.#refusedSome = true
@@ -152,7 +180,10 @@ export class FramedStream {
     return true
   }
 
-  /** Accepts no more frames until `resume`, and makes the peer wait. The remaining frames of the current chunk are still passed on. */
+  /**
+   * Stops reading until `resume` is called, which makes the peer wait. The remaining frames of the current chunk are
+   * still delivered.
+   */
   pause(): void {
     if (!this.#closed) this.#gate.pause()
   }
@@ -161,14 +192,14 @@ export class FramedStream {
     if (!this.#closed) this.#gate.resume()
   }
 
-  /** Ends the stream at once. Waiting data is lost. */
+  /** Aborts the stream immediately. Queued frames are lost. */
   abort(reason: Error): void {
     if (this.#closed) return
     this.#stream.abort(reason)
     this.#onEnd(reason)
   }
 
-  /** Sends the waiting data, then ends the stream. Never rejects. */
+  /** Sends the queued frames, and then closes the stream. Never rejects. */
   async close(): Promise<void> {
     if (this.#closed) return
     const signal = AbortSignal.timeout(CLOSE_TIMEOUT_MS)

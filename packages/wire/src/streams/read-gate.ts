@@ -1,7 +1,10 @@
 /**
- * Pauses and resumes reading from a libp2p stream. `resume` of libp2p passes on the data that has arrived, and then lets the sender continue, even if a
- * listener has paused the stream again meanwhile. The sender would not stop any more, until the buffer is full and libp2p resets the stream.
- * Used by everything that reads slower than a peer may send.
+ * Pauses and resumes reading from a libp2p stream reliably. Use it wherever data may be read more slowly than a peer
+ * sends it.
+ *
+ * It works around a problem in libp2p's `resume`. That method first delivers the buffered data and then lets the sender
+ * continue, even if a listener has paused the stream again in the meantime. The sender would then keep sending until
+ * the buffer overflows and libp2p resets the stream.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -15,7 +18,7 @@ export class ReadGate {
     this.#stream = stream
   }
 
-  /** Makes the sender wait once its window is full. */
+  /** Stops reading. The sender has to wait once its flow-control window is full. */
   pause(): void {
     this.#isPaused = true
     if (!this.#isResuming) this.#switch('pause')
@@ -34,7 +37,7 @@ export class ReadGate {
     try {
       this.#stream[to]()
     } catch {
-      // The stream is closing, so nothing more arrives.
+      // The stream is closing and no more data will arrive, so the error can be ignored.
     }
   }
 }

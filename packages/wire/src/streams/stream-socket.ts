@@ -7,12 +7,15 @@ import { ReadGate } from './read-gate.ts'
 
 /** How long the other side may take to close its side of the stream. */
 const CLOSE_TIMEOUT_MS = 1_000
-/** The largest receive window of yamux is 16 MiB. After `pause`, this many bytes may still arrive. */
+/**
+ * Size of the read buffer. It must exceed yamux's largest receive window of 16 MiB, because that much data may still
+ * arrive after `pause`.
+ */
 const MAX_READ_BUFFER_BYTES = 17 * 1024 * 1024
 
 /** A libp2p stream with the interface of a socket. */
 export class StreamSocket extends Duplex {
-  /** The ID of the other side, where a socket has an IP address. */
+  /** Identifies the other side, usually by its peer ID. A real socket has an IP address here. */
   readonly remoteAddress: string
   bytesRead = 0
   bytesWritten = 0
@@ -21,7 +24,10 @@ export class StreamSocket extends Duplex {
   #onDrain: (() => void) | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** @param init.allowHalfOpen - whether this side may go on writing after the other side has ended. @default true */
+  /**
+   * @param init.allowHalfOpen - whether this side may keep writing after the other side has finished writing. The
+   *   default is true
+   */
   constructor(stream: Stream | MessageStream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
     super({ allowHalfOpen: init.allowHalfOpen ?? true })
     this.#stream = stream
@@ -65,14 +71,18 @@ export class StreamSocket extends Duplex {
     const abort = (): void => stream.abort(error ?? new Error('the connection is closed'))
     if (error !== null) abort()
     else {
-      // Sends what is written. A client that does not close its side must not keep the stream.
+      // Flush the written data, and then abort after a timeout, so that a peer that never closes its side cannot keep
+      // the stream open.
       stream.close().catch(abort)
       setTimeout(abort, CLOSE_TIMEOUT_MS).unref()
     }
     done(error)
   }
 
-  /** Emits `timeout` after this time without traffic; 0 turns that off. This and the next four methods are those of `net.Socket` that `node:http` calls. */
+  /**
+   * Emits `timeout` after `timeoutMs` without traffic. A value of 0 disables the timeout. This method and the next four
+   * exist because `node:http` expects them on a `net.Socket`.
+   */
   setTimeout(timeoutMs: number, onTimeout?: () => void): this {
     if (onTimeout !== undefined) {
       this.off('timeout', onTimeout)

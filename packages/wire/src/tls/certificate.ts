@@ -1,6 +1,7 @@
 /**
- * The certificates of libp2p's TLS handshake. A host makes a key for TLS and a self-signed certificate for it. An extension of the certificate holds the
- * host's identity key, and a signature of the TLS key by the identity key. Used by `identity.ts`.
+ * Creates and verifies the certificates of libp2p's TLS handshake. A host generates a separate TLS key and a
+ * self-signed certificate for it. An extension in the certificate contains the host's public identity key, and that
+ * identity's signature over the TLS key. Used by `identity.ts`.
  *
  * @see https://github.com/libp2p/specs/blob/master/tls/tls.md#peer-authentication
  */
@@ -12,17 +13,17 @@ import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import { WireProtocolError } from '../errors.ts'
 import * as der from './der.ts'
 
-/** 1.3.6.1.4.1.53594.1.1 */
+/** The object identifier of libp2p's certificate extension, 1.3.6.1.4.1.53594.1.1. */
 const IDENTITY_EXTENSION = Buffer.from('2b0601040183a25a0101', 'hex')
-/** 1.2.840.10045.4.3.2 */
+/** The object identifier 1.2.840.10045.4.3.2. */
 const ECDSA_WITH_SHA256 = Buffer.from('2a8648ce3d040302', 'hex')
-/** 2.5.4.3 */
+/** The object identifier 2.5.4.3. */
 const COMMON_NAME = Buffer.from('550403', 'hex')
 /** The tags of the optional fields of a certificate (RFC 5280, section 4.1). */
 const VERSION = 0xa0
 const EXTENSIONS = 0xa3
 
-/** Both in PEM, as `node:tls` takes them. */
+/** A private key and its certificate, both in the PEM format that `node:tls` expects. */
 export interface Credentials {
   readonly key: string
   readonly cert: string
@@ -45,7 +46,8 @@ export async function createCredentials(identity: PrivateKey): Promise<Credentia
     der.encode(der.UTF8_STRING, Buffer.from('libp2p'))
   )
   const name = sequence(der.encode(der.SET, commonName))
-  // The key ends with the process. Wide limits let hosts connect whatever their clocks say.
+  // The key exists only as long as the process, so it need not expire. The very long validity lets hosts connect even
+  // if their clocks are wrong.
   const validity = sequence(
     der.encode(der.UTC_TIME, Buffer.from('700101000000Z')),
     der.encode(der.GENERALIZED_TIME, Buffer.from('40960101000000Z'))
@@ -73,7 +75,8 @@ export async function createCredentials(identity: PrivateKey): Promise<Credentia
 }
 
 /**
- * Returns the peer that has signed the key of a certificate. The TLS handshake proves that the other end has that key.
+ * Returns the ID of the peer whose identity key signed the certificate's TLS key. The TLS handshake separately proves
+ * that the other side has that TLS key.
  *
  * @throws if the certificate is not valid, or does not prove an identity
  */
@@ -93,7 +96,10 @@ export async function peerOfCertificate(certificate: X509Certificate): Promise<P
 
 const inside = (value: der.DerValue | undefined): der.DerValue[] => (value ? der.decode(value.content) : [])
 
-/** The fields of the extension, of which the last is its value. Empty if the certificate has none. */
+/**
+ * Returns the fields of libp2p's identity extension. The last field is the extension's value. The list is empty if the
+ * certificate has no such extension.
+ */
 function identityExtension(certificate: Buffer): der.DerValue[] {
   const [body] = inside(der.decode(certificate)[0])
   const [list] = inside(inside(body).find(({ tag }) => tag === EXTENSIONS))

@@ -1,4 +1,7 @@
-/** Writes and reads the nested values of DER (ITU-T X.690), as far as `certificate.ts` needs them. Node can check a certificate, but cannot make one or read its extensions. */
+/**
+ * Encodes and decodes the subset of DER (ITU-T X.690) that `certificate.ts` needs. Node can verify a certificate, but
+ * cannot create one or read its extensions.
+ */
 
 import { WireProtocolError } from '../errors.ts'
 
@@ -12,7 +15,10 @@ export const GENERALIZED_TIME = 0x18
 export const SEQUENCE = 0x30
 export const SET = 0x31
 
-/** A first byte of a length from this value on gives the number of length bytes that follow. */
+/**
+ * Marks the long form of a length. If the first length byte is above this value, the difference is the number of length
+ * bytes that follow.
+ */
 const LONG_LENGTH = 0x80
 
 export interface DerValue {
@@ -20,7 +26,11 @@ export interface DerValue {
   readonly content: Buffer
 }
 
-/** @param parts - the content, less than 64 KiB */
+/**
+ * Encodes one DER value.
+ *
+ * @param parts - the content, whose total size must be less than 64 KiB
+ */
 export function encode(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts)
   const { length } = content
@@ -32,7 +42,7 @@ export function encode(tag: number, ...parts: readonly Uint8Array[]): Buffer {
 }
 
 /**
- * Splits bytes into the values that follow each other in them. It does not look into the values.
+ * Splits bytes into consecutive DER values. Nested values are not decoded.
  *
  * @throws {WireProtocolError} if a value is incomplete, or has 64 KiB or more
  */

@@ -1,4 +1,7 @@
-/** TLS 1.3 in which both ends prove their libp2p identities, on any socket. `tls.ts` uses it for libp2p. */
+/**
+ * Runs a TLS 1.3 handshake over any socket, in which both sides prove their libp2p identities. `tls.ts` builds libp2p's
+ * connection encrypter on it.
+ */
 
 import { readFileSync } from 'node:fs'
 import type { OnReadOpts } from 'node:net'
@@ -12,14 +15,20 @@ import { type Credentials, createCredentials, peerOfCertificate } from './certif
 const AES = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384'
 const CHACHA = 'TLS_CHACHA20_POLY1305_SHA256'
 
-/** Some small computers have no instructions for AES, such as the Raspberry Pi 4. ChaCha20 is faster on them. */
+/**
+ * Whether the CPU has AES instructions. Some small computers, such as the Raspberry Pi 4, lack them, and ChaCha20 is
+ * faster there.
+ */
 function hasFastAes(): boolean {
   return orUndefined(() => /\baes\b/.test(readFileSync('/proc/cpuinfo', 'latin1'))) ?? true
 }
 
 const closed = (): Error => new WireProtocolError('The connection was closed during the TLS handshake')
 
-/** A handshake has no time limit. Afterwards, the caller must check the other end with `peerOf`. */
+/**
+ * Performs TLS handshakes with a host's libp2p identity. The handshakes have no timeout of their own. After a
+ * handshake, the caller must verify the other side with `peerOf`.
+ */
 export class TlsIdentity {
   readonly #privateKey: PrivateKey
   readonly #prefersAes = hasFastAes()
@@ -29,20 +38,31 @@ export class TlsIdentity {
     this.#privateKey = privateKey
   }
 
-  /** @param protocols - for ALPN */
+  /**
+   * Performs the handshake as the server.
+   *
+   * @param protocols - the protocol names to offer through ALPN
+   */
   async accept(socket: Duplex, protocols: string[]): Promise<TLSSocket> {
     const options = { ...(await this.#options(protocols)), requestCert: true, honorCipherOrder: !this.#prefersAes }
     return await new Promise((resolve, reject) => {
       if (socket.destroyed) return reject(closed())
       socket.once('close', () => reject(closed()))
-      // OpenSSL reports the end of the handshake from inside a read. Closing the connection there can crash the process, so the caller continues later.
+      // OpenSSL reports the end of the handshake from inside a read, and closing the connection at that point can crash
+      // the process. So the caller is resumed later, with `setImmediate`.
       const onSecured = (secured: TLSSocket): void => void setImmediate(resolve, secured.on('error', reject))
-      // A `TLSSocket` without a server ignores forged records. A server for each connection also rules out resumed sessions.
+      // Use a TLS server, because a `TLSSocket` that is created without one ignores forged records. Creating a new
+      // server for each connection also rules out session resumption.
       createServer(options, onSecured).on('tlsClientError', reject).emit('connection', socket)
     })
   }
 
-  /** @param target - a `socket`, or a `host` and a `port`. Its `signal` destroys the connection */
+  /**
+   * Performs the handshake as the client.
+   *
+   * @param target - either an existing `socket`, or a `host` and a `port`. Aborting its `signal` destroys the
+   *   connection
+   */
   async dial(
     target: ConnectionOptions & { readonly signal?: AbortSignal; readonly onread?: OnReadOpts },
     protocols: string[]
@@ -55,7 +75,11 @@ export class TlsIdentity {
     })
   }
 
-  /** @throws unless the other end has proved an identity */
+  /**
+   * Verifies the other side's certificate, and returns its peer ID.
+   *
+   * @throws if the other side has not proved an identity
+   */
   async peerOf(socket: TLSSocket): Promise<PeerId> {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) throw new WireProtocolError('Cannot accept the peer: it has sent no certificate')
@@ -69,7 +93,8 @@ export class TlsIdentity {
       minVersion: 'TLSv1.3',
       ciphers: this.#prefersAes ? `${AES}:${CHACHA}` : `${CHACHA}:${AES}`,
       ALPNProtocols: protocols,
-      // No authority signs the certificates. `peerOfCertificate` checks them, so the authorities of the system need not be loaded.
+      // The certificates are self-signed and are verified by `peerOfCertificate`, so the system's certificate
+      // authorities need not be loaded.
       rejectUnauthorized: false,
       ca: []
     } satisfies Parameters<typeof createServer>[0]

@@ -1,4 +1,4 @@
-/** A TLS socket after its handshake, as the connection that a muxer of libp2p reads and writes. Created by `tls.ts`. */
+/** Adapts an established TLS socket to the connection interface that a libp2p muxer uses. Created by `tls.ts`. */
 
 import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
@@ -6,13 +6,19 @@ import type { AbortOptions, MultiaddrConnection } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'
 
-/** Smaller records are copied together, because a peer can send each byte as a record, and each buffer takes a hundred bytes until it is read. */
+/**
+ * Records are concatenated if their average size is below this. A peer could send each byte as its own record, and each
+ * buffer would then occupy about a hundred bytes until it is read.
+ */
 const SMALL_RECORD_BYTES = 4096
 
 export class TlsConnection extends AbstractMultiaddrConnection {
   readonly #socket: TLSSocket
   readonly #transport: MultiaddrConnection
-  /** The text of the records of this turn of the event loop. Node reads at most 2 MiB from a socket in one turn. */
+  /**
+   * The decrypted records received in this turn of the event loop. Their size is bounded, because Node reads at most 2
+   * MiB from a socket per turn.
+   */
   #records: Buffer[] = []
 
   /** @param transport - the TCP connection below the socket */
@@ -20,7 +26,8 @@ export class TlsConnection extends AbstractMultiaddrConnection {
     super({ remoteAddr: transport.remoteAddr, direction: transport.direction, log: transport.log.newScope('tls') })
     this.#socket = socket
     this.#transport = transport
-    // A record has at most 16 KiB, and its way through the layers of libp2p costs more than its decryption. So records are passed on together.
+    // Pass the records on in batches. A record has at most 16 KiB, and passing it through the layers of libp2p costs
+    // more than decrypting it.
     socket.on('data', (record: Buffer) => {
       if (this.#records.push(record) === 1) setImmediate(() => this.#passOn())
     })
@@ -42,7 +49,7 @@ export class TlsConnection extends AbstractMultiaddrConnection {
 
   override sendData(data: Uint8ArrayList): SendResult {
     const socket = this.#socket
-    // Otherwise the header of a frame would take a record and a system call of its own.
+    // Cork the socket, so that a frame's header does not take a TLS record and a system call of its own.
     socket.cork()
     for (const chunk of data) socket.write(chunk)
     socket.uncork()
@@ -50,7 +57,8 @@ export class TlsConnection extends AbstractMultiaddrConnection {
   }
 
   override sendReset(error: Error): void {
-    // Node destroys the TLS socket once the connection below it is closed. Destroying it here would free memory that OpenSSL may be using.
+    // Abort only the underlying connection. Node then destroys the TLS socket itself. Destroying it here could free
+    // memory that OpenSSL is still using.
     this.#transport.abort(error)
   }
 

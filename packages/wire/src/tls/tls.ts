@@ -1,6 +1,6 @@
 /**
- * The TLS 1.3 handshake of libp2p, with `node:tls`. `@libp2p/tls` speaks the same protocol, but needs more processor time and a dozen packages.
- * `docs/decisions/0045-tuning-must-gain-a-tenth.md` compares them.
+ * Implements libp2p's TLS 1.3 handshake with `node:tls`. `@libp2p/tls` speaks the same protocol, but needs more CPU
+ * time and a dozen more packages. `docs/decisions/0045-tuning-must-gain-a-tenth.md` compares the two.
  *
  * @see https://github.com/libp2p/specs/blob/master/tls/tls.md
  */
@@ -82,8 +82,8 @@ class TlsEncrypter implements ConnectionEncrypter {
 }
 
 /**
- * A connection encrypter for a libp2p host that uses TCP. When a connection closes, bytes that still wait for encryption are dropped, so wait for the peer's
- * answer before you hang up.
+ * Creates a TLS connection encrypter for a libp2p host that uses TCP. When a connection closes, bytes that have not
+ * been encrypted yet are dropped, so wait for the peer's response before you close it.
  *
  * @example
  * createLibp2p({ transports: [tcp()], connectionEncrypters: [tls(), noise()] })

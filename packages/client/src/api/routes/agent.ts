@@ -1,4 +1,7 @@
-/** This node, the nodes around it, and the events. IPFS Cluster's API has none of these routes. Those below `/agent` also work while the node does not belong to a cluster. */
+/**
+ * The routes for this node, the other nodes that it knows, and the event stream. IPFS Cluster's API has none of these
+ * routes. The routes under `/agent` work even before the node belongs to a cluster.
+ */
 
 import { invitationCodec } from '../access-codec.ts'
 import {
@@ -21,9 +24,9 @@ import { localQuery, nameParams, peerParams } from './parameters.ts'
 import { type Parameter, queryChoice, queryFlag, queryOf, queryText, wordOf } from './query-of.ts'
 
 export interface JoinQuery {
-  /** Host names, IP addresses or multiaddresses. At least one. */
+  /** The host names, IP addresses or multiaddresses to join. At least one is required. */
   readonly addresses: readonly string[]
-  /** Whether these are servers of other datacenters. */
+  /** Whether the addresses belong to servers of other datacenters. */
   readonly wan: boolean
 }
 const joinQuery = queryOf<JoinQuery>({
@@ -42,7 +45,7 @@ const joinQuery = queryOf<JoinQuery>({
 })
 
 export interface MembersQuery {
-  /** The members of the wide-area pool: the servers of all datacenters. */
+  /** Whether to list the servers of all datacenters (the wide-area pool) instead of the local nodes. */
   readonly wan: boolean
 }
 const membersQuery = queryOf<MembersQuery>({ wan: queryFlag('wan') })
@@ -60,7 +63,7 @@ const expireInMs = queryText(
 const inviteQuery = queryOf<InviteQuery>({ expireInMs })
 
 export interface AdmitQuery {
-  /** Undefined: the peer may join as a server or a client. */
+  /** Set this to admit the peer only as a storing member. If undefined, the peer may join as a server or a client. */
   readonly storing: StoringCopies | undefined
 }
 const storing: Parameter<StoringCopies | undefined> = {
@@ -97,9 +100,12 @@ export interface LogQuery {
 const logQuery = queryOf<LogQuery>({ level: queryChoice('level', logLevels, 'info') })
 
 export interface EventsQuery {
-  /** Undefined for all types. `restored` is always sent. */
+  /** The types of events to send, or undefined for all types. `restored` events are always sent. */
   readonly types: ReadonlySet<EventType> | undefined
-  /** Changes of the pinset after this log index, which `id` of an event names. Undefined for those from now on. */
+  /**
+   * The log index after which to resume the changes of the pinset. It comes from the `id` of an earlier event. If
+   * undefined, only new changes are sent.
+   */
   readonly after: number | undefined
 }
 const eventsQuery = queryOf<EventsQuery>({
@@ -179,7 +185,7 @@ export const agentRoutes = {
     answer: objectOf(invitationCodec),
     meaning: 'Returns a token with which one new machine [can join](../secure/cluster.md#invite-a-machine) the cluster.'
   }),
-  // A route of its own, because an older release would ignore a parameter and invite a full member.
+  // This is a separate route, because an older release would ignore an unknown parameter and invite a full member.
   inviteStoring: route('POST', '/agent/invite/store-only', {
     role: 'admin',
     query: inviteStoringQuery,

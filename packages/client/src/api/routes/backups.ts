@@ -1,4 +1,4 @@
-/** What a backup reads and restores. IPFS Cluster's API has none of these routes. */
+/** The routes that export and restore data for backups. IPFS Cluster's API has none of these routes. */
 
 import {
   backupLimits,
@@ -53,7 +53,7 @@ export const backupRoutes = {
     answer: objectOf(notesCodec),
     meaning: 'Adds the owners and waiting pins of the body that are missing.'
   }),
-  // The head of the pinset, then a line for each pin.
+  // The first line of the response is a `PinsetHead`, and each following line is a pin.
   backupPins: route('GET', '/backup/pins', {
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
@@ -72,7 +72,7 @@ export const backupRoutes = {
     answer: objectOf(storedCodec),
     meaning: 'Which CIDs of the body are pinned and have a copy.'
   }),
-  // It sets what the role `pin` cannot, such as the time and the type of a pin.
+  // This requires `admin`, because it sets fields that the role `pin` cannot set, such as a pin's timestamp and type.
   backupRestore: route('POST', '/backup/pins', {
     role: 'admin',
     query: restoreQuery,

@@ -1,4 +1,4 @@
-/** The content of the IPFS node. */
+/** The route that downloads content from the peer's IPFS node. */
 
 import { bytes, route } from './declare.ts'
 import { pathParams } from './parameters.ts'

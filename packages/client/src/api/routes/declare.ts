@@ -1,4 +1,7 @@
-/** Declares a route. Its type, its entry in the OpenAPI document and in `http-api.md`, and `QuorateClient.call` follow from the declaration. */
+/**
+ * Helpers for declaring a route. One declaration provides the route's TypeScript type, its entries in the OpenAPI
+ * document and in `http-api.md`, and its support in `QuorateClient.call`.
+ */
 
 import { addedOutputCodec, addedOutputsCodec } from '../add-codec.ts'
 import type { Codec } from '../json.ts'
@@ -25,9 +28,9 @@ export const bytes: BytesAnswer = { kind: 'bytes' }
 export const addedEntries: AddAnswer = { kind: 'add', codec: addedOutputCodec, arrayCodec: addedOutputsCodec }
 
 export interface RouteNotes {
-  /** In Markdown, with links that are relative to `docs/reference/http-api.md`. */
+  /** The description of the route in Markdown. Links are relative to `docs/reference/http-api.md`. */
   readonly meaning: string
-  /** Names in the query string. */
+  /** The names of the query parameters. */
   readonly parameters: readonly string[]
 }
 
@@ -36,13 +39,17 @@ interface Declaration<Params, Query, Body, A>
     Pick<RouteNotes, 'meaning'> {
   readonly params?: ParamsCodec<Params>
   readonly query?: QueryCodec<Query>
-  /** Only for a query that `queryOf` has not made. */
+  /** The names of the query parameters. Needed only if `query` was not created with `queryOf`. */
   readonly parameters?: readonly string[]
   /** The codec of a JSON body, or the format of a body that the handler reads as a stream. */
   readonly body?: Codec<Body> | 'multipart' | 'ndjson' | 'frames'
 }
 
-/** @param path - in the syntax of fastify: `:name` matches one segment, and `*` the rest */
+/**
+ * Declares a route.
+ *
+ * @param path - a path in Fastify's syntax, where `:name` matches one segment and `*` matches the rest
+ */
 export function route<A extends Answer, Params = None, Query = None, Body = undefined>(
   method: 'GET' | 'POST' | 'DELETE',
   path: string,
@@ -61,5 +68,5 @@ export function route<A extends Answer, Params = None, Query = None, Body = unde
   }
 }
 
-/** The types of the parameters of a query. Empty unless `queryOf` has made it. */
+/** Returns the type of each query parameter. The result is empty unless the query was created with `queryOf`. */
 export const typesOf = (query: Partial<DeclaredQuery<unknown>>): Readonly<Record<string, string>> => query.types ?? {}

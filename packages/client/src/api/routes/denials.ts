@@ -1,4 +1,4 @@
-/** The list of denied content. IPFS Cluster's API does not have these routes. */
+/** The routes that deny and erase content. IPFS Cluster's API does not have these routes. */
 
 import { parseContentAddress } from '../content-url.ts'
 import {

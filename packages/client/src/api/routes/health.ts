@@ -1,4 +1,4 @@
-/** The health of the cluster, its metrics and its background work. */
+/** The routes for the cluster's health, metrics, mirrors and background workers. */
 
 import { alertsCodec, bandwidthCodec, connectGraphCodec, metricNamesCodec, peerMetricsCodec } from '../health-codec.ts'
 import { clusterIdentityCodec, mirrorCodec } from '../mirror-codec.ts'
@@ -60,7 +60,7 @@ export const healthRoutes = {
     meaning:
       'The cluster ID and the [founding ID](../decisions/0072-the-founding-id.md), confirmed by a majority of the servers. Not part of IPFS Cluster’s API.'
   }),
-  // Like the log, the errors may contain paths and addresses.
+  // This requires `admin`, as the log does, because the workers' errors may contain paths and addresses.
   workers: route('GET', '/workers', {
     role: 'admin',
     answer: streamOf(workerCodec),

@@ -1,7 +1,9 @@
 /**
- * The cluster's own IPNS names. `:name` is a label or an IPNS name. IPFS Cluster's API has none of these routes.
+ * The routes for the cluster's own IPNS names. `:name` is a label or an IPNS name. IPFS Cluster's API has none of these
+ * routes.
  *
- * Routes that return keys use POST, because web pages that `cors_allowed_origins` allows by a `*` may send GET.
+ * Routes that return private keys use POST, because a `*` in `cors_allowed_origins` lets any web page send GET
+ * requests.
  */
 
 import {
@@ -39,7 +41,8 @@ export const nameRoutes = {
     answer: objectOf(clusterNameCodec),
     meaning: 'Removes a name and deletes its key. This cannot be undone.'
   }),
-  // A job that deploys a site needs no more. An admin can undo it, because the key stays.
+  // The role `pin` is enough, so that a job that deploys a site does not need `admin`. Publishing leaves the key
+  // intact, so an admin can undo it.
   namePublish: route('POST', '/names/:name/publish', {
     role: 'pin',
     ownerRole: 'pin',

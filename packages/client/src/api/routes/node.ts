@@ -1,4 +1,4 @@
-/** The identity and the health of the peer that answers. */
+/** The routes for the identity and health of the peer that receives the request. */
 
 import { readyCodec } from '../health-codec.ts'
 import type { Codec, JsonValue } from '../json.ts'

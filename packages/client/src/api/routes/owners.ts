@@ -1,4 +1,4 @@
-/** The owners of the cluster. IPFS Cluster's API does not have these routes. */
+/** The routes that manage owners. IPFS Cluster's API does not have these routes. */
 
 import { ownerChangesCodec, ownerCodec, ownerRequestCodec, parseOwnerName } from '../owner-codec.ts'
 import type { ParamsCodec } from '../route.ts'

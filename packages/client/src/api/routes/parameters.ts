@@ -1,6 +1,6 @@
 /**
- * The path parameters and the queries that several subjects share. Invalid ones cause a {@link BadRequestError} with the message of IPFS Cluster,
- * before anything is changed.
+ * The path parameters and queries that several groups of routes share. An invalid value causes a
+ * {@link BadRequestError} with the same message as in IPFS Cluster, before anything is changed.
  */
 
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from '../identifiers.ts'
@@ -10,7 +10,8 @@ import { formatPinTypeFilter, parsePinTypeFilter } from '../status.ts'
 import type { CidString, Consistency, PeerIdString, PinType } from '../types.ts'
 import { type Parameter, queryChoice, queryFlag, queryOf } from './query-of.ts'
 
-// --- parameters -------------------------------------------------------------------------------------------------------------
+// ---
+// parameters -------------------------------------------------------------------------------------------------------------
 
 export type None = Record<never, never>
 export const noParams: ParamsCodec<None> = { read: () => ({}), write: () => ({}) }
@@ -45,7 +46,10 @@ export interface PathParams {
   readonly path: string
 }
 
-/** There is one route for each namespace, because a router matches fixed words before parameters. */
+/**
+ * Creates the codec for a content path in one namespace. Each namespace has its own route, because the router prefers
+ * fixed path segments to parameters.
+ */
 export function pathParams(namespace: 'ipfs' | 'ipns' | 'ipld'): ParamsCodec<PathParams> {
   return {
     read: (raw) => ({
@@ -57,10 +61,11 @@ export function pathParams(namespace: 'ipfs' | 'ipns' | 'ipld'): ParamsCodec<Pat
   }
 }
 
-// --- queries ----------------------------------------------------------------------------------------------------------------
+// ---
+// queries ----------------------------------------------------------------------------------------------------------------
 
 export interface LocalQuery {
-  /** Ask only this peer. Only the exact word `true` enables this. */
+  /** Whether to ask only the peer that receives the request. Only the exact value `true` in the query enables this. */
   readonly local: boolean
 }
 export const localQuery = queryOf<LocalQuery>({
@@ -77,7 +82,7 @@ const consistency: Parameter<Consistency> = {
 export const consistencyQuery = queryOf<ConsistencyQuery>({ consistency })
 
 export interface AllocationsQuery {
-  /** Undefined for all types. */
+  /** The types of pins to list, or undefined for all types. */
   readonly filter: ReadonlySet<PinType> | undefined
   /** `local` by default, because the list is long and rarely needs the latest write. */
   readonly consistency: Consistency
@@ -94,7 +99,7 @@ export const allocationsQuery: QueryCodec<AllocationsQuery> = {
   }
 }
 
-/** The parameters of a pin. */
+/** The names of the query parameters for pin options. */
 export const pinParameters: readonly string[] = [
   'name',
   'mode',
@@ -110,7 +115,7 @@ export const pinParameters: readonly string[] = [
   'protected'
 ]
 
-/** The parameters of `/add`. */
+/** The names of the query parameters of `/add`. */
 export const addParameters: readonly string[] = [
   ...pinParameters.filter((name) => name !== 'mode' && name !== 'pin-update'),
   'profile',

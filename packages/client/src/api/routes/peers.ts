@@ -1,4 +1,4 @@
-/** The members of the cluster: `/peers`. */
+/** The routes under `/peers`, which list and manage the members of the cluster. */
 
 import { drainProgressCodec, rebalanceProgressCodec } from '../health-codec.ts'
 import { parsePeerId } from '../identifiers.ts'
@@ -10,7 +10,7 @@ import { peerParams } from './parameters.ts'
 import { queryOf, queryText } from './query-of.ts'
 
 export interface TransferQuery {
-  /** The new leader. Undefined for the voter that can take over first. */
+  /** The peer that should become the leader. If undefined, the voter that can take over soonest is chosen. */
   readonly to: PeerIdString | undefined
 }
 const transferQuery = queryOf<TransferQuery>({

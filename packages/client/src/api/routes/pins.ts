@@ -1,4 +1,7 @@
-/** The pinset and the status of its copies. The routes for sizes, versions and the trash stand among them, as in the table of `http-api.md`. */
+/**
+ * The routes for the pinset and the status of its copies. The routes for sizes, versions and the trash are inserted
+ * among them, to match the order of the table in `http-api.md`.
+ */
 
 import { globalRepoGcCodec } from '../add-codec.ts'
 import { addOptionsQuery } from '../add-options.ts'
@@ -31,9 +34,17 @@ import { trashRoutes } from './trash.ts'
 import { versionRoutes } from './versions.ts'
 
 export interface RepoGcQuery extends LocalQuery {
-  /** The most keys that the answer lists, of all peers together. It counts the others. @default all */
+  /**
+   * Maximum number of removed keys that the response lists, across all peers. Further keys are only counted.
+   *
+   * @default no limit
+   */
   readonly maxKeys?: number | undefined
-  /** Also delete the unpinned blocks of unknown origin that this peer has found. It needs `local`. @default false */
+  /**
+   * Whether to also delete the unpinned blocks of unknown origin that this peer has found. This requires `local`.
+   *
+   * @default false
+   */
   readonly collectUnknown?: boolean | undefined
 }
 const repoGcQuery: QueryCodec<RepoGcQuery> = {
@@ -54,15 +65,23 @@ const repoGcQuery: QueryCodec<RepoGcQuery> = {
 }
 
 export interface PinManyQuery {
-  /** A pin that exists keeps the options that its line does not state. Otherwise, a line with options replaces all of them. @default false */
+  /**
+   * If true, an existing pin keeps the options that its line does not set. If false, a line that has any options
+   * replaces all options of the pin.
+   *
+   * @default false
+   */
   readonly merge?: boolean
 }
 const pinManyQuery = queryOf<PinManyQuery>({ merge: queryFlag('merge') })
 
 export interface StatusQuery extends LocalQuery {
-  /** Undefined for all statuses. Ignored if `cids` is not empty. */
+  /** The statuses to list, or undefined for all statuses. Ignored if `cids` is not empty. */
   readonly filter: ReadonlySet<TrackerStatus> | undefined
-  /** The answer has one item for each CID, even for repeated ones. Empty for the whole pinset. */
+  /**
+   * The CIDs to report, or an empty list for the whole pinset. The response has one item for each entry, even if a CID
+   * is repeated.
+   */
   readonly cids: readonly CidString[]
 }
 const statusQuery: QueryCodec<StatusQuery> = {

@@ -1,4 +1,7 @@
-/** Declares a query by its parameters. Its codec, and its names and types for the documentation, follow from them. */
+/**
+ * Builds a query codec from declarations of its parameters. The declarations also provide the parameter names and types
+ * for the documentation.
+ */
 
 import { BadRequestError } from '../errors.ts'
 import { booleanParameter, integerParameter, parseParameter, type QueryCodec, textParameter } from '../query.ts'
@@ -6,11 +9,11 @@ import { booleanParameter, integerParameter, parseParameter, type QueryCodec, te
 /** One parameter of a query. */
 export interface Parameter<T> {
   readonly name: string
-  /** As OpenAPI states it. */
+  /** The type of the parameter in the OpenAPI document. */
   readonly type: 'string' | 'integer' | 'boolean'
   /** @throws {BadRequestError} when the parameter is invalid */
   read(query: URLSearchParams): T
-  /** Undefined leaves the parameter out. */
+  /** Formats the value. Returns undefined to omit the parameter. */
   write(value: T): string | undefined
 }
 
@@ -19,7 +22,7 @@ export interface DeclaredQuery<T> extends QueryCodec<T> {
   readonly types: Readonly<Record<string, string>>
 }
 
-/** Reads and writes the parameters in the order of their declaration. */
+/** Creates a query codec that reads and writes the parameters in the order in which they are declared. */
 export function queryOf<T>(parameters: { readonly [Key in keyof T]: Parameter<T[Key]> }): DeclaredQuery<T> {
   const entries = Object.entries<Parameter<unknown>>(parameters)
   return {
@@ -36,7 +39,7 @@ export function queryOf<T>(parameters: { readonly [Key in keyof T]: Parameter<T[
   }
 }
 
-/** False if it is absent. */
+/** Declares a boolean parameter that is false if it is absent. */
 export const queryFlag = (name: string): Parameter<boolean> => ({
   name,
   type: 'boolean',
@@ -55,7 +58,12 @@ export const queryInteger = (name: string, fallback: number, min: number, max: n
   write: String
 })
 
-/** @param prefix - begins the message if `parse` throws. `parse` gets the empty text if the parameter is absent */
+/**
+ * Declares a text parameter with its own parser.
+ *
+ * @param prefix - the start of the error message if `parse` throws
+ * @param parse - receives an empty string if the parameter is absent
+ */
 export function queryText<T>(
   name: string,
   prefix: string,
@@ -69,7 +77,11 @@ export function queryChoice<T extends string>(name: string, words: readonly T[],
   return queryText(name, `parameter ${name} invalid`, (text) => wordOf(words, text || fallback), String)
 }
 
-/** @throws {SyntaxError} */
+/**
+ * Returns `text` if it is one of `words`.
+ *
+ * @throws {SyntaxError} otherwise
+ */
 export function wordOf<T extends string>(words: readonly T[], text: string): T {
   const word = words.find((known) => known === text)
   if (word !== undefined) return word

@@ -1,4 +1,4 @@
-/** The sizes of pins. IPFS Cluster's API has none of these routes. */
+/** The routes for the sizes of pins. IPFS Cluster's API has none of these routes. */
 
 import { BadRequestError } from '../errors.ts'
 import { parseCid } from '../identifiers.ts'
@@ -14,13 +14,18 @@ import { queryInteger, queryOf } from './query-of.ts'
 
 export interface SizedPin {
   readonly pin: Pin
-  /** Of one copy: the sum over the distinct blocks of the pin. Undefined if no holder knows it. */
+  /**
+   * The size of one copy, which is the total size of the pin's distinct blocks. Undefined if no holder knows the size.
+   */
   readonly bytes: number | undefined
-  /** Set if the size is only the word of this member that only stores. */
+  /**
+   * The storing member that reported the size. Set only if the size comes from a storing member and is therefore
+   * unverified.
+   */
   readonly reportedBy?: PeerIdString | undefined
 }
 
-/** A member whose pins may be missing from the largest ones. */
+/** A member whose pins may be missing from the list of the largest pins, with the reason. */
 export interface SizeGap {
   readonly peer: PeerIdString
   readonly peername: string
@@ -28,19 +33,22 @@ export interface SizeGap {
 }
 
 export interface LargestPins {
-  /** The largest first. Members with full rights have measured them. */
+  /** The largest pins whose size a full member has measured, largest first. */
   readonly pins: readonly SizedPin[]
-  /** The largest pins whose holders all only store. They are apart, because their sizes cannot be checked. */
+  /**
+   * The largest pins that only storing members hold. They are listed separately, because their sizes cannot be
+   * verified.
+   */
   readonly reported: readonly SizedPin[]
   readonly gaps: readonly SizeGap[]
 }
 
 export interface SizesQuery extends Pick<AllocationsQuery, 'filter'> {
-  /** Empty: all pins. */
+  /** The CIDs to report, or an empty list for all pins. */
   readonly cids: readonly CidString[]
 }
 
-/** `cids` in one query, and pins in the list of the largest. */
+/** The maximum number of `cids` in one query, and the maximum length of the list of the largest pins. */
 export const sizeLimits = { cids: 100, largest: 1000 } as const
 const DEFAULT_LARGEST = 20
 

@@ -1,4 +1,4 @@
-/** The tokens of users, and the access tokens of the cluster. IPFS Cluster's API has only `/token`. */
+/** The routes for user tokens, access tokens and upload URLs. Of these, IPFS Cluster's API has only `/token`. */
 
 import {
   accessTokenCodec,
@@ -16,7 +16,7 @@ import { pinRoutes } from './pins.ts'
 
 const UPLOAD_PARAMETERS = ['name', 'wrap-with-directory', 'cid-version']
 
-/** The options of `/add` that the holder of an upload URL may choose. */
+/** The query of an upload URL. It accepts only the `/add` options in `UPLOAD_PARAMETERS`. */
 const uploadQuery: typeof pinRoutes.add.query = {
   read(search) {
     const other = [...search.keys()].find((key) => !UPLOAD_PARAMETERS.includes(key))

@@ -1,4 +1,6 @@
-/** The removed pins. IPFS Cluster's API has none of these routes. */
+/**
+ * The routes that list, restore and purge the removed pins in the trash. IPFS Cluster's API has none of these routes.
+ */
 
 import { removedPinCodec, trashOutcomeCodec, trashQuery } from '../trash-codec.ts'
 import { route, streamOf } from './declare.ts'

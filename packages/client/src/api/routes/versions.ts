@@ -1,4 +1,7 @@
-/** The versions of a name, and pins that follow a name. IPFS Cluster's API has none of these routes. */
+/**
+ * The routes for the versions of an IPNS name, and for pins that follow a name. IPFS Cluster's API has none of these
+ * routes.
+ */
 
 import { addOptionsQuery } from '../add-options.ts'
 import { pinCodec } from '../pin-codec.ts'
