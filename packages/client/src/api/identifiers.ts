@@ -176,8 +176,7 @@ function decodePeerId(text: string): PeerIdString {
   return base58btc.baseEncode(digest.bytes)
 }
 
-// ---
-// multiaddrs -------------------------------------------------------------------------------------------------------------
+// --- multiaddrs ------------------------------------------------------------------------------------------------------
 
 function isIp4(text: string): boolean {
   return /^(0|[1-9]\d{0,2})(\.(0|[1-9]\d{0,2})){3}$/.test(text) && text.split('.').every((part) => Number(part) <= 255)
@@ -322,8 +321,7 @@ export function parseMultiaddr(text: string): MultiaddrString {
   return joinMultiaddr(splitMultiaddr(text))
 }
 
-// --- content
-// paths ----------------------------------------------------------------------------------------------------------
+// --- content paths ---------------------------------------------------------------------------------------------------
 
 /** The parts of `/ipfs/<cid>/a/b`, `/ipld/<cid>/…` or `/ipns/<name>/…`. */
 export interface ContentPath {

@@ -108,8 +108,7 @@ export function parseJson(text: string, what: string): unknown {
   }
 }
 
-// ---
-// writing ----------------------------------------------------------------------------------------------------------------
+// --- writing ---------------------------------------------------------------------------------------------------------
 
 function compareBytewise(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
@@ -125,8 +124,7 @@ export function mapToJson<T>(record: Readonly<Record<string, T>>, encode: (value
   return sorted
 }
 
-// ---
-// reading ----------------------------------------------------------------------------------------------------------------
+// --- reading ---------------------------------------------------------------------------------------------------------
 
 export type JsonObject = Readonly<Record<string, unknown>>
 

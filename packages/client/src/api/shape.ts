@@ -56,8 +56,7 @@ export type Shape<F> = Flat<
   }
 >
 
-// --- single
-// values ----------------------------------------------------------------------------------------------------------
+// --- single values ---------------------------------------------------------------------------------------------------
 
 const same = <T>(value: T): T => value
 
@@ -144,8 +143,7 @@ export const time: Field<number> = converted(timeOrNever, (ms) => ms ?? 0)
 /** Like {@link time}, but the member must be present. */
 export const givenTime: Field<number> = converted(text, (found) => parseTime(found) ?? 0, formatTime)
 
-// --- names, and values that may be
-// missing ----------------------------------------------------------------------------------
+// --- names, and values that may be missing ---------------------------------------------------------------------------
 
 /** Sets the JSON name of a field. Use it where that name is not the property's name in snake_case. */
 export const named = <F extends Field<unknown>>(name: string, field: F): F => ({ ...field, name })
@@ -191,8 +189,7 @@ export function nullable<T>(field: Field<T>): Field<T> {
   }
 }
 
-// --- lists, maps and
-// objects ------------------------------------------------------------------------------------------------
+// --- lists, maps and objects -----------------------------------------------------------------------------------------
 
 export function list<T>(item: Field<T>): Field<readonly T[]> {
   return {

@@ -10,8 +10,7 @@ import { formatPinTypeFilter, parsePinTypeFilter } from '../status.ts'
 import type { CidString, Consistency, PeerIdString, PinType } from '../types.ts'
 import { type Parameter, queryChoice, queryFlag, queryOf } from './query-of.ts'
 
-// ---
-// parameters -------------------------------------------------------------------------------------------------------------
+// --- parameters ------------------------------------------------------------------------------------------------------
 
 export type None = Record<never, never>
 export const noParams: ParamsCodec<None> = { read: () => ({}), write: () => ({}) }
@@ -61,8 +60,7 @@ export function pathParams(namespace: 'ipfs' | 'ipns' | 'ipld'): ParamsCodec<Pat
   }
 }
 
-// ---
-// queries ----------------------------------------------------------------------------------------------------------------
+// --- queries ---------------------------------------------------------------------------------------------------------
 
 export interface LocalQuery {
   /** Whether to ask only the peer that receives the request. Only the exact value `true` in the query enables this. */
