@@ -1,29 +1,41 @@
-/** How the readers of DAGs report their memory and work to the request that they serve. `http/src/read-budget.ts` implements it. */
+/**
+ * The interface through which code that reads a DAG reports its memory use and its work to the request that it serves,
+ * so that one request cannot overload the process. `http/src/read-budget.ts` implements it.
+ */
 
 import { threadTurns } from '@quorate/base'
 
 export interface Allowance {
-  /** Whether memory or the processor is short, so that nothing should be read ahead. */
+  /** Whether memory or processor time is scarce. No blocks should be read ahead while this is true. */
   readonly isShort: boolean
-  /** Counts memory that the request keeps. A negative number gives it back. If it is too much, the next `turn` fails. */
+  /**
+   * Adds to the memory that the request is using. A negative number releases memory. If the request uses too much, the
+   * next `turn` fails.
+   */
   hold(bytes: number): void
   /**
-   * Await this before each piece of work.
+   * Waits until the request may do its next piece of work. Await this before each piece.
    *
-   * @param work - as the number of bytes that could be sent in the same time
-   * @param blockBytes - the size of a block that was just read. It counts as memory until the next block replaces it
-   * @throws if the request must end
+   * @param work - the cost of the work, expressed as the number of bytes that could be sent in the same time
+   * @param blockBytes - the size of a block that was just read. It counts towards the request's memory until the next
+   *   block replaces it
+   * @throws if the request must be aborted
    */
   turn(work: number, blockBytes?: number): Promise<void>
 }
 
-/** The work of reading one block, whatever its size. */
+/** The fixed cost of reading one block, in the unit of `Allowance.turn`. */
 export const BLOCK_WORK = 4096
 
-/** For readers that serve no request. */
+/**
+ * An allowance without limits, for readers that do not serve a request. It still lets other tasks of the thread run.
+ */
 export const unlimited: Allowance = { isShort: false, hold: () => undefined, turn: () => threadTurns.next() }
 
-/** The request needs more than a DAG of its size should. The code is that of the API. */
+/**
+ * A request needs more resources than is reasonable for a DAG of its size. `code` is the error code that the API
+ * reports.
+ */
 export class TooCostlyError extends Error {
   static override readonly name = 'TooCostlyError'
   override readonly name = TooCostlyError.name

@@ -1,38 +1,43 @@
 /**
- * Lets downloads read large blocks into the same memory again and again. New memory costs more than the read, and waits long for garbage collection.
- * `pack-reader.ts` takes a buffer, `unixfs-content.ts` says which piece of a file is its only use, and the gateway returns that piece when it is sent.
- * `block-server.ts` does both for other nodes, and `direct/` takes buffers for what they send. A buffer that is not returned is ordinary garbage.
+ * A pool of reusable buffers for large blocks. Allocating a new buffer costs more than reading the block, and the
+ * buffer then stays in memory until JavaScript's garbage collector gets to it.
+ *
+ * A *piece* is a view of a block or of a part of it. In a download, `pack-reader.ts` takes a buffer from the pool,
+ * `unixfs-content.ts` marks the piece that is the only reference to that buffer, and the gateway returns the piece
+ * after sending it. `block-server.ts` marks and returns the blocks that it sends to other nodes, and `direct/` takes
+ * buffers for the blocks that it receives. A buffer that is never returned is simply garbage collected.
  */
 
 import { freeBytes } from '@quorate/base'
 
-/** A download that reads such a block probably reads many more. */
+/** A block of at least this size counts as large. A download that reads a large block probably reads many more. */
 export const LARGE_BLOCK_BYTES = 128 * 1024
-/** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
+/** The size of each pooled buffer is a multiple of this. Blocks below this size do not use the pool. */
 const STEP_BYTES = 32 * 1024
 const MAX_SPARE_BYTES = 16 * 1024 * 1024
-/** Spare buffers are given up after this time without a return. */
+/** The spare buffers are dropped if no buffer has been returned for this long. */
 const IDLE_MS = 10_000
 
 const taken = new WeakSet<ArrayBufferLike>()
-/** Those among them that have come from another thread. */
+/** The buffers in `taken` that came from another thread. They are freed instead of being reused. */
 const adopted = new WeakSet<ArrayBufferLike>()
 const onlyUses = new WeakSet<Uint8Array>()
-/** By their size. */
+/** The buffers that are ready for reuse, by their size. */
 const spare = new Map<number, ArrayBufferLike[]>()
 let spareBytes = 0
 let isMapping = false
 let idle: NodeJS.Timeout | undefined
 
 /**
- * Whether new buffers are resizable ones, whose pages V8 takes from the system and gives back. That is slower. But if thousands of buffers of `malloc`
- * are not returned, they leave holes of hundreds of MiB in its heap.
+ * Chooses whether new buffers are resizable `ArrayBuffer`s, whose pages V8 maps directly from the operating system and
+ * releases again. That is slower than normal buffers, which use `malloc`. But if thousands of normal buffers are not
+ * returned to the pool, they fragment the `malloc` heap by hundreds of MiB.
  */
 export function mapBlockBuffers(isOn: boolean): void {
   isMapping = isOn
 }
 
-/** The buffer has any content. */
+/** Returns a buffer for a block of this size, from the pool if possible. The buffer is not initialized. */
 export function takeBlockBuffer(bytes: number): Buffer {
   if (bytes < STEP_BYTES) return Buffer.allocUnsafeSlow(bytes)
   const size = Math.ceil(bytes / STEP_BYTES) * STEP_BYTES
@@ -44,32 +49,43 @@ export function takeBlockBuffer(bytes: number): Buffer {
   return Buffer.from(buffer, 0, bytes)
 }
 
-/** For a block with a buffer of its own, which is freed when it is returned. */
+/**
+ * Registers a block that has a buffer to itself but did not come from the pool. When the block is returned, its buffer
+ * is freed.
+ */
 export function adoptBlock(block: Uint8Array): Uint8Array {
   if (block.length >= STEP_BYTES) for (const set of [taken, adopted]) set.add(block.buffer)
   return block
 }
 
-/** Declares that nothing but this piece refers to its block. */
+/** Declares that this piece is the only reference to its buffer, so that `returnPiece` may recycle the buffer. */
 export function markOnlyUse(piece: Uint8Array): void {
   if (taken.has(piece.buffer)) onlyUses.add(piece)
 }
 
-/** Whether the buffer of this piece may move to another thread. */
+/**
+ * Whether this piece is the only reference to a pooled buffer. If so, the buffer may be transferred to another thread.
+ */
 export const isOnlyUse = (piece: Uint8Array): boolean => onlyUses.has(piece) && taken.has(piece.buffer)
 
-/** Declares that several pieces refer to this block, so that its buffer is never used again. */
+/** Declares that several pieces refer to this block's buffer, so that the buffer is never reused. */
 export function markShared(block: Uint8Array): void {
   taken.delete(block.buffer)
 }
 
-/** `markOnlyUse` and `returnPiece` in one. */
+/**
+ * Returns the buffer of a block to the pool. The caller must have the only reference to it. This is `markOnlyUse`
+ * followed by `returnPiece`.
+ */
 export function returnBlock(block: Uint8Array): void {
   markOnlyUse(block)
   returnPiece(block)
 }
 
-/** The caller must not use the piece afterwards. Does nothing unless it is the only use of a taken buffer. */
+/**
+ * Returns the buffer of a piece to the pool. The caller must not use the piece afterwards. Does nothing unless the
+ * buffer belongs to the pool and the piece was marked with `markOnlyUse`.
+ */
 export function returnPiece(piece: Uint8Array): void {
   const { buffer } = piece
   if (!onlyUses.delete(piece) || !taken.delete(buffer)) return

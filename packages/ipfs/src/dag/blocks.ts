@@ -1,5 +1,6 @@
 /**
- * The hash and the links of a single block. Backups need no more, so `quorate-ctl` loads neither the walks nor UnixFS.
+ * A small entry point for verifying a single block and extracting its links. Backups need nothing else, so
+ * `quorate-ctl` does not have to load the code for DAG walks and UnixFS.
  *
  * @packageDocumentation
  */

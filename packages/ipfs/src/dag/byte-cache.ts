@@ -1,11 +1,17 @@
-/** Keeps the values that are in use, within a limit of bytes. Used for decoded blocks (`unixfs-node.ts`), for locations, and by the gateway. */
+/**
+ * A cache that is limited by the total size of its values, and prefers to keep recently used ones. Used for decoded
+ * blocks (`unixfs-node.ts`), for the locations of blocks, and by the gateway.
+ */
 
-/** The memory of an entry without its key and value. */
+/** The memory overhead of an entry, excluding its key and value. */
 const ENTRY_BYTES = 128
 
 export class ByteCache<Value> {
   readonly #maxBytes: number
-  /** The first entry is dropped first. If it was used, it goes to the end instead. Moving an entry at each use would take longer. */
+  /**
+   * The entries in eviction order. An entry that has been used gets a second chance: it is moved to the end instead of
+   * being evicted. This is cheaper than moving an entry on every use, as a true LRU cache would.
+   */
   readonly #entries = new Map<string, { readonly value: Value; readonly bytes: number; isUsed: boolean }>()
   #bytes = 0
 
@@ -13,7 +19,7 @@ export class ByteCache<Value> {
     this.#maxBytes = maxBytes
   }
 
-  /** The memory of all entries. `bytes <= maxBytes`. */
+  /** The total memory of all entries. `bytes <= maxBytes`. */
   get bytes(): number {
     return this.#bytes
   }
@@ -25,7 +31,7 @@ export class ByteCache<Value> {
     return entry.value
   }
 
-  /** Does nothing if the key has a value, or if the value is larger than the cache. */
+  /** Adds a value. Does nothing if the key is already cached, or if the value is larger than the whole cache. */
   add(key: string, value: Value, valueBytes: number): void {
     const bytes = ENTRY_BYTES + 2 * key.length + valueBytes
     if (bytes > this.#maxBytes || this.#entries.has(key)) return

@@ -1,6 +1,7 @@
 /**
- * Finds links and fields in CBOR without decoding it. Like Kubo, it accepts what DAG-CBOR forbids: numbers that are longer than necessary, items
- * without a length, keys in any order, any float, and unknown tags. It does not recurse, so the depth of a block does not matter.
+ * Finds links and fields in CBOR without decoding the whole block. Like Kubo, it accepts forms that DAG-CBOR forbids:
+ * numbers that are encoded longer than necessary, items of indefinite length, keys in any order, any float, and unknown
+ * tags. It does not use recursion, so a deeply nested block cannot overflow the stack.
  *
  * @see https://www.rfc-editor.org/rfc/rfc8949#section-3
  */
@@ -10,13 +11,13 @@ import { CID } from 'multiformats/cid'
 const [BYTES, TEXT, LIST, MAP, TAG] = [2, 3, 4, 5, 6]
 const LINK_TAG = 42
 const BREAK = 0xff
-/** The argument of an item that ends with `BREAK`. */
+/** The value of `#argument` for an item of indefinite length, which ends with `BREAK`. */
 const INDEFINITE = -1
 
 export class CborReader {
   readonly #bytes: Uint8Array
   #at = 0
-  /** Of the last head that was read. */
+  /** The major type of the item head that was read last. `#argument` and `#isLink` describe the same head. */
   #major = 0
   #argument = 0
   #isLink = false
@@ -29,9 +30,14 @@ export class CborReader {
     return this.#at === this.#bytes.length
   }
 
-  /** Passes the next item, and adds all links in it to `links`. */
+  /**
+   * Skips the next item, including everything nested in it. If `links` is given, appends all links in the item to it.
+   */
   skip(links?: CID[]): void {
-    /** For each open item without a length, how many items follow it in the items with a length around it. */
+    /**
+     * One entry for each open container of indefinite length. The entry saves `left`, the number of items that the
+     * enclosing containers of fixed length still have after that container.
+     */
     const outer: number[] = []
     for (let left = 1; left > 0 || outer.length > 0; ) {
       if (left > 0) left--
@@ -53,7 +59,10 @@ export class CborReader {
     }
   }
 
-  /** Moves to the field or element of the next item that has this name. Returns false if there is none. */
+  /**
+   * Moves into the next item, to the map field with this name or the list element with this index. Returns false if
+   * there is no such field or element.
+   */
   enter(name: string): boolean {
     const major = this.#head()
     if (major !== LIST && major !== MAP) return false
@@ -67,7 +76,7 @@ export class CborReader {
     return false
   }
 
-  /** The next item, if it is a link. The position stays. */
+  /** Returns the next item if it is a link, without advancing the position. */
   peekLink(): CID | undefined {
     const start = this.#at
     this.#head()
@@ -76,7 +85,7 @@ export class CborReader {
     return link
   }
 
-  /** Passes the next item. Returns its content if it is bytes or text. */
+  /** Consumes the next item. Returns its content if it is a byte string or a text string, and otherwise undefined. */
   takeString(): Uint8Array | undefined {
     const start = this.#at
     const major = this.#head()
@@ -115,7 +124,7 @@ export class CborReader {
     }
   }
 
-  /** The content of the bytes or text whose head was read. */
+  /** Reads the content of the byte string or text string whose head was just read. */
   #string(): Uint8Array {
     const piece = (): Uint8Array => this.#bytes.subarray(this.#advance(this.#argument), this.#at)
     if (this.#argument !== INDEFINITE) return piece()
@@ -129,7 +138,7 @@ export class CborReader {
     return Uint8Array.from(joined)
   }
 
-  /** Returns the position before the step. */
+  /** Advances by `count` bytes, and returns the previous position. */
   #advance(count: number): number {
     if (count > this.#bytes.length - this.#at) throw new Error('the CBOR data ends inside an item')
     this.#at += count
@@ -150,7 +159,12 @@ export function cborLinks(bytes: Uint8Array): CID[] {
   return links
 }
 
-/** What a DAG-JOSE block signs, if that is a CID. It is stored as plain bytes. @see https://ipld.io/specs/codecs/dag-jose/spec/ */
+/**
+ * Returns the payload that a DAG-JOSE block signs, if that payload is a CID. The block stores the CID as plain bytes
+ * rather than as a tagged link.
+ *
+ * @see https://ipld.io/specs/codecs/dag-jose/spec/
+ */
 export function signedLink(bytes: Uint8Array): CID | undefined {
   const reader = new CborReader(bytes)
   const payload = reader.enter('payload') ? reader.takeString() : undefined
@@ -159,7 +173,7 @@ export function signedLink(bytes: Uint8Array): CID | undefined {
     try {
       return CID.decode(candidate)
     } catch {
-      // A payload may also be any other data.
+      // The payload does not have to be a CID.
     }
   }
   return undefined

@@ -1,10 +1,16 @@
-/** Writes a CID as text. For version 0, `toString` takes as long as sending a small file, because it converts one byte and one digit at a time. */
+/**
+ * Converts a CID to a string quickly. For a version 0 CID, the library's `toString` takes as long as sending a small
+ * file, because it converts to base 58 one byte and one digit at a time.
+ */
 
 import type { CID } from 'multiformats/cid'
 
 const LETTERS = Buffer.from('123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz')
 const GROUP_DIGITS = 5
-/** A remainder times 2^16 stays below 2^53. */
+/**
+ * The divisor that yields five base-58 digits at once. It is small enough that a remainder times 2^16 stays below 2^53,
+ * and so is exact.
+ */
 const GROUP = 58 ** GROUP_DIGITS
 const VERSION_0_BYTES = 34
 const VERSION_0_DIGITS = 46
@@ -12,7 +18,7 @@ const VERSION_0_DIGITS = 46
 const words = new Uint16Array(VERSION_0_BYTES / 2)
 const digits = Buffer.alloc(VERSION_0_DIGITS)
 
-/** The same as `cid.toString()`. */
+/** Returns the same string as `cid.toString()`, but is faster for version 0 CIDs. */
 export function cidText(cid: CID): string {
   const { bytes } = cid
   if (bytes.length !== VERSION_0_BYTES || bytes[0] !== 0x12 || bytes[1] !== 0x20) return cid.toString()

@@ -1,7 +1,9 @@
 /**
- * CIDs and the hashes and codecs that the IPFS connectors and the importer understand. Blocks are stored and compared by multihash, as
- * every IPFS node does, so that the same bytes under a version 0 and a version 1 CID are one block. Node's crypto computes the common hashes:
- * synchronous, and faster than a round trip through the thread pool for blocks of up to 2 MiB. The others need a library.
+ * Helpers for CIDs, and the hash functions and codecs that the IPFS connectors and the importer support.
+ *
+ * Blocks are stored and compared by multihash, as in every IPFS node, so the same bytes under a version 0 CID and a
+ * version 1 CID are one block. The common hash functions come from `node:crypto`, and the rest from a library. Hashing
+ * is synchronous, which for blocks of up to 2 MiB is faster than a round trip through the thread pool.
  */
 
 import { createHash, hash as hashAtOnce } from 'node:crypto'
@@ -25,7 +27,10 @@ export const JSON_CODEC = 0x0200
 export const IDENTITY = 0x00
 export const SHA2_256 = 0x12
 
-/** The largest block that IPFS nodes exchange: Kubo refuses to make larger ones, and a bitswap message holds no more than twice this. */
+/**
+ * The size of the largest block that IPFS nodes exchange. Kubo refuses to create larger blocks, and a bitswap message
+ * is limited to twice this size.
+ */
 export const MAX_BLOCK_BYTES = 2 * 1024 * 1024
 
 export interface HashFunction {
@@ -42,13 +47,13 @@ function byNode(name: string, code: number, algorithm: string, outputLength?: nu
   return { name, code, digest }
 }
 
-/** BLAKE2b with shorter digests, from 20 bytes on: shorter ones are not safe, and IPFS nodes reject them. */
+/** The BLAKE2b variants with digests of 20 to 63 bytes. Shorter digests are not safe, and IPFS nodes reject them. */
 const shortBlake2b: readonly HashFunction[] = Array.from({ length: 44 }, (_, at) => {
   const dkLen = 20 + at
   return { name: `blake2b-${dkLen * 8}`, code: 0xb200 + dkLen, digest: (bytes) => blake2b(bytes, { dkLen }) }
 })
 
-/** By the names of the multihash table. */
+/** All supported hash functions, with their names from the multihash table. */
 export const hashFunctions: readonly HashFunction[] = [
   byNode('sha1', 0x11, 'sha1'),
   byNode('sha2-256', SHA2_256, 'sha256'),
@@ -79,21 +84,29 @@ export const hashFunctions: readonly HashFunction[] = [
 const byCode = new Map(hashFunctions.map((hash) => [hash.code, hash]))
 const byName = new Map(hashFunctions.map((hash) => [hash.name, hash]))
 
-/** The hash function of this multihash name, e.g. `sha2-256`; undefined if it cannot be computed here. */
+/** Returns the hash function with this multihash name, such as `sha2-256`, or undefined if it is not supported. */
 export function hashFunctionNamed(name: string): HashFunction | undefined {
   return byName.get(name)
 }
 
-/** The hash function of this multihash code; undefined if it cannot be computed here. */
+/** Returns the hash function with this multihash code, or undefined if it is not supported. */
 export function hashFunctionOf(code: number): HashFunction | undefined {
   return byCode.get(code)
 }
 
-/** Decoding these bases takes quadratic time, so their texts have a limit. The letters are their prefixes. */
+/**
+ * Matches the prefixes of CIDs in base 58, 36 and 10. Decoding these bases takes quadratic time, so such CIDs are
+ * limited to `MAX_SLOW_CHARACTERS`.
+ */
 const SLOW_BASES = /^[QzZkK9]/
 const MAX_SLOW_CHARACTERS = 1024
 
-/** Reads a CID that the program has checked. What users send goes through `parseCid` of `@quorate/client/api` first. @throws {IpfsRequestError} `bad-request` if it is no CID */
+/**
+ * Parses a CID that has already been validated. Input from users first goes through `parseCid` of
+ * `@quorate/client/api`.
+ *
+ * @throws {IpfsRequestError} `bad-request` if the string is not a CID
+ */
 export function parseCid(cid: CidString): CID {
   try {
     if (cid.length > MAX_SLOW_CHARACTERS && SLOW_BASES.test(cid)) throw new Error('it is too long')
@@ -108,7 +121,11 @@ export function parseCid(cid: CidString): CID {
   }
 }
 
-/** True if these bytes hash to this CID. @throws {IpfsRequestError} `unsupported` if the hash function is not known here */
+/**
+ * Whether these bytes hash to this CID.
+ *
+ * @throws {IpfsRequestError} `unsupported` if the hash function is not supported
+ */
 export function matchesCid(cid: CID, bytes: Uint8Array): boolean {
   const { code, digest } = cid.multihash
   let actual: Uint8Array
@@ -118,12 +135,18 @@ export function matchesCid(cid: CID, bytes: Uint8Array): boolean {
     if (hash === undefined) throw unsupportedHash(cid)
     actual = hash.digest(bytes)
   }
-  // A digest may be shortened in its multihash, but not to a length that could be found by trial.
+  // A multihash may contain a truncated digest. Fewer than 20 bytes are rejected, because matching bytes could then be
+  // forged by brute force.
   if (digest.length !== actual.length && (digest.length < 20 || digest.length > actual.length)) return false
   return Buffer.compare(actual.subarray(0, digest.length), digest) === 0
 }
 
-/** Fails before anything is fetched that could not be verified. @throws {IpfsRequestError} `unsupported` */
+/**
+ * Checks that the hash function of a CID is supported. Call this before fetching a block, so that nothing is fetched
+ * that cannot be verified.
+ *
+ * @throws {IpfsRequestError} `unsupported` if the hash function is not supported
+ */
 export function assertHashKnown(cid: CID): void {
   if (cid.multihash.code !== IDENTITY && !byCode.has(cid.multihash.code)) throw unsupportedHash(cid)
 }
@@ -135,26 +158,33 @@ function unsupportedHash(cid: CID): IpfsRequestError {
   )
 }
 
-/** The key of a block in memory: its multihash as a latin1 string. */
+/** Returns the key of a block in in-memory maps, which is its multihash as a latin1 string. */
 export const multihashKey = (multihash: Uint8Array): string => Buffer.from(multihash).toString('latin1')
 
-/** The last result of `blockKey`, which each layer of the store asks for in turn. */
+/** Caches the last result of `blockKey`, because each layer of the store asks for the key of the same CID in turn. */
 let last: { readonly cid: CID; readonly key: string } | undefined
 
+/** Returns the key of a CID's block in in-memory maps. CIDs with the same multihash have the same key. */
 export function blockKey(cid: CID): string {
   if (last?.cid !== cid) last = { cid, key: multihashKey(cid.multihash.bytes) }
   return last.key
 }
 
-/** A CID as a short string, for memory and for the other thread. It is quicker to make and to read than the usual text. */
+/**
+ * Encodes a CID as a compact string with one character for each byte, to keep it in memory or send it to another
+ * thread. This form is faster to create and parse than the usual text.
+ */
 export const packCid = (cid: CID): string => Buffer.from(cid.bytes).toString('latin1')
 
 export const unpackCid = (packed: string): CID => CID.decode(Buffer.from(packed, 'latin1'))
 
-/** The CID by which a stored block is listed, because the store does not know its codec. */
+/**
+ * Returns the CID with the codec `raw` for a multihash. Stored blocks are listed in this form, because the store does
+ * not record their codec.
+ */
 export const rawCidOf = (multihash: Uint8Array): CID => CID.createV1(RAW, Digest.decode(multihash))
 
-/** The bytes of an identity CID are in the CID; undefined for all others. */
+/** Returns the block that an identity CID contains. Undefined for any other CID. */
 export function inlineBytes(cid: CID): Uint8Array | undefined {
   return cid.multihash.code === IDENTITY ? cid.multihash.digest : undefined
 }

@@ -1,4 +1,4 @@
-/** Reads every block of a pin, and compares each with its hash. Both connectors use it for `verifyPin`. */
+/** Reads every block of a pin and verifies it against its hash. Both connectors use this for `verifyPin`. */
 
 import type { CID } from 'multiformats/cid'
 import type { PinCheck } from '../connector.ts'
@@ -7,18 +7,21 @@ import { inlineBytes } from './cids.ts'
 import { walkDag } from './dag-walk.ts'
 import { NodeSet } from './multihash-set.ts'
 
-/** With blocks of the largest size, this is 16 MB. */
+/** Maximum number of concurrent reads. With blocks of the largest size, they take 16 MB. */
 const CONCURRENT_READS = 8
 
 export interface CheckInit {
   readonly root: CID
   readonly mode: PinMode
-  /** Resolves to the bytes of a local block if they match its hash, and otherwise to undefined. */
+  /** Reads a local block. Resolves to undefined if the block is missing or does not match its hash. */
   readonly readIntact: (cid: CID, signal: AbortSignal) => Promise<Uint8Array | undefined>
   readonly signal: AbortSignal
 }
 
-/** It continues after a bad block, so that one repair can replace all that it reaches. */
+/**
+ * Checks all blocks of a pin, and reports the first one that is missing or damaged. The check continues after a bad
+ * block, so that it finds all bad blocks that it can reach and a single repair can replace them.
+ */
 export async function checkDag({ root, mode, readIntact, signal }: CheckInit): Promise<PinCheck> {
   let first: CID | undefined
   const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
@@ -39,7 +42,11 @@ export async function checkDag({ root, mode, readIntact, signal }: CheckInit): P
   return { isWhole: first === undefined, detail: first === undefined ? '' : `block ${first} is missing or damaged` }
 }
 
-/** Adds to the result of `checkDag` that the blocks must be pinned. @param held - how the node has pinned the root */
+/**
+ * Extends the result of `checkDag` with the check that the node has actually pinned the root in a sufficient mode.
+ *
+ * @param held - the mode in which the node has pinned the root, or undefined if it has no such pin
+ */
 export function requirePin(check: PinCheck, mode: PinMode, held: PinMode | undefined): PinCheck {
   if (!check.isWhole || held === 'recursive' || held === mode) return check
   return { isWhole: false, detail: `the IPFS node has no ${mode} pin of it` }

@@ -1,10 +1,12 @@
 /**
- * Visits every node of a DAG once, with many visits at a time. Pinning uses it to fetch missing blocks, and garbage collection uses it to
- * find the blocks that pins need. The order is depth first, which is roughly the order of the file.
+ * Visits every node of a DAG once, with many visits running concurrently. Pinning uses the walk to fetch missing
+ * blocks, and garbage collection uses it to find the blocks that pins need. The order is depth first, which is roughly
+ * the order of a file's bytes.
  *
- * Memory: nodes whose links were not all visited are on a stack. The author of a DAG controls its depth and width, so the number of
- * links in memory is limited: nodes at the bottom of the stack drop their links and are read again later. Blocks without links are not
- * recorded in `seen`, so they are visited once for each link to them.
+ * Nodes that still have unvisited links are kept on a stack. Whoever creates a DAG controls its depth and width, so the
+ * number of links in memory is limited. Above the limit, the nodes at the bottom of the stack drop their links, and are
+ * read again later. Blocks whose codec cannot have links are not recorded in `seen`, so they are visited once for each
+ * link that points to them.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -13,35 +15,49 @@ import { CID } from 'multiformats/cid'
 import { isLeafCodec, linksOf } from './links.ts'
 import type { NodeSet } from './multihash-set.ts'
 
-/** Hides a latency of 10 ms at 100 MB/s with blocks of 256 KiB, and fits the want list of any node. */
+/**
+ * The default number of concurrent visits. With blocks of 256 KiB, this is enough for about 100 MB/s at a latency of 10
+ * ms. It also fits into the bitswap want list of any node.
+ */
 export const CONCURRENT_VISITS = 32
-/** About 20 MB of CIDs. */
+/** The default limit on the links in memory, at which their CIDs take about 20 MB. */
 const LINKS_IN_MEMORY = 100_000
-/** Links keep the bytes of their block in memory, so this many of those count as one more link. */
+/**
+ * Decoded links keep their whole parent block in memory. Every `LINK_BYTES` bytes of that block therefore count as one
+ * more link towards the limit.
+ */
 const LINK_BYTES = 256
-/** Blocks on this node are read without waiting, so a walk over a terabyte of them would hold up everything else for a quarter of an hour. */
+/**
+ * The walk yields to the event loop after running for this long. Local blocks are read synchronously, so a walk over a
+ * terabyte would otherwise block all other work for a quarter of an hour.
+ */
 const TURN_MS = 10
 
 export interface WalkInit {
   readonly root: CID
-  /** Nodes that were already visited. Several walks may share it. */
+  /** The nodes that were already visited. Several walks may share this set. */
   readonly seen: NodeSet
-  /** Resolves to the bytes of the block, or to undefined to skip its links. A rejection ends the walk. */
+  /**
+   * Visits a block. It resolves to the block's bytes, or to undefined to skip the block's links. If it rejects, the
+   * walk fails.
+   */
   readonly visit: (cid: CID, signal: AbortSignal) => Promise<Uint8Array | undefined>
-  /** Reads a block that was already visited. */
+  /** Reads a visited block again, after its links were dropped to save memory. */
   readonly reread: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
-  /** How many visits may run now. @default CONCURRENT_VISITS */
+  /** Returns how many visits may currently run concurrently. @default CONCURRENT_VISITS */
   readonly concurrency?: () => number
-  /** How many links may be in memory. @default LINKS_IN_MEMORY */
+  /** Maximum number of links to keep in memory. @default LINKS_IN_MEMORY */
   readonly linksInMemory?: number
-  /** Gets the number of nodes on the stack after each push, and may end the walk by throwing. */
+  /** Called with the height of the stack after each push. It can abort the walk by throwing. */
   readonly onDepth?: (nodes: number) => void
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * Resolves when all nodes were visited.
- * @throws the error of `visit`, or the reason of the signal. All visits have ended by then.
+ * Walks the DAG below `root`, and resolves when all nodes have been visited.
+ *
+ * @throws the error of `visit`, or the abort reason of the signal. The walk rejects only after all running visits have
+ *   finished
  */
 export async function walkDag(init: WalkInit): Promise<void> {
   const failed = new AbortController()
@@ -67,7 +83,7 @@ export async function walkDag(init: WalkInit): Promise<void> {
   frontier.pushRoot(init.root)
   let turnBeganMs = performance.now()
   for (;;) {
-    // A walk that was aborted ends at once.
+    // An aborted walk skips the yield, so that it ends immediately.
     if (!signal.aborted && performance.now() - turnBeganMs > TURN_MS) {
       await nextTurn()
       turnBeganMs = performance.now()
@@ -95,9 +111,9 @@ export async function walkDag(init: WalkInit): Promise<void> {
 
 interface StackedNode {
   readonly cid: CID | undefined
-  /** Undefined if the links were dropped and must be read again. */
+  /** The links of the node. Undefined if they were dropped to save memory and must be read again. */
   links: readonly CID[] | undefined
-  /** What its links count for the limit. */
+  /** How much this node's links count towards the limit on links in memory. */
   readonly weight: number
   nextLink: number
 }
@@ -108,7 +124,10 @@ class Frontier {
   readonly #maxLinks: number
   readonly #stack: StackedNode[] = []
   #linksInMemory = 0
-  /** How many nodes at the bottom of the stack have dropped their links. Each push begins there, because a DAG may be very deep. */
+  /**
+   * The number of nodes at the bottom of the stack that have dropped their links. A push that needs to drop more links
+   * starts at this index, because scanning a very deep stack from the bottom each time would be slow.
+   */
   #withoutLinks = 0
 
   constructor(init: WalkInit, signal: AbortSignal) {
@@ -129,7 +148,7 @@ class Frontier {
     const links = linksOf(cid, bytes)
     if (links.length === 0) return
     const weight = links.length + Math.floor(bytes.length / LINK_BYTES)
-    // A copy, because the CID would keep the block of its parent in memory.
+    // The CID is copied, because the original points into the parent's block and would keep that block in memory.
     this.#stack.push({ cid: CID.decode(new Uint8Array(cid.bytes)), links, weight, nextLink: 0 })
     this.#init.onDepth?.(this.#stack.length)
     this.#linksInMemory += weight
@@ -141,7 +160,10 @@ class Frontier {
     }
   }
 
-  /** Returns undefined if the stack is empty. A running visit may still push more nodes. */
+  /**
+   * Returns the next block to visit, or undefined if the stack is empty. A running visit may still push more nodes
+   * afterwards.
+   */
   async next(): Promise<CID | undefined> {
     for (;;) {
       const node = this.#stack.at(-1)

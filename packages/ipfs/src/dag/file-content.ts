@@ -1,23 +1,27 @@
 /**
- * Reads files at the pace of their reader. `ipfs-unixfs-exporter` reads a whole range into memory, however slowly it is consumed, so it is asked for
- * one small range after the other. Used by the embedded node, the gateway and the IPFS proxy.
+ * Streams the content of a file with backpressure. `ipfs-unixfs-exporter` reads a whole requested range into memory,
+ * however slowly the range is consumed, so it is asked for one small range at a time. Used by the embedded node, the
+ * gateway and the IPFS proxy.
  */
 
 import type { ExportContentOptions, UnixFSFile } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 
-/** Four blocks of the usual size. */
+/** The size of each range, which is four blocks of the typical size. */
 const RANGE_BYTES = 1024 * 1024
-/** The limits of the ranges that are read ahead: for one reader, and for all readers of this thread. */
+/**
+ * Maximum number of ranges that are read ahead: `MAX_AHEAD` for one reader, and `MAX_ALL_AHEAD` for all readers in this
+ * thread.
+ */
 const MAX_AHEAD = 4
 const MAX_ALL_AHEAD = 32
 
 let allAheadCount = 0
 
-/** Offset and length are in bytes. */
+/** The part of a file to read. `offset` and `length` are in bytes. */
 export interface ContentRange {
   readonly offset?: number
-  /** The default is the rest of the file. */
+  /** The number of bytes to read. The default is the rest of the file. */
   readonly length?: number
   readonly signal?: AbortSignal
 }
@@ -28,14 +32,16 @@ interface Reading {
   readonly first: Promise<IteratorResult<Uint8Array, void>>
 }
 
-/** The part of a file's entry that is needed to read it. */
+/** The fields of an exported file entry that are needed to read its content. */
 export interface OpenFile {
   readonly type: 'file' | 'raw' | 'identity'
   readonly cid: CID
   readonly size: bigint
-  /** All of the content, if it is in the first block. */
+  /** The complete content, if the file's root block contains all of it. */
   readonly bytes?: Uint8Array | undefined
-  /** The modification time in seconds since 1970. The author of the file chooses it, so it may be any number. */
+  /**
+   * The modification time in seconds since 1970. Whoever created the file chose this value, so it may be any number.
+   */
   readonly mtimeSeconds?: number | undefined
   content(options?: ExportContentOptions): AsyncGenerator<Uint8Array, void, undefined>
 }
@@ -44,16 +50,17 @@ export const isSymlink = (file: OpenFile): file is UnixFSFile =>
   (file as Partial<UnixFSFile>).unixfs?.type === 'symlink'
 
 /**
- * Yields the bytes of a part of a file, or of the target of a symbolic link. A caller that stops early must call `return`.
+ * Yields the bytes of a part of a file. For a symbolic link, the content is the link's target path. A caller that stops
+ * early must call `return`.
  *
- * @throws the error of the library if a block cannot be read, or the file is shorter than it says
+ * @throws the error of the exporter if a block cannot be read, or if the file is shorter than its declared size
  */
 export async function* contentOf(
   file: OpenFile,
   { offset = 0, length = Number(file.size) - offset, signal }: ContentRange = {}
 ): AsyncGenerator<Uint8Array> {
   if (isSymlink(file)) {
-    // The library reads only files.
+    // The exporter can read only regular files, so the target of a link is taken directly from its block.
     yield (file.unixfs.data ?? new Uint8Array()).subarray(offset, offset + length)
     return
   }
@@ -67,7 +74,7 @@ export async function* contentOf(
       blockReadConcurrency: 8
     })
     const first = pieces.next()
-    // It may fail before it is awaited.
+    // This prevents an unhandled rejection, because the read may fail before it is awaited.
     first.catch(() => undefined)
     start = end
     return { pieces, first }
@@ -77,7 +84,8 @@ export async function* contentOf(
     for (let count = 1; ahead.length > 0 || start < offset + length; count++) {
       if (ahead.length > 0) allAheadCount--
       const { pieces, first } = ahead.shift() ?? begin()
-      // The limit grows, because many readers leave early. Ranges begin together, so that their blocks share messages.
+      // The read-ahead starts small and grows, because many readers stop early. It is refilled several ranges at a
+      // time, so that the requests for their blocks share network messages.
       const limit = ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
       while (ahead.length < limit && allAheadCount < MAX_ALL_AHEAD && start < offset + length) {
         ahead.push(begin())

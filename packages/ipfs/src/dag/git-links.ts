@@ -1,4 +1,7 @@
-/** Finds the links of a git object, which is a block of the codec git-raw: `<type> <size>\0<content>`, not compressed. */
+/**
+ * Finds the links in a git object. Such a block has the codec `git-raw` and the uncompressed form
+ * `<type> <size>\0<content>`.
+ */
 
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -6,7 +9,7 @@ import { GIT_RAW } from './cids.ts'
 
 const SHA1 = 0x11
 const SHA1_BYTES = 20
-/** The header lines that name another object. */
+/** Match the header lines of a commit and of a tag that refer to another object. */
 const COMMIT_LINK = /(?:^|\n)(?:tree|parent|mergetag object) ([\da-fA-F]{40})/g
 const TAG_LINK = /(?:^|\n)object ([\da-fA-F]{40})/g
 
@@ -25,7 +28,10 @@ export function gitLinks(bytes: Uint8Array): CID[] {
   )
 }
 
-/** Each entry is `<mode> <name>\0<digest>`. As in Kubo, the commit of a submodule is a link too, and text after the last entry is ignored. */
+/**
+ * Returns the links of a git tree, in which each entry is `<mode> <name>\0<digest>`. As in Kubo, the commit of a
+ * submodule counts as a link, and text after the last entry is ignored.
+ */
 function treeLinks(object: Buffer, start: number): CID[] {
   const links: CID[] = []
   for (let at = start; ; at += SHA1_BYTES) {

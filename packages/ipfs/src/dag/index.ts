@@ -1,5 +1,6 @@
 /**
- * CIDs, the links of blocks, and walks through a DAG. The reader of UnixFS is large, and has the entry `./unixfs`.
+ * CIDs, the links of blocks, and walks through a DAG. The UnixFS reader is large, and so has its own entry point,
+ * `./unixfs`.
  *
  * @packageDocumentation
  */

@@ -1,4 +1,9 @@
-/** DAG-CBOR and plain CBOR, as Kubo reads and writes them. Plain CBOR has no links, and keeps the order of keys. @see https://ipld.io/specs/codecs/dag-cbor/spec/ */
+/**
+ * Decodes and encodes DAG-CBOR and plain CBOR in the same way as Kubo. Plain CBOR differs in that it has no links and
+ * its map keys are not sorted.
+ *
+ * @see https://ipld.io/specs/codecs/dag-cbor/spec/
+ */
 
 import { CID } from 'multiformats/cid'
 import { type Decoding, IpldLink, type IpldMap, type IpldValue, MAX_INT64, type Output } from './ipld-value.ts'
@@ -10,10 +15,10 @@ const [FALSE, TRUE, NULL, UNDEFINED, FLOAT16, FLOAT32, FLOAT64, BREAK] = [
 const INDEFINITE = 31
 const LINK_TAG = 42
 
-/** Like `cbor-links.ts`, it accepts forms that DAG-CBOR forbids. */
+/** Decodes a CBOR document. Like `cbor-links.ts`, it accepts forms that DAG-CBOR forbids. */
 export function decodeCbor(bytes: Buffer, decoding: Decoding, isDag: boolean): IpldValue {
   let at = 0
-  /** @returns the position before the step */
+  /** Advances by `count` bytes, and returns the previous position. */
   function advance(count: number): number {
     if (count > bytes.length - at) throw new Error('unexpected EOF')
     at += count
@@ -32,7 +37,7 @@ export function decodeCbor(bytes: Buffer, decoding: Decoding, isDag: boolean): I
       at++
     } else for (let left = Number(argument(first)); left > 0; left--) read()
   }
-  /** With one byte in each character. */
+  /** Reads a byte string or text string, and returns it as a latin1 string with one character for each byte. */
   function string(first: number): string {
     if ((first & 31) !== INDEFINITE) return bytes.toString('latin1', advance(Number(argument(first))), at)
     let joined = ''

@@ -1,4 +1,7 @@
-/** Converts between documents and the values of `ipld-value.ts`, within the allowance of a request. Used by the IPFS proxy. */
+/**
+ * Decodes documents such as JSON or CBOR into the values of `ipld-value.ts`, and encodes them again. Decoding is
+ * charged to the request's `Allowance`. Used by the IPFS proxy.
+ */
 
 import { errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -10,7 +13,9 @@ import { decodeJson, encodeJson } from './ipld-json.ts'
 import { decodePb, encodePb, withAbsentFields } from './ipld-pb.ts'
 import { bufferOf, Decoding, type IpldMap, type IpldValue, Output } from './ipld-value.ts'
 
-/** Limit of a document that is no block. Nearly every block fits as JSON. */
+/**
+ * Maximum size of a document that is not stored as a block. It is large enough for the JSON form of nearly every block.
+ */
 export const MAX_DOCUMENT_BYTES = 16 * 1024 * 1024
 
 interface Codec {
@@ -50,12 +55,17 @@ function withCodec<T>(code: number, work: (codec: Codec, isDag: boolean) => T): 
   }
 }
 
-/** Its memory counts for the request until it is disposed of. */
+/** A decoded document. Its memory is charged to the request until the document is disposed of. */
 export interface IpldDocument extends Disposable {
   readonly value: IpldValue
 }
 
-/** @throws {IpfsRequestError} `bad-request` if the document is malformed or too large, `unsupported` for another codec */
+/**
+ * Decodes a document with the codec `code`.
+ *
+ * @throws {IpfsRequestError} `bad-request` if the document is malformed or too large, or `unsupported` if the codec is
+ *   not supported
+ */
 export async function decodeDocument(code: number, bytes: Uint8Array, allowance: Allowance): Promise<IpldDocument> {
   const decoding = new Decoding()
   const value = withCodec(code, ({ decode }, isDag) => decode(bufferOf(bytes), decoding, isDag))
@@ -65,20 +75,31 @@ export async function decodeDocument(code: number, bytes: Uint8Array, allowance:
   return { value, [Symbol.dispose]: () => allowance.hold(-heldBytes) }
 }
 
-/** The same for a stored block, as Kubo shows it. */
+/**
+ * Decodes a stored block like `decodeDocument`, but in the form that Kubo displays: a DAG-PB node has null for each
+ * absent field.
+ */
 export async function decodeBlock(cid: CID, bytes: Uint8Array, allowance: Allowance): Promise<IpldDocument> {
   const document = await decodeDocument(cid.code, bytes, allowance)
   return cid.code === DAG_PB ? { ...document, value: withAbsentFields(document.value as IpldMap) } : document
 }
 
-/** @throws {IpfsRequestError} `bad-request` if the codec cannot hold the value, or the result is too large */
+/**
+ * Encodes a value with the codec `code`.
+ *
+ * @throws {IpfsRequestError} `bad-request` if the codec cannot represent the value, or if the result is too large
+ */
 export function encodeDocument(code: number, value: IpldValue): Uint8Array {
   const output = new Output(MAX_DOCUMENT_BYTES)
   withCodec(code, ({ encode }, isDag) => encode(value, output, isDag))
   return output.bytes
 }
 
-/** The field or the element with this name. @param name - with one byte in each character */
+/**
+ * Returns the map field with this name, or the list element with this index.
+ *
+ * @param name - a latin1 string with one character for each byte
+ */
 export function childOf(value: IpldValue, name: string): IpldValue | undefined {
   if (Array.isArray(value)) return /^\d+$/.test(name) ? value[Number(name)] : undefined
   return value instanceof Map ? value.get(name) : undefined

@@ -1,5 +1,6 @@
 /**
- * DAG-JSON and plain JSON, as Kubo reads and writes them. Plain JSON has no links and bytes, keeps the order of keys, and is indented.
+ * Decodes and encodes DAG-JSON and plain JSON in the same way as Kubo. Plain JSON differs in that it has neither links
+ * nor byte strings, its keys are not sorted, and its output is indented.
  *
  * @see https://ipld.io/specs/codecs/dag-json/spec/
  */
@@ -23,10 +24,13 @@ const LITERALS = [
   ['true', true],
   ['false', false]
 ] as const
-/** The time to decode a CID in base 58 or 36 grows with the square of its length. Usual ones are shorter than this. */
+/**
+ * Typical CIDs are shorter than this. A longer CID in base 58 or 36 is charged extra, because the time to decode it
+ * grows with the square of its length.
+ */
 const QUICK_CID_CHARACTERS = 128
 
-/** As Kubo does, it accepts a comma before a closing bracket. */
+/** Decodes a JSON document. Like Kubo, it accepts a trailing comma before a closing bracket. */
 export function decodeJson(bytes: Buffer, decoding: Decoding, isDag: boolean): IpldValue {
   const text = bytes.toString('latin1')
   let at = 0
@@ -34,7 +38,7 @@ export function decodeJson(bytes: Buffer, decoding: Decoding, isDag: boolean): I
     new Error(
       at >= text.length ? 'unexpected EOF' : `invalid JSON: unexpected ${JSON.stringify(text[at])} at byte ${at}`
     )
-  /** Passes white space, and then this character if it follows. */
+  /** Skips white space, and then consumes `character` if it comes next. Returns whether it did. */
   function take(character: string): boolean {
     while (bytes[at] === 32 || bytes[at] === 10 || bytes[at] === 9 || bytes[at] === 13) at++
     if (text[at] !== character) return false
@@ -48,7 +52,7 @@ export function decodeJson(bytes: Buffer, decoding: Decoding, isDag: boolean): I
       if (!take(',')) throw unexpected()
     }
   }
-  /** After its first quotation mark. */
+  /** Reads a string whose opening quotation mark has already been consumed. */
   function string(): string {
     const start = at
     let isPlain = true
@@ -85,7 +89,7 @@ export function decodeJson(bytes: Buffer, decoding: Decoding, isDag: boolean): I
     decoding.memoryBytes = before
     if (encoded !== slash) return decoding.keep(bytesOfBase64(encoded))
     if (encoded.length > QUICK_CID_CHARACTERS && /^[QzZkK9]/.test(encoded)) decoding.charge(encoded.length ** 2)
-    // A link takes much longer than other values of its size.
+    // Links are charged extra, because they take much longer to decode than other values of the same size.
     decoding.charge(4 * QUICK_CID_CHARACTERS)
     return decoding.keep(new IpldLink(packCid(parseCid(encoded))))
   }
@@ -120,7 +124,10 @@ function bytesOfBase64(given: string): Buffer {
   return Buffer.from(text, 'base64')
 }
 
-/** Go replaces each byte that does not begin a valid character. Node replaces some of them together. */
+/**
+ * Replaces invalid UTF-8 in the same way as Go, with one replacement for each byte that does not begin a valid
+ * character. Node.js would merge some of those bytes into a single replacement.
+ */
 function withValidUtf8(text: string, replacement: string): string {
   const bytes = Buffer.from(text, 'latin1')
   if (isUtf8(bytes)) return text
@@ -137,11 +144,14 @@ function withValidUtf8(text: string, replacement: string): string {
   return result.toString('latin1', 0, length)
 }
 
-/** The characters of more than one byte, from RFC 3629, section 4. */
+/** Matches one multi-byte UTF-8 character, as defined in RFC 3629, section 4. */
 const UTF8_CHARACTER =
   /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]/y
 
-/** Go escapes these in another way. The backslash is listed so that the letter after it is not taken for an escape. */
+/**
+ * The sequences that Go escapes differently from `JSON.stringify`. The escaped backslash is listed so that a `b` or `f`
+ * after it is not mistaken for an escape sequence.
+ */
 const GO_ESCAPES: Readonly<Record<string, string>> = {
   '\\\\': '\\\\',
   '\\b': '\\u0008',

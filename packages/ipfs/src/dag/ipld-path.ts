@@ -1,4 +1,6 @@
-/** Follows a path through the maps, lists and links of CBOR and JSON blocks. Used to resolve paths, and by the gateway. */
+/**
+ * Follows a path through the maps, lists and links of CBOR and JSON blocks. Used to resolve paths, and by the gateway.
+ */
 
 import { threadTurns } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -13,13 +15,20 @@ const CODECS: ReadonlySet<number> = new Set([DAG_CBOR, DAG_JSON, DAG_JOSE, CBOR,
 export const hasIpldPaths = (cid: Pick<CID, 'code'>): boolean => CODECS.has(cid.code)
 
 export interface IpldPath {
-  /** The root, and each block to which a link has led. */
+  /** The root, followed by each block that the path reached through a link. */
   readonly cids: CID[]
-  /** The names below the last block. If that `hasIpldPaths`, they lead to a value inside it. Otherwise they are still to be followed. */
+  /**
+   * The remaining path segments after the last block. If that block is CBOR or JSON (`hasIpldPaths`), they lead to a
+   * value inside it. Otherwise the caller still has to resolve them.
+   */
   readonly rest: readonly string[]
 }
 
-/** @throws {IpfsRequestError} `not-found` if a name does not exist, `corrupt` if a block is malformed */
+/**
+ * Follows path segments from `root` for as long as the blocks are CBOR or JSON.
+ *
+ * @throws {IpfsRequestError} `not-found` if a segment does not exist, or `corrupt` if a block is malformed
+ */
 export async function followIpldPath(
   root: CID,
   names: readonly string[],
@@ -40,7 +49,10 @@ export async function followIpldPath(
 /** A position in a block. */
 type Cursor = Pick<CborReader, 'enter' | 'peekLink'>
 
-/** The first link on the path. Undefined if the path ends inside the block. */
+/**
+ * Follows the path inside one block up to the first link, and returns that link with the remaining segments. Undefined
+ * if the path ends inside the block.
+ */
 function nextLink(cid: CID, bytes: Uint8Array, names: readonly string[]): { cid: CID; rest: string[] } | undefined {
   let at = 0
   try {

@@ -1,4 +1,9 @@
-/** DAG-PB as a value of IPLD: a map with `Links` and perhaps `Data`. @see https://ipld.io/specs/codecs/dag-pb/spec/ */
+/**
+ * Converts between a DAG-PB block and its IPLD value, which is a map with the field `Links` and the optional field
+ * `Data`.
+ *
+ * @see https://ipld.io/specs/codecs/dag-pb/spec/
+ */
 
 import { CID } from 'multiformats/cid'
 import { packCid } from './cids.ts'
@@ -12,12 +17,12 @@ import {
   quotedKey
 } from './ipld-value.ts'
 
-/** The tags of Protocol Buffers, for a node and for a link. */
+/** The protobuf tags of the fields of a node (first line) and of a link (second line). */
 const [DATA, LINK] = [0x0a, 0x12]
 const [HASH, NAME, SIZE] = [0x0a, 0x12, 0x18]
 const LINK_KEYS = ['Hash', 'Name', 'Tsize']
 
-/** Yields the tag of each field, and its bytes or its number. */
+/** Yields the tag of each protobuf field together with its value, which is either bytes or an integer. */
 function* fieldsOf(message: Buffer): Generator<readonly [number, Buffer | bigint]> {
   let at = 0
   const varint = (): bigint => {
@@ -61,7 +66,10 @@ function decodeLink(bytes: Buffer, decoding: Decoding): IpldMap {
   return link
 }
 
-/** Kubo shows a stored node with all fields in this order, and with null for those that are absent. It changes the links. */
+/**
+ * Returns a decoded node in the form that Kubo displays: all fields in a fixed order, with null for absent ones. The
+ * node's list of links is modified in place.
+ */
 export function withAbsentFields(node: IpldMap): IpldMap {
   const links = node.get('Links') as IpldMap[]
   for (const [at, link] of links.entries()) links[at] = new Map(LINK_KEYS.map((key) => [key, link.get(key) ?? null]))
@@ -96,7 +104,10 @@ function encodeLink(value: IpldValue): { name: string; bytes: string } {
   return { name: name ?? '', bytes: size === null ? bytes : bytes + headOf(SIZE, size) }
 }
 
-/** Sorts the links by their names. Null stands for an absent field, so that what `dag/get` shows can be stored again. */
+/**
+ * Encodes a DAG-PB node, with its links sorted by name. Null is treated as an absent field, so that the output of
+ * `dag/get` can be stored again.
+ */
 export function encodePb(document: IpldValue, output: Output): void {
   const node = fields(document, 'node', 'Links', ['Links', 'Data'])
   const [links, data = null] = [node.get('Links'), node.get('Data')]

@@ -1,11 +1,12 @@
 /**
- * The values of IPLD as Kubo holds them, and the limits for decoding and encoding them. The JavaScript codecs cannot give Kubo's bytes, because they
- * do not tell 1.0 from 1, reorder keys that are numbers, and replace text that is not UTF-8.
+ * Represents IPLD values with the same precision as Kubo, and enforces the limits for decoding and encoding them. The
+ * JavaScript codec libraries cannot reproduce Kubo's bytes: they do not distinguish 1.0 from 1, they reorder numeric
+ * keys, and they replace text that is not valid UTF-8.
  *
  * @see https://ipld.io/docs/data-model/kinds/
  */
 
-/** A link, as `packCid` makes it. */
+/** A link to another block. `packed` is its CID, encoded by `packCid`. */
 export class IpldLink {
   readonly packed: string
 
@@ -14,38 +15,54 @@ export class IpldLink {
   }
 }
 
-/** An integer is a `bigint`, and a float is a `number`. Strings and keys have one byte in each character, so they compare as in Go. */
+/**
+ * An IPLD value. An integer is a `bigint`, and a float is a `number`. Strings and map keys have one character for each
+ * byte (latin1), so that they compare in the same order as in Go.
+ */
 export type IpldValue = null | boolean | bigint | number | string | Uint8Array | IpldLink | IpldValue[] | IpldMap
 export type IpldMap = Map<string, IpldValue>
 
 export const MAX_INT64 = 2n ** 63n - 1n
 
-/** The codecs recurse. */
+/** Maximum nesting depth of a document. The limit is needed because the codecs are recursive. */
 const MAX_DEPTH = 1000
-/** A block of 2 MiB that is full of links or small numbers fits. */
+/**
+ * Maximum memory for the decoded values of one document. It is enough for a 2 MiB block that is full of links or small
+ * numbers.
+ */
 const MAX_MEMORY_BYTES = 48 * 1024 * 1024
-/** The memory of a place in a list, of a small object, of an empty `Map` or typed array, and of an entry in a `Map`. */
+/**
+ * The estimated memory of, in this order: a slot in a list, a small object, an empty `Map` or typed array, and an entry
+ * in a `Map`.
+ */
 const [SLOT_BYTES, OBJECT_BYTES, LARGE_OBJECT_BYTES, ENTRY_BYTES] = [16, 32, 200, 64]
 const SMALL_INTEGERS = Array.from({ length: 512 }, (_, at) => BigInt(at - 256))
 
-/** Estimates the memory of the values of one document while they are decoded. This also limits the time. */
+/**
+ * Estimates and limits the memory that the values of one document take while it is decoded. The memory limit also
+ * bounds the decoding time.
+ */
 export class Decoding {
   memoryBytes = 0
 
-  /** @throws if the document needs too much */
+  /**
+   * Adds to the memory estimate.
+   *
+   * @throws if the estimate exceeds the limit
+   */
   charge(bytes: number): void {
     this.memoryBytes += bytes
     if (this.memoryBytes > MAX_MEMORY_BYTES)
       throw new Error(`the document has too many values: they need more than ${MAX_MEMORY_BYTES} bytes of memory`)
   }
 
-  /** Call it before each value. */
+  /** Checks the nesting depth, and charges the slot of a value. Call this before decoding each value. */
   enter(depth: number): void {
     if (depth > MAX_DEPTH) throw new Error(`the document has more than ${MAX_DEPTH} levels`)
     this.charge(SLOT_BYTES)
   }
 
-  /** Counts a value without the values in it. */
+  /** Charges the memory of a value, excluding any values nested in it, and returns the value to store. */
   keep<T extends IpldValue>(value: T): T {
     if (typeof value === 'bigint' && value >= -256n && value < 256n) return SMALL_INTEGERS[Number(value) + 256] as T
     const text = value instanceof IpldLink ? value.packed : typeof value === 'string' ? value : ''
@@ -54,7 +71,10 @@ export class Decoding {
     return value
   }
 
-  /** A copy of exactly the right length, because a list that has grown has room for 17 values at least. */
+  /**
+   * Charges a list, and returns a copy of exactly the right length. The copy saves memory, because an array that was
+   * built with `push` has room for at least 17 values.
+   */
   list(items: IpldValue[]): IpldValue[] {
     return this.keep(items.slice())
   }
@@ -70,7 +90,7 @@ export const quotedKey = (key: string): string => JSON.stringify(Buffer.from(key
 
 export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** The bytes of a document while it is encoded. */
+/** A growing buffer with a size limit, which collects the bytes of a document while it is encoded. */
 export class Output {
   readonly #maxBytes: number
   #buffer = Buffer.alloc(256)
@@ -89,7 +109,11 @@ export class Output {
     this.#buffer[at] = value
   }
 
-  /** @param part - text has one byte in each character */
+  /**
+   * Appends bytes.
+   *
+   * @param part - the bytes, or a latin1 string with one character for each byte
+   */
   write(part: string | Uint8Array): void {
     const at = this.#extend(part.length)
     if (typeof part !== 'string') this.#buffer.set(part, at)
@@ -97,7 +121,7 @@ export class Output {
     else for (let index = 0; index < part.length; index++) this.#buffer[at + index] = part.charCodeAt(index)
   }
 
-  /** @returns the length before */
+  /** Makes room for `count` more bytes, and returns the offset at which to write them. */
   #extend(count: number): number {
     this.#length += count
     if (this.#length > this.#maxBytes) throw new Error(`the encoded document has more than ${this.#maxBytes} bytes`)

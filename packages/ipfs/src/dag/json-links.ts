@@ -1,12 +1,19 @@
-/** Finds the links in DAG-JSON, also in text that only Kubo takes for JSON. @see https://ipld.io/specs/codecs/dag-json/spec/ */
+/**
+ * Finds the links in a DAG-JSON block. It also handles blocks that are not valid JSON but that Kubo accepts.
+ *
+ * @see https://ipld.io/specs/codecs/dag-json/spec/
+ */
 
 import type { CID } from 'multiformats/cid'
 import { parseCid } from './cids.ts'
 
-/** Kubo checks only the first letter of `null`, `true` and `false`. */
+/** Matches one JSON token. Like Kubo, it checks only the first letter of `null`, `true` and `false`. */
 const TOKEN = /[ \t\r\n]*("[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}:,]|[nt].{3}|f.{4}|[-\d][-+.\deE]*)/sy
 
-/** Numbers and literals in the result are not reliable. */
+/**
+ * Parses JSON as leniently as Kubo. Only the structure and the strings of the result are reliable, because numbers and
+ * literals may have been replaced by 0.
+ */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes))
@@ -15,7 +22,10 @@ export function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** Removes commas before closing brackets and zero bytes at the end, and replaces each number and literal with 0. */
+/**
+ * Turns the lenient JSON that Kubo accepts into valid JSON. It removes trailing commas and zero bytes at the end, and
+ * replaces each number and literal with 0.
+ */
 function repaired(text: string): string {
   const tokens: string[] = []
   let end = 0
@@ -30,13 +40,16 @@ function repaired(text: string): string {
   return tokens.join(' ')
 }
 
-/** The link that a value stands for, if it has the form `{"/": "<cid>"}`. */
+/** Returns the CID of a value that has the form `{"/": "<cid>"}`, and undefined for any other value. */
 export function jsonLink(value: unknown): CID | undefined {
   const slash: unknown = (value as Record<string, unknown> | null)?.['/']
   return typeof slash === 'string' && Object.keys(value as object).length === 1 ? parseCid(slash) : undefined
 }
 
-/** Without recursion, because a malicious block can be nested deeply enough to overflow the stack. */
+/**
+ * Returns all links in a DAG-JSON block. It avoids recursion, because a malicious block can be nested deeply enough to
+ * overflow the stack.
+ */
 export function jsonLinks(bytes: Uint8Array): CID[] {
   const links: CID[] = []
   for (const stack = [parseJson(bytes)]; stack.length > 0; ) {

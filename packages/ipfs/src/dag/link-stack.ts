@@ -1,17 +1,23 @@
-/** The links that a depth-first walk has yet to follow, and the nodes that it has seen. Their memory counts for the request. Used for CAR files and `refs`. */
+/**
+ * The state of a depth-first walk: the links that it still has to follow, and the nodes that it has seen. The memory of
+ * both is charged to the request's `Allowance`. Used for CAR files and for the command `refs`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import type { Allowance } from './allowance.ts'
 import { packCid, unpackCid } from './cids.ts'
 import { NodeSet } from './multihash-set.ts'
 
-/** The memory of a link without its characters, and the average for a node in a `NodeSet`. */
+/**
+ * The estimated memory of a link on the stack, excluding its characters, and the average memory of an entry in a
+ * `NodeSet`.
+ */
 const LINK_BYTES = 64
 const SEEN_BYTES = 32
 
 export class LinkStack {
   readonly #allowance: Allowance
-  /** Strings, because a `CID` object is large and keeps its whole block in memory. */
+  /** The links are stored as strings, because a `CID` object is large and keeps its whole parent block in memory. */
   readonly #links: string[] = []
   readonly #seen = new NodeSet()
 
@@ -19,12 +25,12 @@ export class LinkStack {
     this.#allowance = allowance
   }
 
-  /** The first of them is the next to be popped. */
+  /** Pushes links so that the first link in the list is popped first. */
   pushAll(cids: readonly CID[]): void {
     this.pushPacked(cids.map(packCid))
   }
 
-  /** @param links - as `packCid` makes them */
+  /** Like `pushAll`, for links that are already encoded by `packCid`. */
   pushPacked(links: readonly string[]): void {
     for (const link of links.toReversed()) this.#links.push(link)
     this.#allowance.hold(links.reduce((sum, link) => sum + LINK_BYTES + link.length, 0))
@@ -37,7 +43,11 @@ export class LinkStack {
     return unpackCid(link)
   }
 
-  /** Remembers a node. @returns false if it was seen before */
+  /**
+   * Marks a node as seen.
+   *
+   * @returns false if the node was seen before
+   */
   see(cid: CID): boolean {
     const isNew = this.#seen.add(cid)
     if (isNew) this.#allowance.hold(SEEN_BYTES)

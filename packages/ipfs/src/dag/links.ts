@@ -1,6 +1,6 @@
 /**
- * Extracts the links of a block. A recursive pin also needs every linked block. The bytes come from untrusted nodes, so invalid ones cause
- * only an `IpfsRequestError`. Called by `dag-walk.ts`.
+ * Extracts the links of a block, which a recursive pin must follow. Blocks come from untrusted nodes, so an invalid
+ * block must cause nothing worse than an `IpfsRequestError`. Called by `dag-walk.ts`.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -15,7 +15,10 @@ import { PbNode } from './pb-node.ts'
 /** Codecs without links: raw, plain CBOR, plain JSON, and signed libp2p records. */
 const LEAF_CODECS: ReadonlySet<number> = new Set([RAW, CBOR, JSON_CODEC, 0x72])
 
-/** The codecs with links that Kubo has. Each reader accepts at least the blocks that Kubo pins. */
+/**
+ * The function that extracts the links for each codec that has links and that Kubo supports. Each function accepts at
+ * least the blocks that Kubo can pin.
+ */
 const READERS: ReadonlyMap<number, (bytes: Uint8Array) => CID[]> = new Map([
   [DAG_PB, pbLinks],
   [DAG_CBOR, cborLinks],
@@ -39,7 +42,10 @@ export function isLeafCodec(cid: Pick<CID, 'code'>): boolean {
 }
 
 /**
- * Returns the links in the order of the block. @throws {IpfsRequestError} `unsupported`, or `corrupt` if the bytes do not match the codec
+ * Returns the links of a block, in the order in which they appear.
+ *
+ * @throws {IpfsRequestError} `unsupported` if the codec is unknown, or `corrupt` if the bytes are not valid for the
+ *   codec
  */
 export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   assertCodecKnown(cid)
@@ -50,12 +56,12 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   }
 }
 
-/** The same links as `packCid` makes them, which need much less memory. */
+/** Returns the same links as `linksOf`, but encoded by `packCid`, which takes much less memory. */
 export function packedLinksOf(cid: CID, bytes: Uint8Array): string[] {
   try {
     if (cid.code === DAG_PB) return new PbNode(bytes).links()
   } catch {
-    // `linksOf` is less strict, or names the fault.
+    // Fall back to `linksOf`, which either accepts the block because it is less strict, or throws a descriptive error.
   }
   return linksOf(cid, bytes).map(packCid)
 }
@@ -63,7 +69,10 @@ export function packedLinksOf(cid: CID, bytes: Uint8Array): string[] {
 export const malformedBlock = (cid: CID, cause: unknown): IpfsRequestError =>
   new IpfsRequestError(`block ${cid} is malformed: ${(cause as Error).message}`, 'corrupt', { cause })
 
-/** True also if the links cannot be read. A walk of the DAG then tells why. */
+/**
+ * Whether a block has links. Also returns true if the links cannot be read, so that a later walk of the DAG reports the
+ * error.
+ */
 export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
   if (cid.code === DAG_PB) return bytes.length > 0 && !isOnlyData(bytes)
   try {

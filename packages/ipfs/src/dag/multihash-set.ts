@@ -1,13 +1,14 @@
 /**
- * Sets that need 16 bytes for each element, outside the JavaScript heap. A `Set` of strings needs about 100 bytes for each, and is limited
- * to 2^24 entries.
+ * Compact sets that use 16 bytes for each element, outside the JavaScript heap. A `Set` of strings would need about 100
+ * bytes for each element, and is limited to 2^24 entries.
  *
- * There are two kinds. `MultihashSet` contains blocks, for garbage collection. `NodeSet` contains DAG nodes, for the walk of a DAG. A node
- * is a block with a codec: the same block has links as DAG-PB but none as raw bytes. If a walk confused the two, it would miss the blocks
- * below.
+ * There are two kinds. `MultihashSet` contains blocks, for garbage collection. `NodeSet` contains DAG nodes, for
+ * walking a DAG. A node is a block together with a codec: the same block has links when it is read as DAG-PB, but none
+ * when it is read as raw bytes. A walk that treated those two nodes as one would miss the linked blocks.
  *
- * An element is stored as the first half of the SHA-256 of its multihash. A part of its own digest would be unsafe, because an attacker can
- * create links with any digest, and one of them could then pass for the block of another user.
+ * Each element is stored as a fingerprint: the first half of the SHA-256 hash of its multihash (for a node, of its
+ * CID). Using a part of the element's own digest would be unsafe. An attacker can create links with any digest, and
+ * could make one collide with another user's block.
  */
 
 import { hash as hashAtOnce } from 'node:crypto'
@@ -15,7 +16,10 @@ import type { CID } from 'multiformats/cid'
 import { DAG_PB } from './cids.ts'
 
 const WORDS = 4
-/** Few, because each pin and each upload has a set, and most of them stay small. */
+/**
+ * The initial capacity. It is small because each pin and each upload has its own set, and most of those sets stay
+ * small.
+ */
 const INITIAL_SLOTS = 4
 
 class FingerprintSet {
@@ -30,7 +34,7 @@ class FingerprintSet {
     return this.#count
   }
 
-  /** Returns false if it was already in the set. */
+  /** Adds an element. Returns false if it was already in the set. */
   addBytes(bytes: Uint8Array): boolean {
     const fingerprint = fingerprintOf(bytes)
     const at = find(this.#slots, fingerprint)
@@ -57,9 +61,9 @@ class FingerprintSet {
   }
 }
 
-/** Blocks, by multihash. */
+/** A set of blocks, identified by their multihash. */
 export class MultihashSet extends FingerprintSet {
-  /** Returns false if it was already in the set. */
+  /** Adds a block. Returns false if it was already in the set. */
   add(cid: CID): boolean {
     return this.addBytes(cid.multihash.bytes)
   }
@@ -69,9 +73,9 @@ export class MultihashSet extends FingerprintSet {
   }
 }
 
-/** Nodes, identified by codec and multihash. The CID version is ignored. */
+/** A set of DAG nodes, identified by codec and multihash. The CID version is ignored. */
 export class NodeSet extends FingerprintSet {
-  /** Returns false if it was already in the set. */
+  /** Adds a node. Returns false if it was already in the set. */
   add(cid: CID): boolean {
     return this.addBytes(nodeBytes(cid))
   }
@@ -81,7 +85,7 @@ export class NodeSet extends FingerprintSet {
   }
 }
 
-/** The bytes of the CID in version 1. */
+/** Returns the bytes of a CID in its version 1 form. The result may be overwritten by the next call. */
 function nodeBytes({ version, bytes }: CID): Uint8Array {
   if (version === 1) return bytes
   if (bytes.length !== version1.length - 2) return Uint8Array.of(1, DAG_PB, ...bytes)
@@ -89,23 +93,32 @@ function nodeBytes({ version, bytes }: CID): Uint8Array {
   return version1
 }
 
-/** These are used again for each element, because allocating them costs more than the hash. A valid CID of version 0 has 34 bytes. */
+/**
+ * Scratch buffers that are reused for every element, because allocating them would cost more than the hashing.
+ * `version1` has room for a version 0 CID, which has 34 bytes.
+ */
 const version1 = Uint8Array.of(1, DAG_PB, ...new Uint8Array(34))
 const scratch = new Uint32Array(WORDS)
 const scratchBytes = Buffer.from(scratch.buffer)
 
-/** The result is valid until the next call. */
+/** Computes the fingerprint of an element. The result is overwritten by the next call. */
 function fingerprintOf(bytes: Uint8Array): Uint32Array {
   scratchBytes.write(hashAtOnce('sha256', bytes, 'binary'), 'latin1')
   return scratch
 }
 
-/** Four zero words mark an empty slot. Finding input with this hash is infeasible. */
+/**
+ * Whether a slot is empty, which is marked by four zero words. Finding an input whose fingerprint is all zeros is
+ * infeasible.
+ */
 function isEmpty(slots: Uint32Array, at: number): boolean {
   return slots[at] === 0 && slots[at + 1] === 0 && slots[at + 2] === 0 && slots[at + 3] === 0
 }
 
-/** Returns the slot for a new element, or -1 if it already exists. Linear probing ends, because at least a quarter of the slots is empty. */
+/**
+ * Returns the offset of the free slot for a fingerprint, or -1 if the set already contains it. The linear probing
+ * always terminates, because at least a quarter of the slots are empty.
+ */
 function find(slots: Uint32Array, fingerprint: Uint32Array): number {
   const slotCount = slots.length / WORDS
   let slot = (fingerprint[0] as number) & (slotCount - 1)

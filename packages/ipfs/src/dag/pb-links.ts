@@ -1,4 +1,9 @@
-/** Finds the links in DAG-PB, also if its fields are in another order, or bytes follow the CID of a link. @see https://ipld.io/specs/codecs/dag-pb/spec/ */
+/**
+ * Finds the links in a DAG-PB block. It also accepts blocks whose fields are in a non-standard order, or that have
+ * extra bytes after the CID of a link.
+ *
+ * @see https://ipld.io/specs/codecs/dag-pb/spec/
+ */
 
 import { decode, type PBNode } from '@ipld/dag-pb'
 import { readWhole } from '@quorate/base'
@@ -22,7 +27,10 @@ export function pbLinks(bytes: Uint8Array): CID[] {
   }
 }
 
-/** Decodes a node with the exact names of its links (`base/src/byte-names.ts`). The library replaces bytes that are not UTF-8, and drops a byte order mark. */
+/**
+ * Decodes a DAG-PB node and preserves the exact bytes of its link names (see `base/src/byte-names.ts`). The library
+ * alone would replace bytes that are not valid UTF-8, and drop a byte order mark.
+ */
 export function decodeNamed(bytes: Uint8Array): PBNode {
   const node = decode(bytes)
   const hasMark = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes('\ufeff')
@@ -34,7 +42,11 @@ export function decodeNamed(bytes: Uint8Array): PBNode {
   return node
 }
 
-/** The values of one field in a message of protobuf. @param last - the highest number that a field may have */
+/**
+ * Returns all values of the field `wanted` in a protobuf message.
+ *
+ * @param last - the highest valid field number in this message
+ */
 function valuesOf(message: Uint8Array, wanted: number, last: number): Uint8Array[] {
   const values: Uint8Array[] = []
   let at = 0
@@ -60,7 +72,10 @@ function valuesOf(message: Uint8Array, wanted: number, last: number): Uint8Array
   return values
 }
 
-/** Whether a dag-pb node consists of one field `Data`, as the chunks of a file do: its tag, its length as a varint, and that many bytes. */
+/**
+ * Whether a DAG-PB node consists of nothing but a `Data` field, as the chunks of a file do. Such a block is the field's
+ * tag, a varint length, and that many bytes.
+ */
 export function isOnlyData(bytes: Uint8Array): boolean {
   if (bytes[0] !== 0x0a) return false
   let length = 0
@@ -71,11 +86,14 @@ export function isOnlyData(bytes: Uint8Array): boolean {
   return false
 }
 
-/** The tags of Protocol Buffers: the data of DAG-PB, and the type, data and size of UnixFS. */
+/** The protobuf tags of the DAG-PB field `Data`, and of the UnixFS fields `Type`, `Data` and `filesize`. */
 const [PB_DATA, TYPE, DATA, SIZE] = [0x0a, 0x08, 0x12, 0x18]
 const FILE_TYPE = 2
 
-/** The content of a leaf that has nothing but its bytes and their number, as nearly all have. The libraries take several times as long. */
+/**
+ * A fast path for the leaf blocks of a file. Returns the content if the block contains only file data and its size, as
+ * nearly all leaves do, and otherwise undefined. The libraries take several times as long to decode such a block.
+ */
 export function plainLeafData(block: Uint8Array): Uint8Array | undefined {
   if (block[0] !== PB_DATA) return undefined
   return readWhole(block, (reader) => {

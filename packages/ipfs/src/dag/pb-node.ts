@@ -1,16 +1,20 @@
 /**
- * Reads DAG-PB as strictly as `@ipld/dag-pb` does, but makes no object for a link. The library needs 30 MB and 90 ms for a block with 40,000 links, and
- * a part of that memory is hidden from the garbage collector. Names are exact (`base/src/byte-names.ts`).
+ * Parses DAG-PB as strictly as `@ipld/dag-pb` does, but without creating an object for each link. The library needs 30
+ * MB and 90 ms for a block with 40,000 links, and the garbage collector is not aware of all of that memory. Link names
+ * keep their exact bytes (see `base/src/byte-names.ts`).
  *
  * @see https://ipld.io/specs/codecs/dag-pb/spec/
  */
 
 import { nameOfBytes } from '@quorate/base/byte-names'
 
-/** The tags of Protocol Buffers, for a node and for a link. */
+/** The protobuf tags of the fields of a node (first line) and of a link (second line). */
 const [DATA, LINK] = [0x0a, 0x12]
 const [HASH, NAME, SIZE] = [0x0a, 0x12, 0x18]
-/** The numbers for each link: the start and end of its CID, those of its name (-1 without one), and its size. */
+/**
+ * Each link is stored as five numbers: the start and end offsets of its CID, the start and end offsets of its name (-1
+ * if it has none), and its size.
+ */
 const NUMBERS = 5
 const VERSION_0 = 0x12
 
@@ -20,7 +24,11 @@ export class PbNode {
   readonly #links: number[] = []
   #at = 0
 
-  /** Keeps the block. @throws if it is malformed */
+  /**
+   * Parses a block. The node keeps a reference to the block instead of copying it.
+   *
+   * @throws if the block is malformed
+   */
   constructor(block: Uint8Array) {
     this.#bytes = Buffer.from(block.buffer, block.byteOffset, block.length)
     let mayLink = true
@@ -40,12 +48,12 @@ export class PbNode {
     return this.#links.length / NUMBERS
   }
 
-  /** The bytes that this keeps. */
+  /** The memory that this node occupies, in bytes, including its block. */
   get memory(): number {
     return this.#bytes.length + 8 * this.#links.length
   }
 
-  /** As `packCid` makes it. */
+  /** Returns the CID of a link, in the encoding of `packCid`. */
   link(index: number): string {
     return this.#bytes.toString('latin1', this.#links[NUMBERS * index], this.#links[NUMBERS * index + 1])
   }
@@ -71,7 +79,7 @@ export class PbNode {
     const cidStart = this.#at
     const version = this.#numberOfCid(cidEnd)
     if (version !== 1 && version !== VERSION_0) throw new Error(`a link has a CID of version ${version}`)
-    // The codec and the hash function.
+    // In a version 1 CID, the codec and the hash function code come next, and are skipped.
     for (let count = version === VERSION_0 ? 0 : 2; count > 0; count--) this.#numberOfCid(cidEnd)
     if (this.#numberOfCid(cidEnd) !== cidEnd - this.#at) throw new Error('the hash of a link has a wrong length')
     this.#at = cidEnd
@@ -97,7 +105,7 @@ export class PbNode {
     return value
   }
 
-  /** Reads the length of a field. */
+  /** Reads the length prefix of a field, and returns the offset at which the field ends. */
   #endOfField(limit: number): number {
     const length = this.#varint(limit)
     if (length > limit - this.#at) throw new Error('the data ends inside a field')

@@ -1,4 +1,7 @@
-/** Finds the blocks that hold a part of a UnixFS file, for a CAR file with `entity-bytes`. Exported by `unixfs-exporter.ts`. */
+/**
+ * Finds the blocks that contain a byte range of a UnixFS file, for a CAR request with the parameter `entity-bytes`.
+ * Exported by `unixfs-exporter.ts`.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { BLOCK_WORK, unlimited } from './allowance.ts'
@@ -10,10 +13,11 @@ import { type BlockSource, readBlock, readNode } from './unixfs-node.ts'
 const SKIPS_PER_TURN = 1024
 
 /**
- * Yields the blocks in depth-first order.
+ * Yields the blocks that cover a byte range of a file, in depth-first order.
  *
- * @param hasDuplicates - whether a block comes each time that a link leads to it
- * @throws {IpfsRequestError} `corrupt` if a block does not have the size that the one above it says
+ * @param hasDuplicates - if true, a block is yielded each time that a link leads to it. If false, it is yielded only
+ *   once
+ * @throws {IpfsRequestError} `corrupt` if a block does not have the size that its parent declares
  */
 export async function* blocksOfRange(
   root: CID,
@@ -24,9 +28,13 @@ export async function* blocksOfRange(
   const { allowance = unlimited } = blocks
   const to = from + length
   const [yielded, walked] = [new LinkStack(allowance), new LinkStack(allowance)]
-  /** The next one is the last. */
+  /** A stack of the parts that remain to be read. The next part is at the end. */
   const waiting: Part[] = []
-  /** @param size - undefined for the root */
+  /**
+   * Reads a block, and pushes those of its children that overlap the range.
+   *
+   * @param size - the size that the parent declares for this block. Undefined for the root
+   */
   const open = async (cid: CID, start: number, size?: number): Promise<Uint8Array> => {
     const bytes = await readBlock(blocks, cid)
     const node = await readNode(only(bytes), cid)
@@ -43,7 +51,8 @@ export async function* blocksOfRange(
     allowance.hold(-memoryOfPart(part))
     const { link, start, size } = part
     const cid = unpackCid(link)
-    // A node at an end of the range may come again, with other blocks below it.
+    // A repeated node is skipped only if it lies completely inside the range. A node at either end of the range is only
+    // partly covered, so another occurrence of it may need different children.
     if (!hasDuplicates && start >= from && start + size <= to && !walked.see(cid)) {
       if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn(BLOCK_WORK)
       continue

@@ -1,6 +1,7 @@
 /**
- * Reads the blocks of one request from the IPFS node. Every download of the gateway and of Kubo's API, and most of the
- * REST API, pass through here, so this is where denied blocks are refused and the request's budget is charged.
+ * Reads the blocks for one request from the IPFS node. Every download through the gateway or Kubo's API, and most reads
+ * of the REST API, pass through here. This is therefore where denied blocks are refused and where the request's budget
+ * is charged.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -15,15 +16,15 @@ import { DAG_PB, inlineBytes, RAW } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
 import type { BlockSource, UnixFsNode } from './unixfs-node.ts'
 
-/** The work of decoding a byte of a block that may have links. */
+/** The cost of decoding one byte of a block that may have links, in the unit of `Allowance.turn`. */
 const DECODING_WORK = 4
 /**
- * The number of blocks that skip `readStored` after a large block was not on disk. They are probably missing too, and
- * each attempt is a call to the IPFS thread.
+ * After a large block was not found on disk, this many following blocks skip the fast path `readStored`. They are
+ * probably missing too, and each attempt costs a call to the IPFS node's thread.
  */
 const SKIPS_AFTER_MISS = 32
 
-/** Decoded directories and indexes of files. */
+/** A cache of decoded directories and of the decoded inner blocks of files. */
 export type NodeCache = ByteCache<UnixFsNode>
 
 /** The blocks of one request, in the form that `unixfs-exporter.ts` reads. */
@@ -31,7 +32,10 @@ export interface ReadableBlocks extends BlockSource {
   readonly read: (cid: CID) => Promise<Uint8Array>
 }
 
-/** Returns a block if this node has it, and undefined otherwise. The node fetches nothing. */
+/**
+ * Returns a block if the IPFS node has it locally, and otherwise undefined. The block is never fetched from other
+ * nodes.
+ */
 export async function localBlock(
   connector: Pick<IpfsConnector, 'getBlock'>,
   ...[cid, options]: Parameters<IpfsConnector['getBlock']>
@@ -45,9 +49,11 @@ export async function localBlock(
 }
 
 /**
- * @param cache - decoded directories and indexes of files, which all requests share
- * @param allowance - the request's share of the memory and the processor
- * @param guard - refuses denied blocks, also those in the cache
+ * Creates the block reader for one request.
+ *
+ * @param cache - the cache of decoded directories and inner file blocks, which all requests share
+ * @param allowance - the request's share of memory and processor time
+ * @param guard - refuses denied blocks, even if they are in the cache
  */
 export function readableBlocks(
   connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
@@ -69,7 +75,8 @@ export function readableBlocks(
     guard?.check(cid)
     const list = guard?.list()
     const bytes = inlineBytes(cid) ?? (await load(cid))
-    // Decoding a large directory takes 10 ms, and the blocks for many clients can arrive together.
+    // The decoding of a block with links is charged in advance. Decoding a large directory takes 10 ms, and the blocks
+    // for many requests can arrive at the same moment.
     const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
     await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
     if (guard?.list() !== list) guard?.check(cid)

@@ -1,6 +1,7 @@
 /**
- * Reads the content of a UnixFS file. Used by `unixfs-exporter.ts` in place of the function of the library, which leaves a rejected promise behind if a block
- * below the second level cannot be read or is malformed. That would end the process.
+ * Reads the content of a UnixFS file. `unixfs-exporter.ts` uses this instead of the library's own function. That
+ * function causes an unhandled promise rejection, which would crash the process, if a block below the second level is
+ * unreadable or malformed.
  */
 
 import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
@@ -11,17 +12,23 @@ import { markOnlyUse } from './block-buffers.ts'
 import { MAX_BLOCK_BYTES, RAW, unpackCid } from './cids.ts'
 import { type BlockSource, type FileNode, memoryOf, readNode, type UnixFsNode } from './unixfs-node.ts'
 
-/** A node from the cache comes without waiting for a turn. So a turn is taken before this many links are opened, where a node counts as `NODE_LINKS`. */
+/**
+ * The reader calls `Allowance.turn` after processing this many links, because a node from the cache is returned without
+ * such a call. Each node with links counts as `NODE_LINKS` additional links.
+ */
 const LINKS_PER_TURN = 2048
 const NODE_LINKS = 32
-/** The memory of a `Part` without the characters of its link. */
+/** The estimated memory of a `Part`, excluding the characters of its link. */
 const PART_BYTES = 160
 
-/** A block of the file that was not yielded yet. */
+/** A block of the file, together with its descendants, whose content has not been yielded yet. */
 export interface Part {
-  /** As `packCid` makes it. */
+  /** The CID of the block, encoded by `packCid`. */
   readonly link: string
-  /** The place of its first byte in the file, and the number of bytes in it and below it. */
+  /**
+   * The offset of the part's first byte in the file. `size` is the number of content bytes in the block and its
+   * descendants.
+   */
   readonly start: number
   readonly size: number
   reading?: Promise<Block>
@@ -30,15 +37,15 @@ export interface Part {
 interface Block {
   readonly cid: CID
   readonly node: UnixFsNode | Uint8Array
-  /** Its memory. */
+  /** The memory that the decoded block occupies. */
   readonly bytes: number
 }
 
 /**
- * Yields the bytes of a part of the file in their order.
+ * Yields the bytes of a range of the file, in order.
  *
- * @throws the error of `blocks`
- * @throws {IpfsRequestError} `corrupt` if a block does not have the size that the one above it says
+ * @throws any error from reading `blocks`
+ * @throws {IpfsRequestError} `corrupt` if a block does not have the size that its parent declares
  */
 export async function* readContent(
   root: CID,
@@ -61,10 +68,13 @@ export async function* readContent(
     return { cid, node, bytes }
   }
 
-  /** The next one is the last. */
+  /** A stack of the parts that remain to be read. The next part is at the end. */
   const waiting: Part[] = []
   let readingCount = 0
-  /** @returns the bytes in the block itself */
+  /**
+   * Pushes the children of a node that overlap the range, and returns the requested bytes that the node's own block
+   * contains.
+   */
   const open = (cid: CID, node: FileNode, start: number): Uint8Array => {
     const parts = partsOf(cid, node, start, from, to)
     for (const part of parts.reverse()) waiting.push(part)
@@ -80,7 +90,8 @@ export async function* readContent(
     return true
   }
 
-  // A reader that stops early gives nothing back, because its request ends.
+  // This memory is not released if the consumer stops early. That is harmless, because the request and its allowance
+  // end then.
   const rootBytes = memoryWithData(file)
   allowance.hold(rootBytes)
   if (needsTurn(file)) await allowance.turn(BLOCK_WORK + 4 * file.links.length)
@@ -92,7 +103,7 @@ export async function* readContent(
       const part = waiting[at]!
       if (part.reading !== undefined) continue
       part.reading = read(part)
-      // It may fail before it is awaited, or never be awaited.
+      // This prevents an unhandled rejection, because the read may fail before it is awaited, or never be awaited.
       part.reading.catch(() => undefined)
       readingCount++
     }
@@ -103,7 +114,7 @@ export async function* readContent(
     if (reading !== undefined) readingCount--
     let piece: Uint8Array
     if (node instanceof Uint8Array) {
-      // The library says why the block is malformed.
+      // The block is passed to the library only to get an error that explains why it is malformed.
       if (cid.code !== RAW) await exporter(cid, only(node))
       if (cid.code !== RAW || node.length !== size) throw corrupt(cid)
       piece = within(node, start)
@@ -118,7 +129,11 @@ export async function* readContent(
   }
 }
 
-/** The children of a node that have bytes of the file between `from` and `to`. @param start - the place of the node in the file */
+/**
+ * Returns the children of a node that contain bytes of the file between the offsets `from` and `to`.
+ *
+ * @param start - the offset of the node's first byte in the file
+ */
 export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number, from: number, to: number): Part[] {
   if (links.length !== ends.length) throw corrupt(cid)
   const parts: Part[] = []
@@ -126,7 +141,8 @@ export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number
     const at = ends[index - 1] ?? data.length
     if (start + at >= to) break
     const size = ends[index]! - at
-    // Empty blocks are left out, because a few of them can be a tree without end.
+    // Empty children are skipped, because a few empty blocks that link to each other many times can form a practically
+    // endless tree.
     if (size > 0) parts.push({ link: links[index]!, start: start + at, size })
   }
   return parts
@@ -134,11 +150,14 @@ export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number
 
 export const memoryOfPart = ({ link }: Part): number => PART_BYTES + link.length
 
-/** The bytes of a file keep their whole block in memory. */
+/**
+ * The memory of a node including its file data. That data is a view of the node's block, and so keeps the whole block
+ * in memory.
+ */
 const memoryWithData = (node: UnixFsNode): number =>
   memoryOf(node) + (node.type === 'file' ? Math.min(node.data.buffer.byteLength, MAX_BLOCK_BYTES) : 0)
 
-/** The position of the first of the ascending numbers that is greater than the value. */
+/** Returns the index of the first number that is greater than `value`. The numbers must be in ascending order. */
 function firstAbove(numbers: Float64Array, value: number): number {
   let [low, high] = [0, numbers.length]
   while (low < high) {
@@ -152,7 +171,7 @@ function firstAbove(numbers: Float64Array, value: number): number {
 export const corrupt = (cid: CID): IpfsRequestError =>
   new IpfsRequestError(`block ${cid} is not the part of a file that the block above it describes`, 'corrupt')
 
-/** A store with one block. */
+/** Creates a block store that returns these bytes for any CID. */
 export const only = (bytes: Uint8Array): ReadableStorage => ({
   async *get() {
     yield bytes

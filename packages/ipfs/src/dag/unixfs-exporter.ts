@@ -1,9 +1,11 @@
 /**
- * `ipfs-unixfs-exporter`, which reads files and directories from blocks, with other functions for two things that it does not do safely. Import the library
- * only from here. One is reading the content of files (`unixfs-content.ts`). The other is finding names, above all in large directories.
+ * Wraps `ipfs-unixfs-exporter`, the library that reads files and directories from blocks, and replaces two of its
+ * functions that are unsafe. Import the library only through this file. The replaced functions read the content of a
+ * file (`unixfs-content.ts`) and find a name in a directory, above all in a sharded one.
  *
- * A large directory is a tree of blocks, in which the hash of a name leads to its entry. The library sorts all names that it sees into a tree of its own,
- * and never ends if two names have the same hash, or if the tree has no branches. Anybody can make such a directory, and it would stop the whole process.
+ * A sharded directory is a tree of blocks (a HAMT), in which the hash of a name determines the path to its entry. The
+ * library inserts all names that it sees into a tree of its own. It loops forever if two names have the same hash, or
+ * if the tree has no branches. Anybody can create such a directory, and reading it would hang the whole process.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
@@ -37,7 +39,10 @@ import { type BlockSource, fileNode, type NamedLinks, namedLinks, readBlock, rea
 export { walkPath } from 'ipfs-unixfs-exporter'
 export { blocksOfRange } from './range-blocks.ts'
 
-/** The file or directory at a path. Its `node` has no links and a document is not decoded, because that takes many times the memory of the block. */
+/**
+ * Returns the entry of the file or directory at a path. Unlike in the library, the entry's `node` has no links, and a
+ * CBOR or JSON document is not decoded. Both would take many times the memory of the block.
+ */
 export async function exporter(
   path: string | CID,
   blocks: BlockSource,
@@ -50,7 +55,10 @@ export async function exporter(
   }
   let last: { readonly node: PbNode; readonly bytes: number } | undefined
   const read = (cid: CID): Promise<Uint8Array> => readBlock(blocks, cid)
-  /** The library reads only the block at the end of the path with this. It gets no links. */
+  /**
+   * The library calls this only for the block at the end of the path. The links are stripped from a DAG-PB block before
+   * the library sees it.
+   */
   async function* get(cid: CID): AsyncGenerator<Uint8Array> {
     const block = await read(cid)
     if (cid.code !== DAG_PB) return yield block
@@ -80,12 +88,17 @@ export async function exporter(
     entry.unixfs.blockSizes = []
     entry.content = (range = {}) => readContent(entry.cid, node, blocks, range)
   }
-  // The functions of the entry would keep the block.
+  // The variable is cleared, because the closures on the entry would otherwise keep the block in memory.
   last = undefined
   return entry
 }
 
-/** The entries of a directory, with their exact names. @param digits - the length of the number before each name in a shard; 0 if there are no shards */
+/**
+ * Yields the entries of a directory, with their exact names.
+ *
+ * @param digits - the length of the hexadecimal branch number that precedes each name in a sharded directory, or 0 if
+ *   the directory is not sharded
+ */
 async function* entriesOf(
   root: CID,
   digits: number,
@@ -94,14 +107,15 @@ async function* entriesOf(
 ): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
   const { allowance = unlimited } = blocks
   const shards = new LinkStack(allowance)
-  /** The blocks from the root to the current shard, each with the position of its next link. */
+  /** The blocks from the root to the current shard, each with the index of its next link. */
   const path: { readonly node: PbNode; at: number }[] = []
   const open = async (cid: CID): Promise<void> => {
     signal?.throwIfAborted()
     if (path.length > HASH_BITS)
       throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
     const node = new PbNode(await readBlock(blocks, cid))
-    // The hash of a name leads to one place. With shards that repeat, a few blocks are a directory without end.
+    // In a valid directory no shard appears twice, because the hash of a name leads to exactly one place. With repeated
+    // shards, a few blocks could form a practically endless directory.
     if (path.length > 0 && node.linkCount > 0 && !shards.see(cid))
       throw new TooCostlyError(`the directory ${root} is not listed, because it has the shard ${cid} more than once`)
     path.push({ node, at: 0 })
@@ -125,10 +139,14 @@ async function* entriesOf(
   }
 }
 
-/** The CIDs that `walkPath` yields, from the root to the last name. Directories are followed without writing and parsing the path as text. */
+/**
+ * Resolves a path, and returns the CIDs from the root to the last name, as `walkPath` would yield them. It is faster
+ * because it follows directories without joining the path into a string and parsing it again.
+ */
 export async function followPath(root: CID, names: readonly string[], blocks: BlockSource): Promise<CID[]> {
   const path = [root]
-  // The library takes a backslash before a slash as an escape, and skips empty names.
+  // Unusual names are left to the library, so that they behave as in `walkPath`: it treats a backslash before a slash
+  // as an escape, and skips empty names.
   const isPlain = names.every((name) => name !== '' && !name.endsWith('\\'))
   let rest = [...names]
   for (let cid = root; isPlain && rest.length > 0 && cid.code === DAG_PB; ) {
@@ -146,7 +164,10 @@ export type OpenEntry =
   | ObjectNode
   | { readonly type: 'directory'; readonly cid: CID; readonly mtimeSeconds?: number | undefined }
 
-/** Like `exporter`, but without the entries of a directory and the mode of a file. It uses the cache of `blocks`, and copies no bytes. */
+/**
+ * A cheaper variant of `exporter`, whose result lacks the entries of a directory and the mode of a file. It uses the
+ * cache of `blocks`, and copies no bytes.
+ */
 export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntry> {
   if (cid.code !== DAG_PB && cid.code !== RAW) return await exporter(cid, blocks)
   const node = await readNode(blocks, cid)
@@ -171,9 +192,12 @@ export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntr
 }
 
 const HASH_BITS = 64
-/** As in Kubo. */
+/** Maximum fanout of a sharded directory, the same as in Kubo. */
 const MAX_BRANCHES = 1024
-/** A directory from the cache comes without waiting for a turn. */
+/**
+ * Path resolution yields to other tasks after this many names, because a directory from the cache is returned without
+ * yielding.
+ */
 const NAMES_PER_TURN = 32
 
 const resolveInSmallDirectory = resolvers[DAG_PB]!
@@ -183,7 +207,11 @@ resolvers[DAG_PB] = async function* (directory, path, blocks, options) {
   if (next !== undefined) yield next
 }
 
-/** @returns where the first name of the path leads */
+/**
+ * Resolves the first name of `path` in a directory.
+ *
+ * @returns the CID that the name links to, and the rest of the path
+ */
 async function followLink(
   directory: CID,
   path: string[],
@@ -194,19 +222,21 @@ async function followLink(
   const node = await readNode(blocks, directory)
   const [name = '', ...rest] = path
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
-  // The option keeps the library from its own lookup in shards, also if it reads the block in another way.
+  // `translateHAMTPath: false` prevents the library from using its unsafe lookup in shards, even if it decodes this
+  // block as a sharded directory.
   const askLibrary = async (bytes: Uint8Array) =>
     (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next())
       .value ?? undefined
   if (node instanceof Uint8Array) {
-    // As in Kubo, the links of a node that is not UnixFS are found by their names too.
+    // As in Kubo, a path may also follow the named links of a DAG-PB node that is not UnixFS.
     const plain = orUndefined(() => namedLinks(new PbNode(node)))
     if (plain === undefined) return await askLibrary(node)
     const link = plain.links[plain.names.get(name) ?? -1]
     if (link === undefined) throw missing()
     return { cid: unpackCid(link), name, rest }
   }
-  // The library takes everything below a small file for the file itself.
+  // A path below a file is rejected here, because the library would resolve any path below a small file to the file
+  // itself.
   if (node.type === 'file') throw missing()
   const { branches, links, names } = node
   const link = branches === undefined ? links[names.get(name) ?? -1] : await find(name, node, branches, blocks)
@@ -214,7 +244,11 @@ async function followLink(
   return { cid: unpackCid(link), name, rest }
 }
 
-/** Each level of the tree takes the next bits of the hash. Its links have the number of their branch before the name, and links to the next level only that. */
+/**
+ * Finds a name in a sharded directory, and returns its link. At each level, the next bits of the name's hash select a
+ * branch. A link to an entry is named with the branch number followed by the entry's name. A link to the next level is
+ * named with the branch number alone.
+ */
 async function find(
   name: string,
   root: NamedLinks,
@@ -239,7 +273,7 @@ async function find(
   return undefined
 }
 
-/** Only the links of a shard count, whatever its block says that it is. */
+/** Reads the named links of a shard. The UnixFS type that the block declares is ignored. */
 async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
   const node = await readNode(blocks, cid)
   if (node instanceof Uint8Array) return namedLinks(new PbNode(node))

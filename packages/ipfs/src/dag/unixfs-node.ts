@@ -1,6 +1,7 @@
 /**
- * Decodes the blocks of UnixFS into a form in which names are found quickly, and caches those that only lead to other blocks. Used by `unixfs-exporter.ts` and
- * `unixfs-content.ts`. Links are kept as strings, because a `CID` object is large and keeps its whole block in memory.
+ * Decodes UnixFS blocks into a form in which names can be found quickly, and caches the blocks that contain only links.
+ * Used by `unixfs-exporter.ts` and `unixfs-content.ts`. Links are stored as strings, because a `CID` object is large
+ * and keeps its whole parent block in memory.
  */
 
 import { UnixFS } from 'ipfs-unixfs'
@@ -13,7 +14,10 @@ import { blockKey, DAG_PB, IDENTITY } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
 import { PbNode } from './pb-node.ts'
 
-/** Upper bounds for the memory of a node without its links, and of a link and a name without their characters. */
+/**
+ * Upper bounds on the memory overhead of a node, a link and a name. The characters of links and names are counted
+ * separately.
+ */
 const NODE_BYTES = 1024
 const LINK_BYTES = 48
 const NAME_BYTES = 96
@@ -21,26 +25,26 @@ const NAME_BYTES = 96
 export interface FileNode {
   readonly type: 'file'
   readonly isSymlink: boolean
-  /** The bytes in the block itself. They come before those of the children. */
+  /** The file content in the block itself. In the file, it comes before the content of the children. */
   readonly data: Uint8Array
-  /** As `packCid` makes them. */
+  /** The CIDs of the children, encoded by `packCid`. */
   readonly links: readonly string[]
-  /** For each child, the offset after its last byte. */
+  /** For each child, the offset just past its last byte, relative to the start of this node's content. */
   readonly ends: Float64Array
   readonly size: number
   readonly mtimeSeconds?: number | undefined
 }
 
 export interface NamedLinks {
-  /** As `packCid` makes them. */
+  /** The CIDs of the links, encoded by `packCid`. */
   readonly links: readonly string[]
-  /** The position of the first link with each name. */
+  /** Maps each name to the index of the first link with that name. */
   readonly names: ReadonlyMap<string, number>
 }
 
 export interface DirectoryNode extends NamedLinks {
   readonly type: 'directory'
-  /** Undefined if the directory is not sharded. */
+  /** The fanout of a sharded directory. Undefined if the directory is not sharded. */
   readonly branches: number | undefined
   readonly mtimeSeconds?: number | undefined
 }
@@ -48,12 +52,12 @@ export interface DirectoryNode extends NamedLinks {
 export type UnixFsNode = FileNode | DirectoryNode
 
 export interface BlockSource extends ReadableStorage {
-  /** Quicker than `get`. */
+  /** Reads a whole block. If this method exists, it is used instead of `get`, because it is faster. */
   read?(cid: CID): Promise<Uint8Array>
-  /** Blocks that are found here are not read. It never has bytes of a file. */
+  /** A cache of decoded nodes, whose blocks then need not be read. It never contains file content. */
   readonly cache?: ByteCache<UnixFsNode> | undefined
   readonly allowance?: Allowance | undefined
-  /** Is asked for the blocks that are found in the cache. */
+  /** Checks blocks that come from the cache against the deny list, since those blocks bypass `read`. */
   readonly guard?: ReadGuard | undefined
 }
 
@@ -64,7 +68,12 @@ export async function readBlock(blocks: BlockSource, cid: CID): Promise<Uint8Arr
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
-/** @returns the bytes of the block if it is not UnixFS in DAG-PB. @throws the error of `blocks` */
+/**
+ * Reads and decodes a UnixFS node, using the cache if possible.
+ *
+ * @returns the node, or the raw bytes of the block if it is not UnixFS in DAG-PB
+ * @throws any error from reading `blocks`
+ */
 export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNode | Uint8Array> {
   if (cid.code !== DAG_PB) return await readBlock(blocks, cid)
   const cache = cid.multihash.code === IDENTITY ? undefined : blocks.cache
@@ -87,7 +96,7 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
       size: data.length,
       mtimeSeconds: undefined
     }
-  // Another request may have decoded the block meanwhile.
+  // The cache is checked again, because another request may have decoded the block during the read.
   const node = cache?.get(key) ?? decodeNode(bytes)
   if (node === undefined) return bytes
   if (node.links.length > 0 && (node.type === 'directory' || node.data.length === 0))
@@ -121,7 +130,7 @@ export function fileNode(links: readonly string[], { type, data = NO_BYTES, bloc
   return {
     type: 'file',
     isSymlink: type === 'symlink',
-    // An empty view would keep the block in memory.
+    // A shared empty array is used, because even an empty view of the block would keep the block in memory.
     data: data.length === 0 ? NO_BYTES : data,
     links,
     ends,
@@ -139,7 +148,7 @@ export function namedLinks(node: PbNode): NamedLinks {
   return { names, links: node.links() }
 }
 
-/** Without the bytes of a file. */
+/** Estimates the memory of a decoded node, excluding any file content. */
 export function memoryOf(node: UnixFsNode): number {
   let bytes = NODE_BYTES
   for (const link of node.links) bytes += LINK_BYTES + link.length

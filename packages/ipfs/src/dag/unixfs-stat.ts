@@ -1,5 +1,6 @@
 /**
- * What a block says about its file or directory. Used by the IPFS proxy. `ipfs-unixfs` cannot tell this, because it replaces a missing mode by a default.
+ * Reads the metadata of a file or directory from its root block. Used by the IPFS proxy. The library `ipfs-unixfs` is
+ * not used for this, because it replaces a missing mode with a default.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-node
  */
@@ -12,27 +13,34 @@ import { PbNode } from './pb-node.ts'
 
 export interface UnixFsStat {
   readonly type: 'file' | 'directory' | 'symlink'
-  /** The bytes of the content; 0 for a directory. */
+  /** The size of the content in bytes. 0 for a directory. */
   readonly size: number
-  /** The bytes of this block, and the sizes in its links. */
+  /** The size of this block plus the sizes that its links declare. */
   readonly cumulativeSize: number
   readonly linkCount: number
-  /** The 12 bits of the permissions; 0 if the block has none. */
+  /** The 12 permission bits. 0 if the block specifies no mode. */
   readonly mode: number
   readonly mtime?: { readonly seconds: number; readonly nanoseconds: number } | undefined
   readonly target?: Uint8Array | undefined
-  /** The bytes of content below each link of a file. */
+  /** For each link of a file, the number of content bytes below that link. */
   readonly blockSizes: readonly number[]
 }
 
-/** By the numbers of raw data, directory, file, metadata, symbolic link and shard. */
+/**
+ * Maps the UnixFS type number to the reported type. In order, the numbers mean raw data, directory, file, metadata,
+ * symbolic link and shard.
+ */
 const TYPES = ['file', 'directory', 'file', 'file', 'symlink', 'directory'] as const
 const FILE_TYPE = 2
-/** The tags of Protocol Buffers, for a node and for its time. */
+/** The protobuf tags of the fields of a UnixFS node (first line) and of its timestamp (second line). */
 const [TYPE, DATA, FILE_SIZE, BLOCK_SIZE, MODE, MTIME] = [0x08, 0x12, 0x18, 0x20, 0x38, 0x42]
 const [SECONDS, NANOSECONDS] = [0x08, 0x15]
 
-/** @throws {IpfsRequestError} in Kubo's words, if the block is not UnixFS */
+/**
+ * Returns the UnixFS metadata of a block.
+ *
+ * @throws {IpfsRequestError} with the same message as Kubo, if the block is not UnixFS
+ */
 export function statOf(cid: CID, bytes: Uint8Array): UnixFsStat {
   if (cid.code === RAW)
     return { type: 'file', size: bytes.length, cumulativeSize: bytes.length, linkCount: 0, mode: 0, blockSizes: [] }
@@ -78,7 +86,10 @@ function timeOf(message: Uint8Array | undefined): UnixFsStat['mtime'] {
   return seconds === undefined || nanoseconds >= 1e9 ? undefined : { seconds, nanoseconds }
 }
 
-/** Yields each tag of a message with its value: a signed number, or bytes. */
+/**
+ * Yields the tag of each field of a protobuf message together with its value, which is either a signed integer or
+ * bytes.
+ */
 function* fieldsOf(message: Uint8Array = new Uint8Array()): Generator<[number, number | Uint8Array]> {
   let at = 0
   const varint = (): number => {

@@ -1,5 +1,6 @@
 /**
- * Reading files and paths from blocks, with `ipfs-unixfs-exporter`. Used by the embedded node and the APIs for `cat` and `resolve`.
+ * Reads files and resolves paths from blocks, using `ipfs-unixfs-exporter`. The embedded node and the APIs use it for
+ * `cat` and `resolve`.
  */
 
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
@@ -12,7 +13,7 @@ import { followIpldPath, hasIpldPaths } from './ipld-path.ts'
 
 export type ReadBlock = (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
 
-/** The block store interface that the exporter needs. */
+/** Adapts a read function to the block store interface that the exporter needs. */
 function storage(read: ReadBlock, signal: AbortSignal, allowance?: Allowance) {
   return {
     allowance,
@@ -36,13 +37,18 @@ async function entryAt(
     if ([IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError].some((kind) => error instanceof kind)) throw error
     const notFound = (error as Error).name === 'NotFoundError'
     const [parent, name] = String(path).split('/')
-    // Programs look for these words of Kubo.
+    // The message matches Kubo's wording, because other programs look for that text.
     const reason = notFound ? `no link named ${JSON.stringify(name)} under ${parent}` : (error as Error).message
     throw new IpfsRequestError(`cannot resolve ${path}: ${reason}`, notFound ? 'not-found' : 'failed', { cause: error })
   }
 }
 
-/** @param offset - in bytes @throws {IpfsRequestError} if the CID is not a file */
+/**
+ * Yields the content of a file.
+ *
+ * @param offset - the number of bytes to skip at the start
+ * @throws {IpfsRequestError} if the CID is not a file
+ */
 export async function* readFile(
   cid: CID,
   read: ReadBlock,
@@ -58,16 +64,16 @@ export async function* readFile(
 }
 
 /**
- * Resolves `/ipfs/<cid>/a/b`, also with `/ipld/` or no namespace, to the CID of the last part. As in Kubo, a value inside a CBOR or JSON block
- * resolves to that block.
+ * Resolves a path such as `/ipfs/<cid>/a/b` to the CID of its last segment. The path may also start with `/ipld/`, or
+ * directly with the CID. As in Kubo, a path to a value inside a CBOR or JSON block resolves to the CID of that block.
  *
- * @throws {IpfsRequestError}
+ * @throws {IpfsRequestError} if the path is invalid or cannot be resolved
  */
 export async function resolvePath(path: string, read: ReadBlock, signal: AbortSignal): Promise<CID> {
   return (await resolveToBlock(path, read, signal)).cid
 }
 
-/** The same, with the names that lead to a value inside the last block. */
+/** Like `resolvePath`, but also returns the remaining segments that lead to a value inside the last block. */
 export async function resolveToBlock(
   path: string,
   read: ReadBlock,
