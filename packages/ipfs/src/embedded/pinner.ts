@@ -87,17 +87,15 @@ export class Pinner {
         progress = { ...progress, ...change }
         onProgress(progress)
       }
-      using supply = this.#parts
-        .network()
-        .supplyOf(
-          {
-            root: cid,
-            origins,
-            isStoredBefore: isRepair || isAtRemote,
-            onReport: (providerReport) => report({ providerReport })
-          },
-          signal
-        )
+      using supply = this.#parts.network().supplyOf(
+        {
+          root: cid,
+          origins,
+          isStoredBefore: isRepair || isAtRemote,
+          onReport: (providerReport) => report({ providerReport })
+        },
+        signal
+      )
       const fetch = rebuild.before(
         (block, fetchSignal) => loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask),
         { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
