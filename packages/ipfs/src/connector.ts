@@ -1,4 +1,7 @@
-/** The interface of an IPFS node. */
+/**
+ * Defines `IpfsConnector`, the interface through which a peer uses its IPFS node, and the types of its arguments and
+ * results.
+ */
 
 import type { AbortOptions, BackgroundWorker, Startable, WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -10,78 +13,116 @@ export interface PinProgress {
   /** Blocks and bytes fetched so far. */
   readonly blocks: number
   readonly bytes: number
-  /** Those of `blocks` that were on the disk already, and were not read. Undefined if the node does not tell. */
+  /**
+   * How many of `blocks` were already on disk and did not have to be read. Undefined if the node does not report this.
+   */
   readonly unreadBlocks?: number
-  /** The providers that a public embedded node has found, and what became of each, in words. */
+  /**
+   * A human-readable list of the providers that the node has found, with the outcome for each. Only an embedded node on
+   * the public network reports this.
+   */
   readonly providerReport?: string
-  /** The embedded node is rebuilding its index, and waits whether it finds a block on its disk. */
+  /**
+   * True while the embedded node is rebuilding its index, and the pin is waiting to see whether the rebuild finds a
+   * block on disk.
+   */
   readonly isWaiting?: boolean
 }
 
 export interface IpfsPinOptions extends AbortOptions {
   readonly mode: PinMode
-  /** Peers that should have the content. The node connects to at most 10 of them first, and ignores errors. */
+  /**
+   * Addresses of nodes that are expected to have the content. The node first connects to at most 10 of them, and
+   * ignores connection errors.
+   */
   readonly origins?: readonly MultiaddrString[]
-  /** A remote node stores the content, so a private node must not reveal the CID by asking strangers for it. */
+  /**
+   * True if a remote IPFS node stores the content. A private node must then not reveal the CID by asking unknown nodes
+   * for it.
+   */
   readonly isAtRemote?: boolean | undefined
-  /** When the pin was made, in milliseconds since the Unix epoch. While the embedded node rebuilds its index, it fetches nothing for an older pin. */
+  /**
+   * When the pin was created, in milliseconds since the Unix epoch. While the embedded node rebuilds its index, it
+   * fetches nothing for pins that are older than the rebuild.
+   */
   readonly pinnedAtMs?: number | undefined
-  /** A pin that the new one shares most blocks with. */
+  /** An existing pin that shares most of its blocks with the new pin. */
   readonly updateFrom?: CidString | undefined
-  /** Called on progress. A pin has no time limit of its own, so the caller cancels one without progress. */
+  /**
+   * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has
+   * stalled.
+   */
   readonly onProgress?: (progress: PinProgress) => void
 }
 
 export interface IpfsBlock {
   readonly cid: CidString
   readonly bytes: Uint8Array
-  /** The bytes of the same CID, one in each character. They are quicker to read than its text. */
+  /** The same CID in binary form, as a string with one byte per character. It is faster to decode than `cid`. */
   readonly packedCid?: string
-  /** True if this process computed the CID from these bytes. They are not hashed again. */
+  /** True if this process computed the CID from these bytes, so they do not have to be hashed again. */
   readonly isHashed?: boolean
-  /** True if the connector may move the bytes to another thread, or free them. They are empty afterwards. */
+  /** True if the connector may transfer the bytes to another thread or free them. `bytes` is empty afterwards. */
   readonly isTransferable?: boolean
 }
 
-/** Trusted nodes to which blocks are copied while they are stored. This saves time. The pin fetches blocks that do not arrive. */
+/**
+ * Trusted nodes to which the blocks of an upload are sent while they are being stored. This is only an optimisation:
+ * pinning later fetches any blocks that did not arrive.
+ */
 export interface BlockCopies {
-  /** Their IDs in the IPFS network. */
+  /** The peer IDs of these IPFS nodes. */
   readonly nodes: readonly PeerIdString[]
-  /** Number of nodes to wait for, as long as they make progress. */
+  /** How many of these nodes the upload waits for, as long as they keep making progress. */
   readonly count: number
 }
 
 export interface PutBlocksOptions extends AbortOptions {
-  /** Kubo's connector copies nothing. */
+  /** Other nodes that should receive the blocks too. The Kubo connector ignores this option. */
   readonly copyTo?: BlockCopies
 }
 
-/** The blocks of one DAG, which are fetched without a pin. */
+/** Fetches the blocks of one DAG without pinning it. */
 export interface DagFetch {
   getBlock(cid: CidString, options?: AbortOptions): Promise<Uint8Array>
-  /** Call this when all blocks were fetched. They are then safe from `repoGc` until `release`. */
+  /**
+   * Protects the fetched blocks from `repoGc` until `release` is called. Call it after all blocks have been fetched.
+   */
   keep(options?: AbortOptions): Promise<void>
   release(): void
 }
 
-/** What an IPFS node has told the DHT of the public network. */
+/** Statistics about the blocks that an IPFS node has announced in the DHT of the public network. */
 export interface AnnounceStatus {
-  /** Blocks that were announced since the start, each time counted. */
+  /** Number of block announcements since the start. A block is counted again each time it is announced. */
   readonly announced: number
-  /** Blocks that no peer took. */
+  /** Number of blocks whose announcement no DHT peer accepted. */
   readonly failed: number
-  /** Part of the key space that the sweep has gone through, 0 to 1. */
+  /**
+   * Progress of the current sweep, from 0 to 1. A sweep goes through the DHT's key space and announces the node's
+   * blocks.
+   */
   readonly sweepProgress: number
-  /** How long the last complete sweep took; 0 before. */
+  /** Duration of the last complete sweep, or 0 if no sweep has completed yet. */
   readonly lastSweepMs: number
-  /** The part of its own records that the node found in the DHT at its last check, 0 to 1. Missing before the first. */
+  /**
+   * The fraction of its own provider records that the node found in the DHT at its last check, from 0 to 1. Undefined
+   * before the first check.
+   */
   readonly foundRatio?: number
 }
 
 /**
- * Whether the public network can find the content of a node. `reached`: it announces a public address, and a stranger has connected from the internet.
- * `announced`: none has. `closed`: strangers have tried in vain. `refusing`: it has lately had no room for a stranger. `local`: it announces only addresses
- * in the allowed networks. `silent`: the configuration turns announcing off.
+ * Whether the public network can find and reach the content of a node.
+ *
+ * - `reached`: the node announces a public address, and an unknown node has connected from the internet.
+ * - `announced`: the node announces a public address, but no unknown node has connected yet.
+ * - `closed`: other nodes have tried to connect and failed.
+ * - `refusing`: the node has recently refused an unknown node because of its connection limits.
+ * - `local`: the node only announces addresses in the allowed networks.
+ * - `silent`: the configuration turns announcing off.
+ * - `no-address`: the node has no address to announce.
+ * - `no-dht`: the node knows no peer of the DHT.
  */
 export type PublicReachState =
   | 'reached'
@@ -93,79 +134,101 @@ export type PublicReachState =
   | 'no-address'
   | 'no-dht'
 
-/** What a node has observed of its records in the DHT. */
+/** Whether the provider records of a node have reached the DHT, as far as the node can observe. */
 export interface AnnounceHealth {
-  /** `confirmed`: servers of the DHT hold the records, or there is nothing to announce. `pending`: that is not known yet. */
+  /**
+   * `confirmed` means that DHT servers store the records, or that there is nothing to announce. `pending` means that
+   * this is not known yet.
+   */
   readonly state: 'confirmed' | 'pending' | 'failing'
-  /** Short. Empty if confirmed. */
+  /** A short explanation of the state. Empty if the state is `confirmed`. */
   readonly detail: string
 }
 
-/** What a public node has observed of the public network. */
+/** What a node on the public network knows about its own reachability and its connections to that network. */
 export interface PublicStatus {
   readonly state: PublicReachState
-  /** The addresses that it announces, without its ID. */
+  /** The addresses that the node announces, without its peer ID. */
   readonly addresses: readonly MultiaddrString[]
-  /** Its outer address, if other nodes have failed to connect to it. */
+  /** The node's external address, if other nodes have failed to connect to it. */
   readonly closedAddress?: MultiaddrString
-  /** The configured DNS names that it does not announce, because strangers cannot use them. */
+  /** The configured DNS names that the node does not announce, because nodes on the internet cannot use them. */
   readonly privateNames: readonly string[]
-  /** An address of each bootstrap node whose last dial has failed. */
+  /** One address for each bootstrap node that could not be reached at the last attempt. */
   readonly silentBootstrapNodes: readonly MultiaddrString[]
-  /** The routers whose last request got no answer, each with the reason. */
+  /** The routers that did not respond to the last request, each with the reason. */
   readonly silentRouters: readonly string[]
   /** Undefined if the node announces nothing. */
   readonly announcing?: AnnounceHealth
 }
 
-/** What a node has found when it read its copy of a pin. */
+/** The result of verifying a node's copy of a pin. */
 export interface PinCheck {
-  /** The node has the pin, and each of its blocks was read and matches its hash. */
+  /** True if the node has the pin, and every block was read and matches its hash. */
   readonly isWhole: boolean
-  /** Why the copy is not whole. Empty if it is. */
+  /** The reason why verification failed. Empty if `isWhole` is true. */
   readonly detail: string
 }
 
 export interface RepoGcOptions extends AbortOptions {
-  /** The word of an operator, without which the embedded node collects nothing while it has blocks of unknown origin. Kubo never waits for it. */
+  /**
+   * The operator's confirmation that garbage collection may delete blocks of unknown origin. Without it, the embedded
+   * node collects nothing while it has such blocks. Kubo needs no confirmation.
+   */
   readonly collectUnknown?: boolean | undefined
 }
 
-/** What has become of a block that was to be removed. A `kept` block is needed by a pin, or is being uploaded or read. */
-/** Content that should be deleted soon, without a collection of all garbage. */
+/** Specific content to delete promptly, without running a full garbage collection. */
 export interface Discard {
   readonly roots: readonly PinRoot[]
-  /** Further blocks, by their multihashes. */
+  /** Additional blocks to delete, given by their multihashes. */
   readonly blocks: readonly Uint8Array[]
-  /** Their blocks stay, although they are not pinned. */
+  /** Roots whose blocks must be kept although they are not pinned. */
   readonly spared: readonly PinRoot[]
 }
 
+/**
+ * The outcome for one block of `removeBlocks`. A block is `kept` if a pin needs it, or if it is being uploaded or read.
+ */
 export interface BlockRemoval {
   readonly state: 'removed' | 'absent' | 'kept'
-  /** A pin that needs the block. */
+  /** The root of a pin that needs the block, if there is one. */
   readonly via?: CidString | undefined
 }
 
 export interface WipeOptions extends AbortOptions {
-  /** False if the list may lack blocks. The remains of all deleted blocks are then destroyed. */
+  /**
+   * False if the list of blocks may be incomplete. The wipe then removes the leftover bytes of all deleted blocks, not
+   * only of the listed ones.
+   */
   readonly isComplete: boolean
 }
 
-/** What has become of the listed blocks that the node had. */
+/** The outcome of a wipe, for those listed blocks that the node had. */
 export interface WipeResult {
   readonly wiped: number
-  /** A pin needs them. */
+  /** Number of blocks that were kept because a pin needs them. */
   readonly pinned: number
-  /** Only an upload, a read or a running pin has them at the moment, so the caller must wipe again. */
+  /**
+   * Number of blocks that were kept only because an upload, a read or an unfinished pin is using them. The caller must
+   * repeat the wipe later.
+   */
   readonly busy: number
-  /** The first 1,000 of the pinned and of the busy ones, with the codec `raw`. `via` is a pin that needs the block, and is missing for a busy one. */
+  /**
+   * The first 1,000 pinned blocks and the first 1,000 busy blocks, as CIDs with the codec `raw`. `via` is the root of a
+   * pin that needs the block, and is undefined for a busy block.
+   */
   readonly kept: readonly { readonly cid: CidString; readonly via?: CidString | undefined }[]
 }
 
-/** Looks for one block in many DAGs, and remembers the subtrees that it has seen. It fetches nothing. */
+/**
+ * Searches many DAGs for one block. It only reads stored blocks, and remembers the subtrees that it has already walked.
+ */
 export interface BlockSearch extends AsyncDisposable {
-  /** Those of the roots that are the block, or lead to it through stored blocks. One call at a time. It has no time limit of its own. */
+  /**
+   * Returns the roots that are the block itself or that reach it through stored blocks. Calls must not overlap. There
+   * is no built-in timeout.
+   */
   among(roots: readonly PinRoot[], options?: AbortOptions): Promise<readonly CidString[]>
 }
 
@@ -175,139 +238,178 @@ export interface RepoStat {
 }
 
 export interface MeasuredPin extends PinRoot {
-  /** The sum over the distinct blocks of the pin. */
+  /** The total size of the pin's distinct blocks. */
   readonly bytes: number
 }
 
 export interface LargestQuery {
   readonly limit: number
-  /** The last pin of the previous answer. */
+  /** For paging: the last pin of the previous response. */
   readonly after?: MeasuredPin | undefined
 }
 
-/** The sizes that a node has noted. They may include pins that it does not have any more. */
+/** The pin sizes that a node has recorded. They may include pins that the node no longer has. */
 export interface PinSizes {
-  /** In bytes; undefined for a pin that is not measured. */
+  /** Returns the size of each pin in bytes, or undefined for a pin that has not been measured. */
   get(pins: readonly PinRoot[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
-  /** The largest first. Reads all sizes. `isComplete`: no pin waits to be measured. */
+  /**
+   * Returns the largest pins in descending order of size. Each call scans all recorded sizes. `isComplete` is true if
+   * no pin is waiting to be measured.
+   */
   largest(
     query: LargestQuery,
     options?: AbortOptions
   ): Promise<{ readonly pins: readonly MeasuredPin[]; readonly isComplete: boolean }>
 }
 
-/** Lists the pins that the embedder of a node has made, always in the same order. @param after - the CID that was seen last */
+/**
+ * Lists the pins that the embedder has created on the node, page by page and always in the same order.
+ *
+ * @param after - the list resumes after this CID
+ */
 export type HeldPins = (after: CidString | undefined, signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 
+/** The background worker that measures the sizes of a Kubo daemon's pins. */
 export interface PinMeasuring extends BackgroundWorker {
-  /** Call this when the embedder may have got pins that the node had already. */
+  /** Looks for unmeasured pins again. Call it when the embedder may have taken over pins that the node already had. */
   rescan(): void
 }
 
 /** The program that embeds the IPFS node. It knows which pins the node should have. */
 export interface Embedder {
   /**
-   * Compares the wanted pins with those of the node, before the node deletes blocks.
+   * Compares the pins that the node should have with the pins that it has. The node calls this before it deletes
+   * blocks.
    *
-   * @param lacking - tells for each pin whether the node may have blocks of it without having the pin
-   * @returns those of them whose blocks must stay, a page at a time
-   * @throws if the wanted pins are not known
+   * @param lacking - returns, for each pin, whether the node may store some of its blocks without having the pin
+   * @returns the pins for which `lacking` is true and whose blocks must be kept, page by page
+   * @throws if the embedder does not know which pins the node should have
    */
   missingPins(
     lacking: (pins: readonly PinRoot[]) => Promise<readonly boolean[]>,
     signal: AbortSignal
   ): AsyncIterable<readonly PinRoot[]>
-  /** The node may have lost pins. */
+  /** Called when the node may have lost pins. */
   onPinsLost(): void
 }
 
 /**
- * An IPFS node (`embedded/`, `kubo/`); both pass the conformance suite in `test/connector-suite.ts`. A pin is durable
- * when `pin` resolves. Every call rejects with `IpfsRequestError` when the node refuses, and with `IpfsUnavailableError` when it does not answer.
+ * The interface of an IPFS node. It has two implementations, `embedded/` and `kubo/`, and both pass the conformance
+ * suite in `test/connector-suite.ts`. A pin is durable when `pin` resolves. Every call rejects with `IpfsRequestError`
+ * if the node refuses the request, and with `IpfsUnavailableError` if the node does not respond.
  */
 export interface IpfsConnector extends Startable {
-  /** Defined for the embedded node. */
+  /** Features of the embedded node. Undefined for a Kubo daemon. */
   readonly embedded?: EmbeddedFeatures | undefined
-  /** Defined for a Kubo daemon. */
+  /** Features of a Kubo daemon. Undefined for the embedded node. */
   readonly kubo?: KuboFeatures | undefined
   readonly sizes?: PinSizes | undefined
   id(options?: AbortOptions): Promise<IpfsId>
   /**
-   * Fetches missing blocks until the signal aborts. Resolves at once if the content is already pinned in this mode. A node that others use too keeps a
-   * recursive pin although a direct one is asked for.
+   * Pins content, and keeps trying to fetch its missing blocks until the signal aborts. Resolves at once if the content
+   * is already pinned in this mode. If the node is shared with other users, a request for a direct pin does not replace
+   * an existing recursive pin.
    */
   pin(cid: CidString, options: IpfsPinOptions): Promise<void>
-  /** Resolves also if it was not pinned. Blocks stay until `repoGc`. */
+  /** Removes a pin. It also succeeds if the CID was not pinned. The blocks remain until `repoGc` runs. */
   unpin(cid: CidString, options?: AbortOptions): Promise<void>
-  /** Every root that is pinned, recursive and direct. */
+  /** Lists the roots of all pins, both recursive and direct. */
   pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }>
-  /** How this root is pinned; undefined if it is not, or only as a part of another. */
+  /** Returns the mode in which a CID is pinned. Undefined if it is not pinned, or is only part of another pin's DAG. */
   pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined>
   /**
-   * Reads and hashes every block of a pin, and fetches none. It has no time limit of its own. The embedded node drops the damaged blocks and counts
-   * the pin as absent, so that `pin` repairs it. Kubo keeps both until its operator runs `ipfs repo verify --heal`.
+   * Verifies a pin by reading and hashing every block. It fetches nothing, and has no built-in timeout. The embedded
+   * node drops damaged blocks and then reports the pin as absent, so that `pin` repairs it. Kubo keeps the damaged
+   * blocks and the pin until its operator runs `ipfs repo verify --heal`.
    */
   verifyPin?(pin: PinRoot, options?: AbortOptions): Promise<PinCheck>
-  /** `/ipfs/<cid>/a/b` or `/ipns/…` to the CID at its end. */
+  /** Resolves a path such as `/ipfs/<cid>/a/b` or `/ipns/…` to the CID that it points to. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
-  /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. On the embedded node they replace damaged copies. */
+  /**
+   * Stores blocks without pinning them. They are protected from `repoGc` until the returned `release` is called. On the
+   * embedded node, they replace damaged copies of the same blocks.
+   */
   putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: PutBlocksOptions): Promise<{ release(): void }>
-  /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Not needed if it notices them by itself. */
+  /**
+   * Makes a running `pin` check again for blocks that `putBlocks` has stored. A connector whose pins notice such blocks
+   * by themselves omits this method.
+   */
   wakePin?(cid: CidString): void
   /**
-   * Returns a block, from the network if necessary.
+   * Returns a block, and fetches it from the network if necessary.
    *
-   * @param options - `isLocal`: only if this node has it. `along`: the path that the block is read for. It matters only to a connector that refuses denied blocks
+   * @param options - With `isLocal`, the block is only returned if this node has it. `along` is the path for which the
+   *   block is read, and only matters to a connector that refuses denied blocks.
    */
   getBlock(
     cid: CidString,
     options?: AbortOptions & { readonly isLocal?: boolean; readonly along?: NamedPath }
   ): Promise<Uint8Array>
   /**
-   * Fetches blocks as a pin does, but the caller asks for each one.
+   * Begins to fetch a DAG in the same way as a pin does, except that the caller requests each block.
    *
-   * @param origins - a stranger has named them, so the node connects only to addresses that any stranger may name
+   * @param origins - addresses of nodes that may have the content. They come from an untrusted party, so the node
+   *   applies the same restrictions as to any address from an unknown node.
    */
   openFetch?(root: PinRoot, origins: readonly MultiaddrString[], options?: AbortOptions): Promise<DagFetch>
-  /** The bytes of a UnixFS file. */
+  /** Streams the content of a UnixFS file. */
   cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array>
   /** Deletes all blocks that no pin needs, and yields their CIDs. */
   repoGc(options?: RepoGcOptions): AsyncIterable<{ cid: CidString }>
   repoStat(options?: AbortOptions): Promise<RepoStat>
   /**
-   * Looks an IPNS name up in the DHT and at the routers. A private node finds nothing.
+   * Looks up an IPNS name in the DHT and at the routers. A private node finds nothing.
    *
-   * @param name - its key, as a peer ID or as a CID
-   * @returns marshalled records, of which the caller selects the newest valid one
+   * @param name - the key of the name, as a peer ID or as a CID
+   * @returns the marshalled records that were found. The caller must select the newest valid record.
    */
   getNameRecords?(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]>
-  /** Publishes a marshalled IPNS record. Rejects if it is invalid, or if no peer of the DHT and no router takes it. */
+  /**
+   * Publishes a marshalled IPNS record. Rejects if the record is invalid, or if no DHT peer and no router accepts it.
+   */
   putNameRecord?(name: string, record: Uint8Array, options?: AbortOptions): Promise<void>
-  /** IDs of the nodes it is connected to. */
+  /** Returns the peer IDs of the IPFS nodes to which this node is connected. */
   swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]>
-  /** Stays connected to these nodes. Retries in the background until the next call. */
+  /**
+   * Keeps this node connected to the given nodes. Failed connections are retried in the background until the next call
+   * replaces the list.
+   */
   connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void>
 }
 
-/** What only the embedded node can do. */
+/** Operations that only the embedded node supports. */
 export interface EmbeddedFeatures {
   readonly network?: NetworkFeatures
-  /** Reads the whole index. */
+  /** Counts the stored blocks. This reads the whole index. */
   countBlocks?(options?: AbortOptions): Promise<number>
-  /** The state of each disk in the list. */
+  /** Returns the state of each configured disk. */
   disks?(options?: AbortOptions): Promise<readonly DiskStatus[]>
-  /** Replaces the list of disks. @throws {IpfsRequestError} if it lacks a disk that has content. Nothing is changed then */
+  /**
+   * Replaces the list of disks.
+   *
+   * @throws {IpfsRequestError} if the new list omits a disk that still has content. Nothing is changed in that case.
+   */
   setDisks?(disks: readonly DiskInit[], options?: AbortOptions): Promise<void>
-  /** Replaces the list of denied content. It holds for all later calls, and after a restart of the node. */
+  /**
+   * Replaces the list of denied content. The new list applies to all later calls, and stays in effect if the node's
+   * thread restarts.
+   */
   setDenyList?(list: DenyList): void
-  /** Whether a block is on this disk, without reading it. False in every case of doubt. */
+  /**
+   * Whether a block is stored on this node. The block is not read. Resolves to false if the answer cannot be
+   * determined.
+   */
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
-  /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */
+  /**
+   * A fast path for `getBlock`: returns a block if it is stored intact on this node. Otherwise it resolves to
+   * undefined, and the caller should fall back to `getBlock`.
+   */
   readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined>
   /**
-   * Yields those of the blocks that a connected source has, each with its position in `cids`. They are neither verified nor stored.
+   * Requests blocks from one connected source. Yields the blocks that the source has, each with its position in `cids`.
+   * The blocks are neither verified nor stored.
    *
-   * @throws {IpfsRequestError} if the node is not connected, or is not an embedded one
+   * @throws {IpfsRequestError} if the source is not connected, or is not an embedded node
    */
   readFrom?(
     node: PeerIdString,
@@ -315,104 +417,152 @@ export interface EmbeddedFeatures {
     options?: AbortOptions
   ): AsyncIterable<{ at: number; bytes: Uint8Array }>
   /**
-   * Deletes those of the blocks that a collection would delete, and answers for each. It reads all pins, as a collection does.
+   * Deletes the given blocks, except for any that garbage collection would keep, and returns the outcome for each
+   * block. Like a collection, it walks all pins.
    *
-   * @throws {IpfsRequestError} whenever `repoGc` would refuse
+   * @throws {IpfsRequestError} in the same cases in which `repoGc` refuses to run
    */
   removeBlocks?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly BlockRemoval[]>
   /**
-   * Deletes those blocks of some content that a collection would delete, and frees their space. It reads all pins, and has no time limit of its own.
+   * Deletes the blocks of specific content, except for any that garbage collection would keep, and frees their space.
+   * It walks all pins, and has no built-in timeout.
    *
-   * @returns the positions of the roots that stay only because an upload or a running pin has them
-   * @throws {IpfsRequestError} whenever `repoGc` would refuse
+   * @returns the positions in `content.roots` of the roots that were kept only because an upload or an unfinished pin
+   *   is using them
+   * @throws {IpfsRequestError} in the same cases in which `repoGc` refuses to run
    */
   discard?(content: Discard, options?: AbortOptions): Promise<readonly number[]>
-  /** Makes `discard` leave content alone that was stored without a pin. This lasts until the process ends, for the newest 50,000 roots. */
+  /**
+   * Protects content that was stored without a pin from `discard`. The protection lasts until the process exits, and
+   * covers the 50,000 most recent roots.
+   */
   spare?(root: PinRoot): void
   /**
-   * Deletes those of the blocks that a collection would delete, and rewrites each pack with remains of a listed block. When it resolves, that is durable.
-   * It reads all pins, and has no time limit of its own.
+   * Deletes the given blocks, except for any that garbage collection would keep. It then rewrites every pack file that
+   * still contains bytes of a deleted listed block. The result is durable when the promise resolves. It walks all pins,
+   * and has no built-in timeout.
    *
-   * @param blocks - their multihashes, a page at a time. They may be millions
-   * @throws {IpfsRequestError} whenever `repoGc` would refuse, and if a disk is missing or a pack cannot be rewritten. A repetition completes the work
+   * @param blocks - the multihashes of the blocks, page by page. There may be millions.
+   * @throws {IpfsRequestError} in the same cases in which `repoGc` refuses to run, and also if a disk is missing or a
+   *   pack cannot be rewritten. Repeating the call completes the work.
    */
   wipe?(blocks: AsyncIterable<readonly Uint8Array[]>, options: WipeOptions): Promise<WipeResult>
-  /** Searches in the thread of the node, without reading leaves. `among` throws while the index is in doubt. */
+  /**
+   * Opens a search for the pins that contain a block. The search runs in the node's thread, and does not read leaves.
+   * Its `among` throws while the node has not confirmed that its index agrees with the stored blocks.
+   */
   openSearch?(block: CidString): Promise<BlockSearch>
-  /** All blocks of this node, each with the codec `raw`. */
+  /** Lists all blocks of this node, as CIDs with the codec `raw`. */
   listBlocks?(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
-  /** Whether the current run of the node has lost its index. It then lacks pins whose content it finds again. */
+  /**
+   * Whether the node has had to rebuild a lost index since it started. If so, it has lost its list of pins, but finds
+   * their content again on disk.
+   */
   hasLostIndex?(options?: AbortOptions): Promise<boolean>
-  /** `pinLsCid` for many roots. */
+  /** Like `pinLsCid`, for many CIDs in one call. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
-  /** Those of the roots whose first block this node or one of its sources has. */
+  /** Returns the CIDs whose root block is stored on this node or on one of its sources. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
-  /** Whether this node is private, lacks the block, and knows that no node to which it is connected can supply it. */
+  /**
+   * Whether a block is known to be unobtainable: this node is private, does not have the block, and knows that no
+   * connected node can supply it.
+   */
   isOutOfReach?(cid: CidString, options?: AbortOptions): Promise<boolean>
   /**
-   * Identifies the current run of the node, in which no pin disappears unless this connector removes it. A loss of blocks begins a new run.
-   * Undefined while the node is not running.
+   * Returns a token that identifies the current run of the node. While the token stays the same, no pin disappears
+   * unless this connector removes it. A restart or a loss of blocks changes the token. Undefined while the node is not
+   * running.
    */
   run(): object | undefined
-  /** The node collects no garbage before this is called. */
+  /** Registers the embedder. The node collects no garbage until this has been called. */
   setEmbedder(embedder: Embedder): void
-  /** As of a few seconds ago. Undefined if the node announces nothing. */
+  /** Returns the announcement statistics, which may be a few seconds old. Undefined if the node announces nothing. */
   announceStatus(): AnnounceStatus | undefined
-  /** Undefined for a private node. */
+  /** Reports whether the public network can reach the node. Resolves to undefined for a private node. */
   publicStatus?(options?: AbortOptions): Promise<PublicStatus | undefined>
-  /** The background work of the node. If the node does not answer, the states are `unknown`. */
+  /**
+   * Returns the status of the node's background jobs. If the node does not respond, each job has the state `unknown`.
+   */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }
 
-/** What only a Kubo daemon needs, because it takes long to list its pins, and does not know their sizes. */
+/**
+ * Operations that are only needed for a Kubo daemon, because Kubo is slow to list its pins and does not know their
+ * sizes.
+ */
 export interface KuboFeatures {
-  /** Whether the daemon confirms all these pins, each in exactly its mode. */
+  /** Whether the daemon has every one of these pins, each in exactly the given mode. */
   hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean>
-  /** It reads every block whose codec may have links. @param folder - for temporary files */
+  /**
+   * Opens a search for the pins that contain a block. The search reads every block whose codec allows links.
+   *
+   * @param folder - the folder for temporary files
+   */
   openSearch?(block: CidString, folder: string): BlockSearch
-  /** Returns the worker that measures these pins and all later ones, for `sizes`. @param folder - for its results */
+  /**
+   * Returns a background worker that measures the listed pins and all later pins. `IpfsConnector.sizes` returns its
+   * results.
+   *
+   * @param folder - the folder in which the sizes are stored
+   */
   measurePins?(folder: string, pins: HeldPins): PinMeasuring
 }
 
 export interface SwarmOptions extends AbortOptions {
-  /** Only the embedded node uses them. @default all addresses are those of trusted nodes */
+  /**
+   * The roles of the other nodes. Only the embedded node uses them.
+   *
+   * @default every node in the list of addresses is trusted
+   */
   readonly roles?: SwarmRoles | undefined
 }
 
 /**
- * What other IPFS nodes are to this one, by their IDs. The nodes at the addresses of `connectSwarm` are its *sources*: it asks them for blocks.
- * A source is *trusted* unless it is remote. A trusted node may read blocks, send uploads and use this node as a relay.
+ * The roles that other IPFS nodes have for this node, given by their peer IDs. The nodes at the addresses passed to
+ * `connectSwarm` are this node's *sources*, which it asks for blocks. A source is *trusted* unless it is listed in
+ * `remotes`. A trusted node may read blocks, send uploads, and use this node as a relay.
  */
 export interface SwarmRoles {
-  /** Trusted nodes that pass on requests between trusted nodes that cannot reach each other. */
+  /** Trusted nodes that forward requests between trusted nodes that cannot reach each other. */
   readonly relays: readonly PeerIdString[]
-  /** Sources that are not trusted. They may read only if they are readers too. */
+  /** Sources that are not trusted. They may only read blocks if they are also listed in `readers`. */
   readonly remotes: readonly PeerIdString[]
-  /** Nodes that may read blocks without being trusted. They need not be among the addresses. */
+  /** Nodes that may read blocks without being trusted. They do not have to be in the list of addresses. */
   readonly readers: readonly PeerIdString[]
-  /** The readers that get denied blocks too, as trusted nodes do. @default none */
+  /**
+   * The readers that may also read denied blocks, as trusted nodes may.
+   *
+   * @default none
+   */
   readonly unfilteredReaders?: readonly PeerIdString[]
-  /** Whether every trusted node is among the addresses. */
+  /** True if the list of addresses includes every trusted node. */
   readonly isComplete: boolean
 }
 
-/** A folder in which the embedded node stores blocks. It is used only if it has the file `quorate-disk`, which is empty on a new disk. */
+/**
+ * A folder in which the embedded node stores blocks. The node only uses the folder if it contains the marker file
+ * `quorate-disk`. For a new disk, the operator creates this file empty.
+ */
 export interface DiskInit {
   readonly folder: string
-  /** 0: only the file system limits it. */
+  /** Maximum number of bytes to store on this disk. With 0, only the file system limits it. */
   readonly capacityBytes: number
-  /** Move its content to the other disks. @default false */
+  /**
+   * If true, the disk's content is moved to the other disks.
+   *
+   * @default false
+   */
   readonly drain?: boolean
 }
 
 export interface DiskStatus {
   readonly folder: string
-  /** A disk that is `drained` or `missing` can be removed from the list. */
+  /** A disk that is `drained` or `missing` can be removed from the configuration. */
   readonly state: 'active' | 'draining' | 'drained' | 'missing'
   readonly packs: number
   readonly usedBytes: number
   /** The configured capacity, or less if the file system has less space. */
   readonly capacityBytes: number
-  /** What is wrong with the disk. Empty if nothing is. */
+  /** Describes what is wrong with the disk. Empty if the disk is healthy. */
   readonly detail: string
 }

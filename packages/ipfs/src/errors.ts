@@ -1,10 +1,13 @@
 /**
- * Errors of an IPFS node. There are two kinds, because the caller handles them differently. If the node rejects a request, the caller counts
- * a failed attempt and retries that pin later. If the node is unavailable, all pins wait, and no attempt is counted. Used by both connectors,
- * and by the worker protocol, which identifies them by name.
+ * The errors of an IPFS node. There are two kinds, because the caller handles them differently. If the node rejects a
+ * request, the caller counts a failed attempt and retries that pin later. If the node is unavailable, all pins wait,
+ * and no attempt is counted. Both connectors use these errors, and the worker thread protocol identifies them by name.
  */
 
-/** Why a node rejected a request. `unsupported`: an unknown codec, hash or path. `no-space`: the disk or `storage_max` is full. `denied`: the operators refuse this content. */
+/**
+ * The reason why a node rejected a request. `unsupported` means an unknown codec, hash or kind of path. `no-space`
+ * means that the disk is full or `storage_max` is reached. `denied` means that the operators have blocked this content.
+ */
 export type IpfsRequestErrorCode =
   | 'bad-request'
   | 'unsupported'
@@ -38,10 +41,13 @@ export class IpfsTimeoutError extends IpfsUnavailableError {
   override readonly name = 'IpfsTimeoutError'
 }
 
-/** Kubo does not accept the credentials. It keeps the name of its parent, because pins must wait for the operator instead of failing. */
+/**
+ * Kubo has rejected the credentials. This error keeps the name `IpfsUnavailableError`, so that pins wait for the
+ * operator to fix the credentials instead of failing.
+ */
 export class IpfsDeniedError extends IpfsUnavailableError {}
 
-/** The error of a call that was aborted by the caller's signal: the reason of the signal. */
+/** Returns the error to throw for a call that the caller's signal has aborted. */
 export function abortReason(signal: AbortSignal): unknown {
   return signal.reason ?? new DOMException('This operation was aborted', 'AbortError')
 }

@@ -1,5 +1,6 @@
 /**
- * An IPFS node behind one interface: embedded in the process, or a Kubo daemon. This entry loads neither.
+ * One interface for an IPFS node, which is either embedded in the process or a separate Kubo daemon. Importing this
+ * entry point loads neither implementation.
  *
  * @packageDocumentation
  */

@@ -1,10 +1,10 @@
-/** The plain values that cross the interface of this package. */
+/** The plain data types that are used in the interface of this package. */
 
 export type CidString = string
 export type PeerIdString = string
 export type MultiaddrString = string
 
-/** `recursive` keeps a block and all that it links to, `direct` only the block. */
+/** A `recursive` pin keeps a block and everything that it links to. A `direct` pin keeps only the block itself. */
 export type PinMode = 'recursive' | 'direct'
 
 export interface PinRoot {
@@ -13,89 +13,125 @@ export interface PinRoot {
 }
 
 export interface IpfsId {
-  /** Undefined if the node did not answer. */
+  /** The peer ID of the IPFS node. Undefined if the node did not respond. */
   readonly id: PeerIdString | undefined
   readonly addresses: readonly MultiaddrString[]
   readonly error: string
 }
 
-/** One part of an upload. `content` must be read to its end before the next entry is asked for. */
+/**
+ * One file, directory or symbolic link of an upload. `content` must be read to its end before the next entry is
+ * requested.
+ */
 export interface AddEntry {
-  /** Path inside the upload, cleaned, without a leading `/`. It may contain any bytes (`@quorate/base/byte-names`). */
+  /**
+   * The normalised path within the upload, without a leading `/`. It may contain arbitrary bytes (see
+   * `@quorate/base/byte-names`).
+   */
   readonly path: string
   readonly type: 'file' | 'directory' | 'symlink'
   readonly content: AsyncIterable<Uint8Array>
-  /** All of the content, if it has arrived already. A reader that uses this need not read `content`. */
+  /** The whole content, if it has already arrived. A reader that uses this field does not have to read `content`. */
   readonly bytes?: Uint8Array
-  /** What the client has sent. It is stored only with `preserveMode` and `preserveMtime`. */
+  /**
+   * The mode and modification time that the caller sent. They are only stored if `preserveMode` or `preserveMtime` is
+   * set.
+   */
   readonly stat?: FileStat | undefined
 }
 
-/** The mode and the time of a file, directory or symbolic link. */
+/** The mode and the modification time of a file, directory or symbolic link. */
 export interface FileStat {
-  /** In the form of Go's `FileMode`, which Kubo's clients send: the permissions are the lowest 9 bits. 0 counts as none. */
+  /**
+   * The mode in the format of Go's `FileMode`, which Kubo's clients send. The permissions are the lowest 9 bits. 0
+   * means that there is no mode.
+   */
   readonly mode?: number | undefined
-  /** Seconds since 1970, which may be negative. */
+  /** The modification time in seconds since 1970. It may be negative. */
   readonly mtime?: number | undefined
   readonly mtimeNsecs?: number | undefined
 }
 
-/** The options of `ipfs add` that decide which blocks an upload becomes, and what is reported. */
+/** The options of `ipfs add` that determine how an upload is split into blocks, and what is reported to the caller. */
 export interface ImportOptions {
   readonly layout: 'balanced' | 'trickle'
-  /** `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
+  /** How files are split into chunks: `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
   readonly chunker: string
   /** The name of a multihash function. */
   readonly hash: string
   readonly format: 'unixfs' | 'car'
-  /** A CAR file without a root is accepted. */
+  /** If true, a CAR file without a root is accepted. */
   readonly needsNoRoot?: boolean
   readonly wrapWithDirectory: boolean
   readonly progress: boolean
   readonly cidVersion: 0 | 1
   readonly rawLeaves: boolean
-  /** Decides how many links a node of a file has, and when a directory is sharded. @default 'unixfs-v0-2015' */
+  /**
+   * Determines how many links a node in a file's DAG has, and when a directory is sharded.
+   *
+   * @default 'unixfs-v0-2015'
+   */
   readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
-  /** Puts blocks of at most `inlineLimitBytes` into their CIDs. */
+  /** If true, blocks of at most `inlineLimitBytes` are embedded in their CIDs. */
   readonly inline?: boolean | undefined
   /** @default 32 */
   readonly inlineLimitBytes?: number | undefined
-  /** Of these numbers, 0 counts as absent. @default that of the profile */
+  /**
+   * Maximum number of links of a node in a file's DAG. For this option and the next two, 0 selects the default.
+   *
+   * @default set by the profile
+   */
   readonly maxFileLinks?: number | undefined
-  /** A directory with more entries is sharded. @default no limit */
+  /**
+   * A directory with more entries than this is sharded.
+   *
+   * @default no limit
+   */
   readonly maxDirectoryLinks?: number | undefined
-  /** @default 256 */
+  /**
+   * Number of slots in each shard of a sharded directory.
+   *
+   * @default 256
+   */
   readonly maxHamtFanout?: number | undefined
-  /** False leaves out the directories below the top that have no entry in the upload. @default true */
+  /**
+   * If false, empty subdirectories of the upload are left out. An empty top-level directory is kept.
+   *
+   * @default true
+   */
   readonly emptyDirs?: boolean | undefined
-  /** Stores the mode of each entry, unless `fileMode` is given. */
+  /** If true, the mode that was sent with each entry is stored, unless `fileMode` is given. */
   readonly preserveMode?: boolean | undefined
-  /** Stores the time of each entry, unless `mtime` is given. */
+  /** If true, the modification time that was sent with each entry is stored, unless `mtime` is given. */
   readonly preserveMtime?: boolean | undefined
-  /** These three are stored with all entries. @see FileStat */
+  /**
+   * `fileMode`, `mtime` and `mtimeNsecs` set the same mode and modification time on every entry.
+   *
+   * @see FileStat
+   */
   readonly fileMode?: number | undefined
   readonly mtime?: number | undefined
   readonly mtimeNsecs?: number | undefined
 }
 
-/** A file or directory that was imported, or the progress of a file. */
+/** One line of an upload's output: either a file or directory that was imported, or a progress report for a file. */
 export interface ImportOutput {
   readonly name: string
-  /** Undefined for a progress report. */
+  /** The CID of the file or directory. Undefined in a progress report. */
   readonly cid: CidString | undefined
-  /** The bytes that were read. */
+  /** Number of bytes read so far in a progress report, or the size of all blocks for a CAR file. Otherwise 0. */
   readonly bytes: number
-  /** The bytes of all blocks of its DAG. */
+  /** The total size of all blocks in the entry's DAG. For a root of a CAR file, it is the size of the file instead. */
   readonly size: number
-  /** Absent for the roots of CAR files. */
+  /** The position of the entry in the upload. Undefined for the roots of CAR files. */
   readonly place?: ImportPlace
 }
 
-/** Where an output is in its upload. */
+/** The position of a file or directory within its upload. */
 export interface ImportPlace {
   readonly isDirectory: boolean
-  /** False if a directory of the upload contains it. */
+  /** True if the entry is at the top level, and false if it is inside a directory of the upload. */
   readonly isTop: boolean
-  /** What the client has sent with the entry at the top of this tree. */
+  /** The mode and modification time that the caller sent for the top-level entry that this entry belongs to. */
   readonly topStat: FileStat | undefined
 }

@@ -1,4 +1,7 @@
-/** Decides whether a block or a path may be served. The main thread and the thread of the embedded node use the same list. */
+/**
+ * Decides whether a block or a path may be served. The decision combines individually listed blocks with the rules of
+ * denylist files. The main thread and the embedded node's thread use the same list.
+ */
 
 import type { CID } from 'multiformats/cid'
 import { blockKey, DAG_PB, parseCid } from '../dag/cids.ts'
@@ -7,48 +10,53 @@ import { FileRules } from './file-rules.ts'
 import type { RuleTable } from './rule-table.ts'
 import { rootOfName } from './rule-texts.ts'
 
-/** A block that is `erased` is denied too, and must not be stored either. */
+/** A `denied` block must not be served. An `erased` block must be neither served nor stored. */
 export type DenyVerdict = 'allowed' | 'denied' | 'erased'
 
-/** A block that is denied under every CID with its multihash. */
+/** An individually denied block. The denial applies to every CID with the same multihash. */
 export interface ListedBlock {
   readonly cid: CidString
-  /** Above 0 if it is erased. */
+  /** Greater than 0 if the block is erased as well as denied. */
   readonly erasedIndex: number
 }
 
-/** `/ipfs/CID/a/b` or `/ipns/NAME/a/b`. The segments are decoded, and none is `.` or `..`. */
+/**
+ * A parsed path such as `/ipfs/CID/a/b` or `/ipns/NAME/a/b`. The segments are decoded, and no segment is `.` or `..`.
+ */
 export interface NamedPath {
   readonly namespace: 'ipfs' | 'ipns' | 'ipld'
   readonly root: string | CID
   readonly segments: readonly string[]
 }
 
-/** A list as `postMessage` can send it. */
+/** The content of a `DenyList` as plain data, which `postMessage` can send to another thread. */
 export interface DenyListData {
-  /** By `blockKey`. */
+  /** The verdict for each individually listed block, by its `blockKey`. */
   readonly blocks: ReadonlyMap<string, Exclude<DenyVerdict, 'allowed'>>
-  /** The rules of the denylist files. A later one overrides the earlier ones. */
+  /** The rules of each denylist file. A later file overrides the earlier files. */
   readonly tables: readonly RuleTable[]
   readonly isPending: boolean
 }
 
-/** A long list is made again for each change, and parsing its CIDs would take most of that time. */
+/**
+ * Caches the `blockKey` of each listed block. The whole list is rebuilt on every change, and parsing the CIDs would
+ * take most of that time.
+ */
 const keys = new WeakMap<ListedBlock, string>()
 
-/** Immutable. */
+/** An immutable set of denied blocks and denylist rules. */
 export class DenyList {
   static readonly empty: DenyList = DenyList.of([])
-  /** Stands for a list that is not known yet. It denies everything, and calls nothing erased. */
+  /** A placeholder for use until the real list is known. It denies everything, but reports nothing as erased. */
   static readonly pending: DenyList = new DenyList({ ...DenyList.empty.data, isPending: true })
 
   readonly data: DenyListData
-  /** True if everything is allowed, so that a caller need not prepare its questions. */
+  /** True if everything is allowed, so that callers can skip their checks. */
   readonly isEmpty: boolean
-  /** False if `path` can deny only for the block at the root. */
+  /** Whether any denylist file has rules. If not, `path` only checks the root block of a path. */
   readonly hasFileRules: boolean
   readonly #rules: FileRules
-  /** The `blockKey` of the block that `along` has exempted from the rules of the files. */
+  /** The `blockKey` of the root block that `along` has exempted from the rules of the denylist files. */
   readonly #passed: string | undefined
 
   constructor(data: DenyListData, passed?: string) {
@@ -59,7 +67,11 @@ export class DenyList {
     this.isEmpty = data.blocks.size === 0 && !this.hasFileRules && !data.isPending
   }
 
-  /** @throws {IpfsRequestError} if a CID is invalid */
+  /**
+   * Builds a list from individually listed blocks and the rules of denylist files.
+   *
+   * @throws {IpfsRequestError} if a CID is invalid
+   */
   static of(listed: readonly ListedBlock[], tables: readonly RuleTable[] = []): DenyList {
     const blocks = new Map<string, 'denied' | 'erased'>()
     for (const block of listed) {
@@ -70,7 +82,7 @@ export class DenyList {
     return new DenyList({ blocks, tables, isPending: false })
   }
 
-  /** No rule of a file allows a listed block. */
+  /** Returns the verdict for a block. An allow rule in a denylist file cannot override an individually listed block. */
   block(cid: CID): DenyVerdict {
     if (this.isEmpty) return 'allowed'
     if (this.data.isPending) return 'denied'
@@ -80,7 +92,10 @@ export class DenyList {
     return this.#rules.denies({ kind: 'block', cid }, []) ? 'denied' : 'allowed'
   }
 
-  /** Judges a path as it is written, with the block at its root. The caller asks for each further block, and for the target of a name. */
+  /**
+   * Returns the verdict for a path and its root block, without resolving the path. The caller must separately check
+   * each further block on the path, and the target of an IPNS name.
+   */
   path({ namespace, root, segments }: NamedPath): DenyVerdict {
     if (this.isEmpty) return 'allowed'
     if (this.data.isPending) return 'denied'
@@ -92,7 +107,8 @@ export class DenyList {
     const names = segments.filter((name) => name !== '')
     if (start.kind === 'block') {
       const verdict = this.block(start.cid)
-      // A path into a document may end inside its block.
+      // An allow rule can only open a path through a denied dag-pb root. With other codecs, the path may end inside the
+      // denied block itself.
       const mayPass = start.cid.code === DAG_PB && !this.data.blocks.has(blockKey(start.cid))
       if (verdict !== 'allowed' && !mayPass) return verdict
     }
@@ -100,9 +116,11 @@ export class DenyList {
   }
 
   /**
-   * The list for following one path. After `/ipfs/CID/*` and `!/ipfs/CID/a`, the denied folder has to be read to find `a`, but must not be served.
+   * Returns the list to use while resolving one path. For example, with the rules `/ipfs/CID/*` and `!/ipfs/CID/a`, the
+   * denied folder must not be served, but it has to be read to find `a`.
    *
-   * @returns this list, unless a rule allows the path although its root is denied
+   * @returns a list that exempts the root block, if a rule allows the path although its root is denied. Otherwise
+   *   returns this list.
    */
   along({ namespace, root, segments }: NamedPath): DenyList {
     if (!this.hasFileRules || namespace === 'ipns' || segments.length === 0) return this

@@ -1,22 +1,30 @@
-/** Decodes the double hashes of a denylist. The library converts one digit at a time and makes several buffers, which takes seconds for a public list. */
+/**
+ * Decodes the double hashes in a denylist, which are rules that contain only a hash of what they deny. It has its own
+ * base 58 decoder, because the library converts one digit at a time and allocates several buffers, which takes seconds
+ * for a large public list.
+ */
 
 import * as Digest from 'multiformats/hashes/digest'
 import { hashFunctionOf, SHA2_256 } from '../dag/cids.ts'
 
 export interface DoubleHash {
   readonly code: number
-  /** As Latin-1 text. */
+  /** The digest as a Latin-1 string. */
   readonly digest: string
 }
 
 const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
 const DIGITS = Uint8Array.from({ length: 128 }, (_, code) => BASE58.indexOf(String.fromCharCode(code)))
-/** Enough for 101 digits. */
+/** Shared buffer for decoding. It is large enough for 101 base 58 digits. */
 const bytes = Buffer.alloc(76)
 const words = new DataView(bytes.buffer, bytes.byteOffset)
 const digestBytes = new Map<number, number>()
 
-/** No supported multihash has 64 digits in base 58 that are all hexadecimal, so a text has only one meaning. */
+/**
+ * Parses a double hash, which is either 64 hexadecimal digits or a multihash in base 58. Returns undefined if the text
+ * is neither. The two forms cannot be confused, because no supported multihash is written as 64 base 58 digits that are
+ * all hexadecimal.
+ */
 export function readDoubleHash(text: string): DoubleHash | undefined {
   if (text.length === 64 && /^[\da-f]+$/i.test(text))
     return { code: SHA2_256, digest: bytes.toString('latin1', 0, bytes.write(text, 'hex')) }
@@ -34,7 +42,12 @@ export function readDoubleHash(text: string): DoubleHash | undefined {
   }
 }
 
-/** Takes two digits at a time, whose product with a word fits into 31 bits. @returns where the number begins in `bytes`. It ends with them */
+/**
+ * Decodes base 58 into the end of the shared buffer `bytes`. It processes two digits at a time, because 58 * 58 times a
+ * 16-bit word still fits into 31 bits.
+ *
+ * @returns the offset in `bytes` at which the decoded number begins
+ */
 function decodeBase58(text: string): number {
   let start = bytes.length
   for (let at = -(text.length % 2); at < text.length; at += 2) {

@@ -1,9 +1,12 @@
-/** The blocks that no rule of a denylist file denies. */
+/** Identifies the empty blocks, which are exempt from the rules of denylist files. */
 
 import type { CID } from 'multiformats/cid'
 import { blockKey, parseCid } from '../dag/cids.ts'
 
-/** The empty folder, file, block and documents. Countless unrelated sites contain them, and Kubo ignores rules for them too. */
+/**
+ * The CIDs of the empty folder, the empty file, the empty block and the empty documents. Countless unrelated sites
+ * contain them, and Kubo also ignores rules for them.
+ */
 const EMPTY_CIDS = [
   'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   'bafyaabakaieac',

@@ -1,21 +1,31 @@
-/** Finds the last rule of the denylist files that matches a block or a path. Used by `deny-list.ts`. */
+/**
+ * Matches a block or a path against the rules of the denylist files. The last matching rule wins. Rules are compared by
+ * their *rank* (`rule-table.ts`): a later rule has a higher rank, an even rank denies, an odd rank allows, and 0 means
+ * that no rule matches. Used by `deny-list.ts`.
+ */
 
 import { packCid, SHA2_256 } from '../dag/cids.ts'
 import { isEmptyBlock } from './empty-blocks.ts'
 import { type RuleTable, rankIn } from './rule-table.ts'
 import { clearDigest, digestOf, type Root, type Spellings, spellingsOf } from './rule-texts.ts'
 
-/** Each costs hashes of its whole path, and the sender chooses the depth. */
+/**
+ * Only this many parent folders of a path are matched against the rules. Each folder requires hashing its whole path,
+ * and whoever sends the request chooses the depth.
+ */
 const MAX_FOLDERS = 32
 const MAX_REMEMBERED = 4096
 const MAX_KEY_CHARACTERS = 256
 
 const isDenying = (rank: number): boolean => rank > 0 && rank % 2 === 0
 
-/** What is known about a root. Each match costs several hashes, and a request asks about the same blocks and paths several times. */
+/**
+ * The cached matches for one root. Each match costs several hashes, and a request checks the same blocks and paths
+ * several times.
+ */
 interface Known {
   readonly rank: number
-  /** Only once a path below it has been asked about. */
+  /** The cached matches for paths below this root. Undefined until such a path has been checked. */
   below?: { readonly spellings: Spellings; readonly ranks: Map<string, number> }
 }
 
@@ -24,11 +34,14 @@ export class FileRules {
   readonly #hashCodes: readonly number[]
   readonly #prefixLengths: readonly number[]
   readonly #hasClearRules: boolean
-  /** Emptied when it is full, because dropping single entries would cost as much as the hashes. */
+  /**
+   * The cache of matches, by root. It is cleared completely when it is full, because evicting single entries would cost
+   * as much as the hashes.
+   */
   readonly #known = new Map<string, Known>()
   #remembered = 0
 
-  /** @param tables - a later one overrides the earlier ones */
+  /** @param tables - the rules of each file. A later file overrides the earlier files. */
   constructor(tables: readonly RuleTable[]) {
     this.#tables = tables
     this.#hashCodes = [...new Set(tables.flatMap(({ hashCodes }) => hashCodes))]
@@ -36,7 +49,12 @@ export class FileRules {
     this.#hasClearRules = tables.some(({ hasClearRules }) => hasClearRules)
   }
 
-  /** A denied name or folder denies the paths through it, unless a later rule allows one. @param names - none is empty */
+  /**
+   * Whether the rules deny a path. A denied root or folder also denies every path through it, unless a later rule
+   * allows that path.
+   *
+   * @param names - the segments of the path below the root. No segment may be empty.
+   */
   denies(root: Root, names: readonly string[]): boolean {
     const known = this.#knownOf(root)
     let denying = isDenying(known.rank) ? known.rank : 0
@@ -49,7 +67,8 @@ export class FileRules {
     }
     const rank = this.#rankOf(root, known, path)
     if (isDenying(Math.max(denying, rank))) return true
-    // Only a rule that names a denied block opens a path through it. Otherwise `!/index.html` would open all denied sites.
+    // A path below a denied block can only be allowed by a rule that names this block. Otherwise `!/index.html` would
+    // unblock all denied sites.
     if (root.kind !== 'block' || !isDenying(known.rank)) return false
     const own = this.#match(root, known.below!.spellings, path, false)
     return own < known.rank || isDenying(own)
@@ -60,7 +79,8 @@ export class FileRules {
       root.kind === 'block' ? packCid(root.cid) : `/${root.kind === 'domain' ? root.domain : packCid(root.cid)}`
     let known = this.#known.get(key)
     if (known === undefined) {
-      // A double hash does not show what it denies, so the parser cannot drop those of empty content.
+      // Exempt empty blocks here too. The parser cannot drop their double hashes, because a double hash does not reveal
+      // what it denies.
       const isExempt = root.kind === 'block' && isEmptyBlock(root.cid)
       known = { rank: isExempt ? 0 : this.#match(root, spellingsOf(root), '') }
       this.#remember(this.#known, key, known)
@@ -84,12 +104,17 @@ export class FileRules {
     map.set(key, value)
   }
 
-  /** @param withAnyRoot - whether the rules for a path below any root count */
+  /**
+   * Returns the rank of the last rule that matches a path below a root, or 0 if no rule matches.
+   *
+   * @param withAnyRoot - whether to include the rules that name a path without a root, such as `/index.html`
+   */
   #match(root: Root, { modern, legacy }: Spellings, path: string, withAnyRoot = path !== ''): number {
     const digests = this.#hasClearRules ? this.#clearDigests(root, path, withAnyRoot) : []
     for (const code of this.#hashCodes) {
       if (modern !== undefined) digests.push(digestOf(code, path === '' ? modern : `${modern}/${path}`))
-      // Another codec does not lead along the same path.
+      // Try the other codecs only for the root itself. Under a different codec, the same path would not lead to the
+      // same content.
       const count = code !== SHA2_256 ? 0 : path === '' ? legacy.length : 1
       for (let at = 0; at < count; at++) digests.push(digestOf(code, `${legacy[at]}/${path}`))
     }

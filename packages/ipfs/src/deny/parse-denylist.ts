@@ -1,5 +1,6 @@
 /**
- * Reads a file in the compact denylist format, a piece at a time. A wrong line is reported, and the other lines apply.
+ * Parses a file in the compact denylist format as a stream. An invalid line is reported, and the other lines still
+ * apply.
  *
  * @see https://specs.ipfs.tech/compact-denylist-format/
  */
@@ -13,27 +14,30 @@ import { isEmptyBlock } from './empty-blocks.ts'
 import { type RuleTable, TableBuilder } from './rule-table.ts'
 import { clearDigest, type Root, rootOfName } from './rule-texts.ts'
 
-/** The limits of the specification. */
+/** The specification's limits on the size of the header and of a line. */
 const MAX_HEADER_CHARACTERS = 1024 * 1024
 const MAX_LINE_CHARACTERS = 2 * 1024 * 1024
 const MAX_PROBLEMS = 20
 
 export interface LineProblem {
-  /** Counts from 1. */
+  /** The line number, starting at 1. */
   readonly line: number
   readonly reason: string
 }
 
 export interface ParsedDenylist {
   readonly table: RuleTable
-  /** The first 20. */
+  /** The first 20 problems. `problemCount` has the total. */
   readonly problems: readonly LineProblem[]
   readonly problemCount: number
 }
 
 /**
- * @param pieces - the text, with LF as its line end
- * @throws {Error} if its header has another version than 1, if it has too many rules, or if it is a web page or binary data
+ * Parses a denylist file into a table of rules.
+ *
+ * @param pieces - the text of the file in pieces of any size, with LF line endings
+ * @throws {Error} if the header declares a version other than 1, if there are too many rules, or if the file is a web
+ *   page or binary data
  */
 export async function parseDenylist(
   pieces: AsyncIterable<string> | Iterable<string>,
@@ -67,7 +71,10 @@ class Parser {
   hasClearRules = false
   readonly #builder: TableBuilder
   #line = 0
-  /** The lines that are a header if `---` follows. Undefined after the header. */
+  /**
+   * The first lines of the file, which are buffered because they are only a header if a `---` line follows. Undefined
+   * once that is decided.
+   */
   #held: string[] | undefined = []
   #heldCharacters = 0
   #hasStartMark = false
@@ -84,7 +91,7 @@ class Parser {
     const isMark = line.trim() === '---'
     this.#held.push(isMark ? '' : line)
     this.#heldCharacters += line.length + 1
-    // YAML may also begin with the mark.
+    // A YAML header may also begin with `---`, so a mark before any content does not end the header.
     if (isMark && !this.#hasStartMark && this.#held.every(isBlank)) this.#hasStartMark = true
     else if (isMark || this.#heldCharacters > MAX_HEADER_CHARACTERS) this.endHeader(isMark)
   }
@@ -97,9 +104,10 @@ class Parser {
 
   #readLine(line: string, isInHeader: boolean): void {
     this.#line++
-    // Nearly all lines of a large list.
+    // Fast path: nearly all lines of a large list are double hashes.
     if (this.#addDoubleHash(line, 2 * this.#line)) return
-    // Lines of such a file may look like rules: the start of a comment in CSS would deny all paths.
+    // Reject a web page as a whole, because some of its lines may look like rules. For example, the start of a CSS
+    // comment would deny all paths.
     if (!isInHeader && !this.hasClearRules && this.hashCodes.size === 0 && /^\s*<[!?a-z]/i.test(line))
       throw new Error(`it is a web page and not a denylist: line ${this.#line} is ${shown(line.trim())}`)
     if (this.#line === 1 && line.includes('\0')) throw new Error('it is not text. Unpack it, or save it as UTF-8')
@@ -119,7 +127,12 @@ class Parser {
     if (reason !== undefined && this.problemCount++ < MAX_PROBLEMS) this.problems.push({ line: this.#line, reason })
   }
 
-  /** @returns what is wrong. An exception for each line would make a file of another kind take minutes */
+  /**
+   * Adds one rule to the table.
+   *
+   * @returns a description of the problem if the rule is invalid. It does not throw, because an exception for every
+   *   line would make parsing a wrong kind of file take minutes.
+   */
   #addRule(rule: string, rank: number): string | undefined {
     if (this.#addDoubleHash(rule, rank)) return undefined
     if (rule.startsWith('//'))
@@ -155,14 +168,20 @@ class Parser {
   }
 }
 
-/** The other fields of a header have no effect, so their YAML is not checked. */
+/**
+ * Throws if a header line declares an unsupported version. The other header fields have no effect, so their YAML is not
+ * validated.
+ */
 function checkVersion(line: string, number: number): void {
   const [, value] = /^["']?version["']?\s*:([^#]*)/.exec(line) ?? []
   if (value !== undefined && !/^(?:["']?1(?:\.0)?["']?)?$/.test(value.trim()))
     throw new Error(`line ${number} has the version ${shown(value.trim())}, and only 1 is supported`)
 }
 
-/** No hint has an effect. A word that is no hint is usually the rest of a name with a space. */
+/**
+ * Checks the words after a rule, which should be hints such as `key:value`. Hints are ignored. Any other word is
+ * reported, because it is usually the rest of a path that contains a space.
+ */
 function hintProblem(words: readonly string[]): string | undefined {
   const word = words.find((each) => each.startsWith('#') || !/^[^/!].*?[:=]/.test(each))
   if (word === undefined || word.startsWith('#')) return undefined

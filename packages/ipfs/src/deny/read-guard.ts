@@ -1,4 +1,7 @@
-/** Refuses denied blocks to one request. Used by `readable-blocks.ts`, and by the endpoints for what they answer without reading a block. */
+/**
+ * Prevents one request from reading denied blocks. Used by `readable-blocks.ts`, and by HTTP endpoints for responses
+ * that they send without reading a block.
+ */
 
 import { hash } from 'node:crypto'
 import { BoundedMap } from '@quorate/base'
@@ -8,16 +11,19 @@ import { inlineBytes, packCid, SHA2_256, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { DenyList, type NamedPath } from './deny-list.ts'
 
-/** The first blocks with links lead to the content of a request. The last ones lead to the file that an archive has reached. */
+/**
+ * A guard remembers the first 64 and the last 512 blocks whose links the request has followed. The first blocks lead to
+ * the requested content. In an archive download, the last blocks lead to the file that is being sent.
+ */
 const FIRST_PARENTS = 64
 const LAST_PARENTS = 512
 
 export interface DenyListSource {
-  /** The same object until something changes. */
+  /** Returns the current list. It returns the same object until the list changes. */
   get(): DenyList
 }
 
-/** The lists of `source` for following one path. See `DenyList.along`. */
+/** Wraps a source so that it returns the list to use while resolving one path. See `DenyList.along`. */
 export function sourceAlong(source: DenyListSource, path: NamedPath): DenyListSource {
   let last: readonly [plain: DenyList, along: DenyList] | undefined
   return {
@@ -29,12 +35,12 @@ export function sourceAlong(source: DenyListSource, path: NamedPath): DenyListSo
   }
 }
 
-/** It does not tell why the block is denied. */
+/** Thrown when a request needs a denied block. The error does not reveal why the block is denied. */
 export class DeniedBlockError extends IpfsRequestError {
   readonly cid: CID
   readonly #bytes: Uint8Array | undefined
 
-  /** @param file - of an upload */
+  /** @param file - the name of the uploaded file that contains the block, if the request is an upload */
   constructor(cid: CID, file = '', bytes?: Uint8Array) {
     const where = file === '' ? '' : ` of ${JSON.stringify(file.slice(-200))}`
     super(`the block ${cid}${where} is denied by the operators of this cluster`, 'denied')
@@ -42,13 +48,16 @@ export class DeniedBlockError extends IpfsRequestError {
     this.#bytes = bytes
   }
 
-  /** Those that an upload had, if they match the CID. No log of the error shows them. */
+  /**
+   * The bytes of the denied block, if an upload contained them and they match the CID. They are kept in a private
+   * field, so that logging the error does not show them.
+   */
   get bytes(): Uint8Array | undefined {
     return this.#bytes
   }
 }
 
-/** Also true for an identity CID that contains a denied block. */
+/** Whether a block is denied or erased. This includes an identity CID whose inline bytes are a denied block. */
 export function isDenied(list: DenyList, cid: CID): boolean {
   if (list.isEmpty) return false
   if (list.block(cid) !== 'allowed') return true
@@ -57,21 +66,29 @@ export function isDenied(list: DenyList, cid: CID): boolean {
   return list.block(CID.createV1(cid.code, Digest.create(SHA2_256, hash('sha256', bytes, 'buffer')))) !== 'allowed'
 }
 
-/** The blocks below a denied one are allowed. So a running download ends only because this remembers through which blocks it has come. */
+/**
+ * Checks the blocks of one request against the deny list. Denying a block does not deny the blocks below it. The guard
+ * therefore remembers the parent blocks that the request has passed through, so that a running download stops when one
+ * of them is denied.
+ */
 export class ReadGuard {
   readonly #source: DenyListSource | undefined
-  /** The list that allows all remembered blocks. */
+  /** The list against which the remembered blocks were last checked. It allows all of them. */
   #list: DenyList | undefined
-  /** Both as `packCid` makes them. */
+  /** The first and the most recent parent blocks, encoded with `packCid`. */
   readonly #first = new Set<string>()
   readonly #last = new BoundedMap<string, true>(LAST_PARENTS)
 
-  /** @param source - undefined allows everything */
+  /** @param source - provides the deny list. If it is undefined, everything is allowed. */
   constructor(source: DenyListSource | undefined) {
     this.#source = source
   }
 
-  /** @throws {DeniedBlockError} if a remembered block has been denied meanwhile */
+  /**
+   * Returns the current deny list. If the list has changed, the remembered blocks are checked again.
+   *
+   * @throws {DeniedBlockError} if a remembered block has been denied in the meantime
+   */
   list(): DenyList {
     const list = this.#source?.get() ?? DenyList.empty
     if (list === this.#list) return list
@@ -83,22 +100,29 @@ export class ReadGuard {
     return list
   }
 
-  /** The guard for the blocks on the way to the end of a path. It is this one, unless a rule allows the path through a denied root. */
+  /**
+   * Returns the guard to use for the blocks that are read while resolving a path. That is this guard, unless a rule
+   * allows the path although its root is denied.
+   */
   along(path: NamedPath): ReadGuard {
     return this.list().along(path) === this.#list ? this : new ReadGuard(sourceAlong(this.#source!, path))
   }
 
-  /** @throws as `list` does */
+  /**
+   * Whether a block is denied.
+   *
+   * @throws {DeniedBlockError} if a remembered block has been denied in the meantime
+   */
   denies(cid: CID): boolean {
     return isDenied(this.list(), cid)
   }
 
-  /** @throws {DeniedBlockError} */
+  /** @throws {DeniedBlockError} if this block or a remembered block is denied */
   check(cid: CID): void {
     if (this.denies(cid)) throw new DeniedBlockError(cid)
   }
 
-  /** Notes a block whose links the request follows. It must have passed `check`. */
+  /** Remembers a block whose links the request follows. The block must have passed `check`. */
   remember(cid: CID): void {
     if (this.#first.size < FIRST_PARENTS) this.#first.add(packCid(cid))
     else this.#last.set(packCid(cid), true)

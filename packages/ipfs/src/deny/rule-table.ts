@@ -1,35 +1,42 @@
 /**
- * The rules of one denylist file, as a hash table in shared memory. Each rule is the digest of a text (`rule-texts.ts`), folded to 96 bits, and its
- * *rank*: twice its line number, plus 1 if it allows. So the highest rank that matches is the last rule.
+ * Stores the rules of one denylist file as a hash table in shared memory. Each rule consists of a digest and a *rank*.
+ * The digest is the hash of the rule's text (`rule-texts.ts`), folded to 96 bits. The rank is twice the line number,
+ * plus 1 for an allow rule. Among the matching rules, the one with the highest rank is therefore the last in the file.
  */
 
 import { randomInt } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 
-/** Of a rule: three for the digest, and one for the rank. */
+/** Number of 32-bit words per rule: three for the digest and one for the rank. */
 const WORDS = 4
-/** A slot has the number of a rule, counted from 1, and above it a few bits of its digest. So a lookup reads few rules. */
+/**
+ * The low 24 bits of a slot store the number of a rule, starting at 1. The high 8 bits (`TAG`) store part of the rule's
+ * digest, so that most non-matching slots can be skipped without reading their rules.
+ */
 const MAX_RULES = 2 ** 24 - 1
 const TAG = ~MAX_RULES
-/** A lookup for an absent digest then reads about eight neighbouring slots. */
+/** Load factor of the hash table. At this load, probing for an absent digest reads about eight neighbouring slots. */
 const LOAD = 0.75
 const MAX_BYTES = 4 * (WORDS + 2) * MAX_RULES
 const GROWTH_BYTES = 256 * 1024
 const RULES_PER_TURN = 16_384
 
-/** Plain data. A thread that receives it shares the memory. */
+/** The rules of one file as plain data. A thread that receives the table shares its memory instead of copying it. */
 export interface RuleTable {
-  /** Random. It identifies the table, and keeps the author of a file from choosing the slots. */
+  /**
+   * A random seed for the hash table. It identifies the table, and prevents the author of a file from choosing
+   * colliding slots.
+   */
   readonly seed: number
   readonly rules: Uint32Array
   readonly slots: Uint32Array
   readonly count: number
-  /** The multihash codes of its double hashes. */
+  /** The multihash codes of the hash functions that the file's double hashes use. */
   readonly hashCodes: readonly number[]
-  /** Whether it has rules that are not double hashes. */
+  /** Whether the file has rules in clear text, as opposed to double hashes. */
   readonly hasClearRules: boolean
-  /** The lengths of the paths before a `*`. */
+  /** The lengths of the path prefixes in the rules that end with `*`. */
   readonly prefixLengths: readonly number[]
 }
 
@@ -37,13 +44,21 @@ type Indexed = Pick<RuleTable, 'seed' | 'rules' | 'slots' | 'count'>
 
 const entry = new Uint32Array(WORDS)
 
-/** @param digest - as Latin-1 text, here and below, because Node makes that in half the time of a buffer */
+/**
+ * Folds a digest to 96 bits with XOR, and stores the result in `entry`.
+ *
+ * @param digest - a Latin-1 string. All digests in this file are such strings, because Node creates them twice as fast
+ *   as buffers.
+ */
 function fold(digest: string): void {
   for (let at = 0; at < 3; at++) entry[at] = 0
   for (let at = 0; at < digest.length; at++) entry[(at >> 2) % 3]! ^= digest.charCodeAt(at) << (8 * (at & 3))
 }
 
-/** The slot of the rule that has the digest in `entry`, or else the free slot for it. */
+/**
+ * Returns the slot of the rule whose digest is in `entry`. If there is no such rule, returns the free slot where it
+ * belongs.
+ */
 function findSlot({ rules, slots, seed }: Indexed): number {
   let mixed = seed
   for (let at = 0; at < 3; at++) {
@@ -59,20 +74,23 @@ function findSlot({ rules, slots, seed }: Indexed): number {
   }
 }
 
-/** @returns 0 if the table has no rule with this digest */
+/** Returns the rank of the rule with this digest, or 0 if the table has no such rule. */
 export function rankIn(table: RuleTable, digest: string): number {
   fold(digest)
   const number = table.slots[findSlot(table)]! & MAX_RULES
   return number === 0 ? 0 : table.rules[WORDS * number - 1]!
 }
 
-/** Whether `table` begins with all rules of `earlier`. */
+/** Whether `table` begins with all rules of `earlier`, which means that rules were only appended. */
 export function extendsTable(table: RuleTable, earlier: RuleTable): boolean {
   const first = ({ rules }: RuleTable): Uint32Array => rules.subarray(0, WORDS * earlier.count)
   return table.count >= earlier.count && isDeepStrictEqual(first(table), first(earlier))
 }
 
-/** Collects the rules in the memory of the table. That memory grows in place, and returns to the system when the table is collected. */
+/**
+ * Builds a `RuleTable`. The rules are written directly into the table's shared memory, which grows in place. The memory
+ * is returned to the system when V8 garbage-collects the table.
+ */
 export class TableBuilder implements Disposable {
   readonly #buffer = new SharedArrayBuffer(0, { maxByteLength: MAX_BYTES })
   #rules = new Uint32Array(this.#buffer, 0, 0)
@@ -112,13 +130,14 @@ export class TableBuilder implements Disposable {
   }
 }
 
-/** Less is not worth a collection. */
+/** A V8 garbage collection is only forced once the unused tables total at least this many bytes. */
 const MAX_GARBAGE_BYTES = 4 * 1024 * 1024
 let garbageBytes = 0
 
 /**
- * Each thread calls this when it replaces its tables. V8 does not count shared memory, so old tables would pile up until other garbage starts a
- * collection. Needs Node's option `--expose-gc`.
+ * Frees the tables that are in `before` but not in `after`, by forcing a V8 garbage collection. Each thread calls this
+ * when it replaces its tables. V8 does not account for shared memory, so old tables would otherwise pile up until other
+ * garbage triggers a collection. Requires Node's option `--expose-gc`.
  */
 export function releaseTables(before: readonly RuleTable[], after: readonly RuleTable[]): void {
   for (const { seed, slots } of before) if (!after.some((table) => table.seed === seed)) release(slots.buffer)

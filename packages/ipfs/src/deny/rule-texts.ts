@@ -1,4 +1,7 @@
-/** The texts whose digests stand for rules. The parser and the matcher must spell them in the same way. */
+/**
+ * Builds the texts that are hashed to identify denylist rules. The parser and the matcher both use this file, because
+ * they must produce exactly the same text.
+ */
 
 import { hash } from 'node:crypto'
 import { domainToASCII } from 'node:url'
@@ -11,16 +14,19 @@ import { blockKey, DAG_CBOR, DAG_PB, hashFunctionOf, parseCid, RAW, SHA2_256 } f
 
 const LIBP2P_KEY = 0x72
 const USUAL_CODECS = [RAW, DAG_PB, DAG_CBOR]
-/** Base 58 takes quadratic time, and only content inside its CID has a longer multihash. */
+/**
+ * Longer multihashes are not encoded in base 58, because the encoding takes quadratic time. Only identity CIDs, which
+ * embed their content, can be longer.
+ */
 const MAX_BASE58_BYTES = 256
 const MAX_NAME_CHARACTERS = 254
 
-/** Where a path begins: at a block, at the key of an IPNS name, or at a domain. */
+/** The start of a path: a block, the key of an IPNS name, or a domain. */
 export type Root =
   | { readonly kind: 'block' | 'key'; readonly cid: CID }
   | { readonly kind: 'domain'; readonly domain: string }
 
-/** @returns undefined if the name is neither a key nor a domain */
+/** Parses the name in an `/ipns/` path. Returns undefined if it is neither a key nor a domain. */
 export function rootOfName(name: string): Root | undefined {
   if (name.length > MAX_NAME_CHARACTERS) return undefined
   if (name.includes('.')) {
@@ -35,25 +41,40 @@ export function rootOfName(name: string): Root | undefined {
   }
 }
 
-/** @param code - of a known hash function. @returns the digest as Latin-1 text */
+/**
+ * Hashes a text, and returns the digest as a Latin-1 string.
+ *
+ * @param code - the multihash code of a supported hash function
+ */
 export function digestOf(code: number, text: string): string {
   if (code === SHA2_256 && text.isWellFormed()) return hash('sha256', text, 'binary')
   return Buffer.from(hashFunctionOf(code)!.digest(bytesOfName(text))).toString('latin1')
 }
 
-/** The digest of a rule that is not a double hash. @param root - undefined for a path below any root */
+/**
+ * Returns the digest for a clear-text rule, which is any rule that is not a double hash.
+ *
+ * @param root - undefined if the rule applies to this path below every root
+ */
 export function clearDigest(root: Root | undefined, path: string, isPrefix: boolean): string {
   const id = root === undefined ? '' : root.kind === 'domain' ? root.domain : blockKey(root.cid)
-  // No text of a double hash begins with a space.
+  // The leading space prevents collisions with double hashes, whose texts never begin with a space.
   const text = ` ${root?.kind ?? ''} ${isPrefix} ${id.length} ${id}${path}`
   return digestOf(SHA2_256, text)
 }
 
-/** What the double hashes of a root and its paths begin with. */
+/**
+ * The ways in which a root is written in the text that a double hash is computed from. A path is appended to these
+ * strings.
+ */
 export interface Spellings {
-  /** For those in base 58. */
+  /** The spelling for modern double hashes, which are written in base 58. */
   readonly modern: string | undefined
-  /** For those in hexadecimal. They contain the codec, so the other usual ones follow, because each of them returns the block. */
+  /**
+   * The spellings for legacy double hashes, which are written in hexadecimal. A legacy spelling includes the CID's
+   * codec. The root's own codec comes first, followed by the other common codecs, because a CID with any of them
+   * returns the same block.
+   */
   readonly legacy: readonly string[]
 }
 
@@ -73,7 +94,9 @@ export function spellingsOf(root: Root): Spellings {
 const BASE32 = Buffer.from('abcdefghijklmnopqrstuvwxyz234567')
 const letters = Buffer.alloc(128, 'b')
 
-/** A CID of version 1. The library takes four times as long as the hash of the result. */
+/**
+ * Encodes a version 1 CID in base32. The library is avoided because it takes four times as long as hashing the result.
+ */
 function inBase32(codec: number, multihash: CID['multihash']): string {
   const { bytes } = multihash
   if (codec >= 0x80 || bytes.length > 70) return CID.createV1(codec, multihash).toString()

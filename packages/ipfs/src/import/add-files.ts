@@ -1,6 +1,6 @@
 /**
- * Adds an upload to an IPFS node. Blocks are stored while the upload is still being read. They are protected from garbage collection until the
- * caller has pinned the root.
+ * Adds an upload to an IPFS node. Blocks are stored while the upload is still being read, and are protected from
+ * garbage collection until the caller has pinned the root.
  */
 
 import { threadTurns } from '@quorate/base'
@@ -10,9 +10,15 @@ import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
 import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
 
-/** Each is a pin of its own, and is kept in memory until the upload is complete. */
+/**
+ * Maximum number of top-level entries in an upload. Each becomes a separate pin, and is kept in memory until the upload
+ * is complete.
+ */
 const MAX_TOP_ENTRIES = 100_000
-/** A few bytes of an upload may make a block, so this many blocks are one piece of work for `threadTurns`. */
+/**
+ * The import lets other requests run (`threadTurns`) after this many blocks. A few bytes of input can produce a whole
+ * block, so waiting for input would not be enough.
+ */
 const BLOCKS_PER_TURN = 128
 
 export interface AddFilesInit extends ImportCall {
@@ -20,21 +26,32 @@ export interface AddFilesInit extends ImportCall {
   readonly options: ImportOptions
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
-  /** Sees each block before it is stored, and must not keep its bytes. The block waits for the result. */
+  /**
+   * Called with each block before it is stored. The block is stored once the returned promise resolves. The callback
+   * must not keep a reference to the bytes.
+   */
   readonly onBlock?: ((block: IpfsBlock) => Promise<void> | void) | undefined
 }
 
 export interface AddedFiles {
-  /** Empty for CAR files without a root. */
+  /** The root CID of the upload. Empty for CAR files without a root. */
   readonly root: CidString
-  /** The other files and directories at the top of an upload that is not wrapped. The root does not contain them. */
+  /**
+   * The other top-level files and directories, if the upload is not wrapped in a directory. They are not part of the
+   * root's DAG.
+   */
   readonly others: readonly CidString[]
-  /** Ends the protection from garbage collection. Call it once all of them are pinned, or if they will not be pinned. */
+  /**
+   * Ends the protection from garbage collection. Call it once `root` and `others` are pinned, or when it is clear that
+   * they will not be pinned.
+   */
   readonly release: () => void
 }
 
 /**
- * Yields the output for the client, the root last, and returns when all blocks are stored. If the caller stops early, the blocks are released.
+ * Imports an upload and stores its blocks. Yields the output for the caller, with the root last, and returns when all
+ * blocks are stored. If the iteration is stopped early, the blocks lose their protection from garbage collection.
+ *
  * @throws {AddError} if the upload or an option is invalid
  * @throws {IpfsRequestError} if the node rejects a block
  */

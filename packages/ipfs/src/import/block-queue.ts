@@ -1,11 +1,14 @@
-/** A queue with a limit between the importer, which makes blocks, and the IPFS node, which stores them. One producer and one consumer. */
+/**
+ * A bounded queue between the importer, which produces blocks, and the IPFS node, which stores them. It supports one
+ * producer and one consumer.
+ */
 
 import { Wakeup } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
 
-/** Limit of blocks that wait for the IPFS node. Reading the upload pauses when it is reached. */
+/** Maximum total size of the queued blocks. Reading of the upload pauses while the queue is full. */
 const QUEUE_BYTES = 512 * 1024
-/** The memory of a block besides its bytes. */
+/** Estimated memory overhead of a block, in addition to its bytes. */
 const BLOCK_BYTES = 256
 
 export class BlockQueue implements AsyncIterable<IpfsBlock> {

@@ -1,6 +1,7 @@
 /**
- * Imports CAR archives (https://ipld.io/specs/transport/car/) of version 1 or 2, with their blocks and roots unchanged. `@ipld/car` reads them through a
- * reader that limits memory. The code that stores the blocks checks their hashes. Called by `import-files.ts`.
+ * Imports CAR archives (https://ipld.io/specs/transport/car/) of version 1 or 2, and leaves their blocks and roots
+ * unchanged. `@ipld/car` parses them through a reader that limits memory use. Hashes are not checked here, but by the
+ * code that stores the blocks. Called by `import-files.ts`.
  */
 
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
@@ -18,7 +19,12 @@ const MAX_PART_BYTES = MAX_BLOCK_BYTES + 256
 
 type CarEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
-/** Returns the last root, or an empty string if there is none. @throws {AddError} */
+/**
+ * Yields the blocks and the roots of the CAR files in an upload.
+ *
+ * @returns the last root, or an empty string if there is none
+ * @throws {AddError} if the upload or an option is invalid
+ */
 export async function* importCar(
   entries: AsyncIterable<AddEntry>,
   options: Pick<ImportOptions, 'wrapWithDirectory' | 'needsNoRoot'>,
@@ -70,7 +76,10 @@ async function* importArchive(
   return [...sizes.keys()].at(-1)
 }
 
-/** Turns errors of the library into an `AddError`. Errors of the upload itself are thrown unchanged. */
+/**
+ * Awaits a read by the CAR library, and converts the library's errors into an `AddError`. Errors of the upload stream
+ * itself are rethrown unchanged.
+ */
 async function refusing<T>(what: string, reading: Promise<T>): Promise<T> {
   try {
     return await reading
@@ -94,7 +103,9 @@ async function* markFailures(content: AsyncIterable<Uint8Array>, signal: AbortSi
   }
 }
 
-/** Checks the lengths in the archive before the library allocates memory for them. */
+/**
+ * Wraps a reader so that the lengths declared in the archive are checked before the library allocates memory for them.
+ */
 function bounded(reader: BytesReader): BytesReader {
   return {
     get pos() {
@@ -115,14 +126,14 @@ function bounded(reader: BytesReader): BytesReader {
   }
 }
 
-/** The size of the file whose root is this block; 0 if it is not a file. */
+/** Returns the size of the file whose root is this block, or 0 if the block is not the root of a file. */
 function fileSizeOf(cid: CID, data: Uint8Array): number {
   if (cid.code === RAW) return data.length
   if (cid.code !== DAG_PB) return 0
   return orUndefined(() => unixfsFileSize(decodePb(data).Data ?? new Uint8Array())) ?? 0
 }
 
-/** Field 3 of the UnixFS header. */
+/** Returns the file size, which is field 3 of the UnixFS header. */
 function unixfsFileSize(header: Uint8Array): number {
   for (const reader = new ByteReader(header); reader.remaining > 0; ) {
     const key = reader.varint()

@@ -1,7 +1,8 @@
 /**
- * Parses the `--chunker` option of Kubo: `size-<bytes>`, `rabin`, `rabin-<average>` or `rabin-<min>-<average>-<max>`. Syntax and limits are the
- * same as in Kubo, because the chunks determine the CID. A chunk may share memory with the content. Called by
- * `unixfs.ts`.
+ * Splits files into chunks according to Kubo's `--chunker` option: `size-<bytes>`, `rabin`, `rabin-<average>` or
+ * `rabin-<min>-<average>-<max>`. The syntax and the limits are the same as in Kubo, because the chunks determine the
+ * CID. A chunk may share memory with the input. Called by `unixfs.ts`.
+ *
  * @see https://github.com/ipfs/boxo/blob/main/chunker/parse.go for the grammar and the messages
  */
 
@@ -11,17 +12,24 @@ import { AddError } from './errors.ts'
 import { cutByContent } from './rabin.ts'
 
 const DEFAULT_CHUNK_BYTES = 262_144
-/** The limit of Kubo: a chunk and its UnixFS header are one block, and IPFS nodes do not exchange larger blocks than this. */
+/**
+ * Maximum chunk size, the same as in Kubo. A chunk and its UnixFS header form one block, and IPFS nodes do not exchange
+ * blocks larger than `MAX_BLOCK_BYTES`.
+ */
 const MAX_CHUNK_BYTES = MAX_BLOCK_BYTES - 256
 const MIN_RABIN_BYTES = 16
 
 export interface Chunker {
-  /** Content of at most this size is one chunk. */
+  /** Content of at most this size is never split into several chunks. */
   readonly minBytes: number
   readonly cut: (content: AsyncIterable<Uint8Array>) => AsyncIterable<Chunk>
 }
 
-/** @throws {AddError} `invalid-parameter` */
+/**
+ * Parses the `--chunker` option.
+ *
+ * @throws {AddError} `invalid-parameter` if the option is invalid or not supported
+ */
 export function parseChunker(text: string): Chunker {
   if (text === '' || text === 'default') return bySize(DEFAULT_CHUNK_BYTES)
   if (text.startsWith('size-')) {
@@ -87,7 +95,7 @@ function assertNotTooLarge(bytes: number): void {
   )
 }
 
-/** Yields no chunk for an empty file. */
+/** Returns a chunker that cuts chunks of a fixed size. It yields no chunk for an empty file. */
 function bySize(chunkBytes: number): Chunker {
   async function* cut(content: AsyncIterable<Uint8Array>) {
     const parts: Uint8Array[] = []

@@ -1,6 +1,6 @@
 /**
- * Encodes the dag-pb nodes of an upload: files and their chunks, symbolic links, directories, and their shards. Fields are built as
- * strings with one byte in each character, which is quicker than many small buffers.
+ * Encodes the dag-pb nodes of an upload: files and their chunks, symbolic links, directories, and directory shards.
+ * Fields are built as strings with one byte per character, which is faster than using many small buffers.
  *
  * @see https://ipld.io/specs/codecs/dag-pb/spec/ and https://specs.ipfs.tech/unixfs/ for the fields
  */
@@ -8,7 +8,7 @@
 import { bytesOfName } from '@quorate/base/byte-names'
 import type { FileStat } from '../types.ts'
 
-/** The tags of protobuf: the fields of a node, of a link, and of the UnixFS data in a node. */
+/** The protobuf tags of the fields of a node, a link, and the UnixFS data in a node. */
 const NODE = { data: 0x0a, link: 0x12 } as const
 const LINK = { hash: 0x0a, name: 0x12, dagBytes: 0x18 } as const
 const UNIXFS = {
@@ -25,29 +25,30 @@ const TIME = { seconds: 0x08, nanoseconds: 0x15 } as const
 const TYPES = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 } as const
 const MURMUR3_X64_64 = 0x22
 
-/** A chunk of a file, in the pieces in which it has arrived. */
+/** One chunk of a file, as the list of pieces in which it arrived. */
 export type Chunk = readonly Uint8Array[]
 
 export const lengthOf = (chunk: Chunk): number => chunk.reduce((sum, { length }) => sum + length, 0)
 
+/** A link to a DAG node, as it is stored in its parent. */
 export interface NamedNode {
   readonly name: string
-  /** Of `packCid`, because a CID object takes six times as much memory. */
+  /** The CID, encoded with `packCid`, because a CID object takes six times as much memory. */
   readonly packedCid: string
-  /** Total size of this block and all blocks below it, counted once for each link. */
+  /** Total size of this block and all blocks below it. A block that is linked several times is counted each time. */
   readonly dagBytes: number
 }
 
-/** A child of a node in a file. */
+/** A child of a node in a file's DAG. */
 export interface FilePart extends NamedNode {
-  /** The length of the content below it. */
+  /** Number of bytes of file content in this child's subtree. */
   readonly fileBytes: number
 }
 
-/** The bytes of a name, with one byte in each character. */
+/** Returns the UTF-8 bytes of a name as a string with one byte per character. */
 export const utf8Of = (text: string): string => (/^[ -~]*$/.test(text) ? text : bytesOfName(text).toString('latin1'))
 
-/** Returns a node that contains a copy of the chunk. */
+/** Encodes a leaf node that contains a copy of the chunk. */
 export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file', stat?: FileStat): Uint8Array {
   const length = lengthOf(chunk)
   const before = field(UNIXFS.type, TYPES[type]) + (length > 0 ? field(UNIXFS.content, length) : '')
@@ -69,7 +70,7 @@ export function encodeFile(parts: readonly FilePart[], fileBytes: number, stat?:
   return encodeNode(parts, data + statFields(stat, 'file'))
 }
 
-/** @param entries - sorted by the UTF-8 of their names */
+/** @param entries - must be sorted by the UTF-8 bytes of their names */
 export const encodeDirectory = (entries: readonly NamedNode[], stat?: FileStat): Uint8Array =>
   encodeNode(entries, field(UNIXFS.type, TYPES.directory) + statFields(stat, 'directory'))
 
@@ -78,14 +79,18 @@ export function encodeSymlink(target: Buffer, stat?: FileStat): Uint8Array {
   return encodeNode([], data + statFields(stat, 'symlink'))
 }
 
-/** @param slots - those of the links, in ascending order */
+/**
+ * Encodes one shard of a sharded (HAMT) directory.
+ *
+ * @param slots - the slot number of each link, in ascending order
+ */
 export function encodeShard(
   links: readonly NamedNode[],
   slots: readonly number[],
   fanout: number,
   stat?: FileStat
 ): Uint8Array {
-  // A big-endian number without leading zeros, with a bit for each slot.
+  // The bitfield has one bit for each slot, and is written as a big-endian number without leading zeros.
   const bits = new Array<number>((slots.at(-1)! >> 3) + 1).fill(0)
   for (const slot of slots) bits[bits.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
   const data = field(UNIXFS.type, TYPES.shard) + bytesField(UNIXFS.content, String.fromCharCode(...bits))
@@ -93,16 +98,19 @@ export function encodeShard(
   return encodeNode(links, data + shape + statFields(stat, 'directory'))
 }
 
-/** As in Kubo, a symbolic link has no mode, and only a directory can have one without any permission. */
+/**
+ * Encodes the mode and the modification time. As in Kubo, a symbolic link never stores a mode, and only a directory
+ * stores a mode that has no permission bits set.
+ */
 function statFields(stat: FileStat | undefined, type: 'file' | 'directory' | 'symlink'): string {
   if (stat === undefined) return ''
   const { mode = 0, mtime, mtimeNsecs = 0 } = stat
-  // Go keeps setuid, setgid and the sticky bit in the bits 23, 22 and 20.
+  // Go stores setuid, setgid and the sticky bit in bits 23, 22 and 20. Move them to their POSIX positions.
   const permissions = (mode & 0o777) | ((mode >>> 12) & 0o6000) | ((mode >>> 11) & 0o1000)
   const hasMode = type === 'directory' ? mode !== 0 : type === 'file' && permissions !== 0
   const modeField = hasMode ? field(UNIXFS.mode, permissions) : ''
   if (mtime === undefined) return modeField
-  // A negative number is written as its complement in 64 bits, which `field` cannot hold.
+  // The seconds are encoded here, because `field` cannot encode a negative number, which needs 64-bit two's complement.
   let time = String.fromCharCode(TIME.seconds)
   let rest = BigInt.asUintN(64, BigInt(mtime))
   for (; rest >= 0x80n; rest >>= 7n) time += String.fromCharCode(0x80 + Number(rest & 0x7fn))
@@ -121,7 +129,10 @@ function encodeNode(entries: readonly NamedNode[], data: string): Uint8Array {
   return Buffer.from(links + bytesField(NODE.data, data), 'latin1')
 }
 
-/** A tag, and a number or the length of the bytes that follow. */
+/**
+ * Encodes a protobuf tag followed by a varint. The varint is either the field's value or the length of the bytes that
+ * follow.
+ */
 function field(tag: number, value: number): string {
   let bytes = String.fromCharCode(tag)
   let rest = value

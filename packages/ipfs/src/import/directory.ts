@@ -1,5 +1,6 @@
 /**
- * Collects the names and CIDs of the entries in each directory until the upload is complete. Called by `import-files.ts`.
+ * Collects the names and CIDs of the entries in each directory until the upload is complete. Called by
+ * `import-files.ts`.
  */
 
 import { packCid } from '../dag/cids.ts'
@@ -8,12 +9,15 @@ import { type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 import type { DagNode } from './unixfs.ts'
 
-/** Limit of files and directories below one directory. Each takes about 250 bytes of memory until the upload is complete. */
+/**
+ * Maximum number of files and directories below one directory, at any depth. Each takes about 250 bytes of memory until
+ * the upload is complete.
+ */
 const MAX_ENTRIES = 1_000_000
 
 type FileEntry = Omit<NamedNode, 'name'>
 
-/** Creates the DAG node of one directory, and yields events meanwhile. */
+/** Creates the DAG node of one directory, and yields events while it does so. */
 type MakeDirectory<T> = (
   entries: readonly NamedNode[],
   path: string,
@@ -21,10 +25,10 @@ type MakeDirectory<T> = (
 ) => AsyncGenerator<T, DagNode>
 
 export class Directory {
-  /** What the client has sent with it. */
+  /** The mode and modification time that the caller sent for this directory. */
   stat: FileStat | undefined
   readonly #entries = new Map<string, FileEntry | Directory>()
-  /** Number of files and directories that were added through this directory, at any depth. */
+  /** Number of files and directories that were added by calls on this object, at any depth. */
   #count = 0
 
   /** Adds a file below this directory, and creates missing parents. @throws {AddError} if the path already exists */
@@ -64,10 +68,10 @@ export class Directory {
   }
 
   /**
-   * Creates the DAG nodes of this directory and all directories below it, children before parents, sorted by name. It uses its own stack, because
-   * with nested generators the cost of each step would grow with the depth of the path.
+   * Creates the DAG nodes of this directory and all its subdirectories, children before parents and sorted by name. It
+   * uses an explicit stack, because with nested generators the cost of each step would grow with the depth of the path.
    *
-   * @param keepsEmpty - false leaves out the directories below this one that have no entry
+   * @param keepsEmpty - if false, empty subdirectories are left out
    */
   async *make<T>(path: string, make: MakeDirectory<T>, keepsEmpty: boolean): AsyncGenerator<T, DagNode> {
     const open = [this.#open('', path)]

@@ -1,6 +1,7 @@
 /**
- * Converts callbacks into a generator, for example the `put` calls of the importer library. Each callback resolves when the reader of the generator has
- * processed the value and requests the next one, so a slow reader slows down the producer. Called by `import-files.ts`.
+ * Turns a producer that uses callbacks into a generator, for example the `put` calls of `UnixfsWriter`. Each callback
+ * resolves when the consumer has processed the value and requests the next one, so a slow consumer slows down the
+ * producer. Called by `import-files.ts`.
  */
 
 import { Wakeup } from '@quorate/base'
@@ -13,7 +14,10 @@ interface Offer<T> {
   readonly refused: (error: Error) => void
 }
 
-/** Returns the result of `work`, or throws its error. If the reader stops early, calls of `emit` reject, and the generator waits for `work` to end. */
+/**
+ * Runs `work` and yields every value that it emits. Returns the result of `work`, or throws its error. If the consumer
+ * stops early, calls of `emit` reject, and the generator waits for `work` to finish.
+ */
 export async function* handOff<T, R>(work: (emit: Emit<T>) => Promise<R>): AsyncGenerator<T, R> {
   const offers: Offer<T>[] = []
   const wakeup = new Wakeup()

@@ -1,8 +1,10 @@
 /**
- * Converts an upload into UnixFS blocks, with the same CIDs as Kubo for the same options. Called by `add-files.ts`.
+ * Converts an upload into UnixFS blocks, with the same CIDs as Kubo produces for the same options. Called by
+ * `add-files.ts`.
  *
- * The generator yields blocks, children before parents, and output for the client in the order of IPFS Cluster: first the files as they arrive, with
- * optional progress, then the directories, the root last. Memory use does not depend on the size of a file.
+ * The generator yields two kinds of events. Blocks are yielded with children before their parents. Output for the
+ * caller is yielded in the same order as in IPFS Cluster: first the files as they arrive, with optional progress
+ * reports, then the directories, and the root last. Memory use does not depend on the size of a file.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -21,9 +23,12 @@ import { type DagNode, UnixfsWriter } from './unixfs.ts'
 /** Progress is reported after this many bytes. */
 const PROGRESS_BYTES = 256 * 1024
 const MAX_SYMLINK_BYTES = 64 * 1024
-/** Far more than file systems have in practice. Each level creates a block, and a line of output with the whole path. */
+/**
+ * Maximum depth of a path, far more than file systems have in practice. It is limited because each level creates a
+ * block and a line of output with the whole path.
+ */
 const MAX_PATH_LEVELS = 256
-/** This many small files or directories are one piece of work for `threadTurns`. */
+/** The import lets other requests run (`threadTurns`) after this many small files or directories. */
 const STEPS_PER_TURN = 32
 
 export type { ImportEvent }
@@ -33,10 +38,14 @@ export interface ImportCall extends AbortOptions {
 }
 
 /**
- * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
- * As in Kubo, a directory without a name contains all entries that follow it. Kubo's Go client sends each folder in this way.
- * @throws {AddError} `invalid-parameter` before anything is read, `invalid-content` if the upload cannot be encoded
- * @throws {DeniedBlockError} if `denyList` has one of its blocks
+ * Yields the blocks and the output of an upload, and returns its root. If the upload has several top-level entries and
+ * `wrapWithDirectory` is off, the root of the last entry is returned.
+ *
+ * As in Kubo, a directory without a name contains all entries that follow it. Kubo's Go client sends every folder this
+ * way.
+ *
+ * @throws {AddError} `invalid-parameter` before anything is read, or `invalid-content` if the upload cannot be encoded
+ * @throws {DeniedBlockError} if `denyList` denies a block of the upload
  */
 export function importFiles(
   entries: AsyncIterable<AddEntry>,
@@ -48,20 +57,26 @@ export function importFiles(
   return call.denyList === undefined ? events : refuseBlocks(events, call.denyList, !isCar)
 }
 
-/** Whether an output is a tree of its own, and not a part of another one. */
+/**
+ * Whether an output describes a finished top-level entry of the upload, as opposed to a nested entry or a progress
+ * report.
+ */
 export const isTopEntry = ({ cid, place }: ImportOutput): boolean => cid !== undefined && (place?.isTop ?? true)
 
 class Importer {
   readonly #options: ImportOptions
   readonly #signal: AbortSignal | undefined
   readonly #writer: UnixfsWriter
-  /** The number of files and directories that were begun. */
+  /** Number of files and directories whose import has begun. */
   #steps = 0
   /** Whether all further entries belong to one directory without a name. */
   #isWrapped: boolean
-  /** Unless they are wrapped, each top-level entry is a separate tree. It is completed before the next one starts. */
+  /**
+   * The top-level directory that is being imported. Unless the upload is wrapped, each top-level entry is a separate
+   * tree, which is completed before the next one starts.
+   */
   #tree: { readonly name: string; readonly directory: Directory } | undefined
-  /** Of the last top-level entry that is complete. */
+  /** The root of the most recently completed top-level entry. */
   #root: DagNode | undefined
 
   constructor(options: ImportOptions, signal: AbortSignal | undefined) {
@@ -102,7 +117,10 @@ class Importer {
     return importer.#root.cid.toString()
   }
 
-  /** Removes the name of the tree from a path, and returns it. */
+  /**
+   * Removes the first segment from a path and returns it. That segment names the top-level entry. In a wrapped upload,
+   * the path is left unchanged and the name is empty.
+   */
   #takeTop(path: string[]): string {
     return this.#isWrapped ? '' : (path.shift() ?? '')
   }
@@ -120,7 +138,10 @@ class Importer {
     else throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
   }
 
-  /** What is stored with an entry. An option has priority over what the client has sent. */
+  /**
+   * Returns the mode and modification time to store with an entry. The options override the values that were sent with
+   * the entry.
+   */
   #statOf(sent: FileStat | undefined): FileStat | undefined {
     const { fileMode, mtime, preserveMode, preserveMtime } = this.#options
     const mode = fileMode || (preserveMode === true ? sent?.mode : undefined)
@@ -132,7 +153,10 @@ class Importer {
     for await (const _piece of content) this.#signal?.throwIfAborted()
   }
 
-  /** Undefined unless the entry is a file of one block that is in memory. It is no generator, because that costs more than such a file. */
+  /**
+   * Fast path for a file that fits into one block and is already in memory. Returns undefined for any other entry. It
+   * is not a generator, because a generator would cost more than importing such a file.
+   */
   #smallFile({ type, path, bytes, stat }: AddEntry, place: ImportPlace) {
     if (type !== 'file' || bytes === undefined) return undefined
     const small = this.#writer.smallFile(bytes, this.#statOf(stat))
@@ -154,7 +178,8 @@ class Importer {
       }
       const onRead = (readBytes: number) => {
         bytes = readBytes
-        // Not awaited, because this callback is synchronous. The next block is awaited.
+        // The report is not awaited, because this callback is synchronous. Emitting the next block is awaited, which
+        // provides the backpressure.
         if (this.#options.progress && bytes - reportedBytes >= PROGRESS_BYTES) report().catch(() => undefined)
       }
       const node = await this.#writer.file(
@@ -182,7 +207,7 @@ class Importer {
     return node
   }
 
-  /** Without a tree, this makes an empty directory. */
+  /** Encodes the directories of the current top-level tree. If there is no tree, it creates an empty directory. */
   async *#finishTree(): AsyncGenerator<ImportEvent> {
     const name = this.#tree?.name ?? ''
     const top = this.#treeOf(name)
@@ -210,7 +235,10 @@ class Importer {
     return node
   }
 
-  /** Small files and directories never wait for I/O, so they wait for their turn. Throws if the upload was aborted. */
+  /**
+   * Whether the import should let other requests run now. Small files and directories never wait for I/O, so they would
+   * otherwise block the event loop. Throws if the upload was aborted.
+   */
   #mustGiveWay(links = 0): boolean {
     this.#signal?.throwIfAborted()
     return this.#steps++ % STEPS_PER_TURN === 0 || links > STEPS_PER_TURN
@@ -241,7 +269,11 @@ function outputOf(name: string, node: DagNode, place: ImportPlace, cid = cidText
   return { name, cid, bytes: 0, size: node.dagBytes, place }
 }
 
-/** @throws {AddError} if the path contains `..` or is too deep */
+/**
+ * Splits a path into its segments.
+ *
+ * @throws {AddError} if the path contains `..` or is too deep
+ */
 function splitPath(path: string): string[] {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.')
   if (parts.includes('..')) throw new AddError('invalid-content', `"${path}" leads out of the upload`)

@@ -1,6 +1,6 @@
 /**
- * Arranges the leaves of a file in a tree of the same shape as Kubo's. Only the links of the nodes on the current path are in memory. Called by
- * `unixfs.ts`.
+ * Arranges the leaves of a file into a tree with the same shape as Kubo builds. Only the links of the nodes on the
+ * current path are kept in memory. Called by `unixfs.ts`.
  *
  * @see https://specs.ipfs.tech/unixfs/#layout
  */
@@ -10,14 +10,17 @@ const TREES_PER_DEPTH = 4
 
 export interface TreeParts<Node> {
   readonly maxLinks: number
-  /** Whether a chunk is left. */
+  /** Whether the file has more chunks. */
   readonly hasMore: () => boolean
-  /** Stores the next chunk. */
+  /** Stores the next chunk as a leaf. */
   readonly leaf: () => Promise<Node>
   readonly parent: (children: readonly Node[]) => Promise<Node>
 }
 
-/** Each of these returns the children of the root. Here, all leaves have the same depth, and a tree that is full becomes the first child of a new root. */
+/**
+ * Builds the balanced layout, and returns the children of the root. All leaves have the same depth. When a tree is
+ * full, it becomes the first child of a new root.
+ */
 export async function balanced<Node>({ maxLinks, hasMore, leaf, parent }: TreeParts<Node>): Promise<Node[]> {
   async function fill(children: Node[], depth: number): Promise<Node[]> {
     while (children.length < maxLinks && hasMore())
@@ -29,7 +32,10 @@ export async function balanced<Node>({ maxLinks, hasMore, leaf, parent }: TreePa
   return children
 }
 
-/** Each node has leaves first, and then subtrees of growing depth. */
+/**
+ * Builds the trickle layout, and returns the children of the root. Each node links to leaves first, and then to
+ * subtrees of increasing depth.
+ */
 export function trickle<Node>({ maxLinks, hasMore, leaf, parent }: TreeParts<Node>): Promise<Node[]> {
   async function fill(maxDepth: number): Promise<Node[]> {
     const children: Node[] = []

@@ -1,20 +1,27 @@
 /**
- * Content-defined chunking with Rabin fingerprints. The fingerprint covers the last 16 bytes, and a chunk ends where its low bits are all zero, so
- * an insertion changes only the chunks near it. The fingerprint is the polynomial of these bytes over GF(2), modulo an irreducible polynomial.
- * The polynomial, the window and the initial value must be the same as in Kubo, otherwise the CIDs differ. Called by `chunker.ts`.
+ * Content-defined chunking with Rabin fingerprints. The fingerprint covers the last 16 bytes, and a chunk ends where
+ * the fingerprint's low bits are all zero. An insertion into a file therefore only changes the chunks near it.
+ *
+ * The fingerprint treats the 16 bytes as a polynomial over GF(2), and reduces it modulo an irreducible polynomial. That
+ * polynomial, the window size and the initial value must be the same as in Kubo, or the CIDs would differ. Called by
+ * `chunker.ts`.
  *
  * @see https://github.com/whyrusleeping/chunker, which Kubo uses
  */
 
-/** Of degree 53. */
+/** The irreducible polynomial that Kubo uses. Its degree is 53. */
 const POLYNOMIAL = 17_437_180_132_763_653n
 const DEGREE = 53n
 const WINDOW_BYTES = 16
 
 /**
- * Fingerprints have 53 bits. Bitwise operators support only 32, so each fingerprint is stored as a high and a low part.
- * `out[b]`: the fingerprint of byte `b` followed by `WINDOW_BYTES - 1` zeros, which removes a byte from the window.
- * `reduce[b]`: the value to add to a fingerprint that was shifted by a byte and has `b` above its degree.
+ * Precomputed tables for updating the fingerprint. Fingerprints have 53 bits and bitwise operators support only 32, so
+ * each value is stored as a high and a low part.
+ *
+ * - `out[b]` is the fingerprint of byte `b` followed by `WINDOW_BYTES - 1` zeros. XORing it removes that byte from the
+ *   window.
+ * - `reduce[b]` is XORed after the fingerprint has been shifted left by one byte, where `b` is the byte that overflowed
+ *   the 53 bits. This reduces the fingerprint modulo the polynomial.
  */
 const tables = {
   outHigh: new Uint32Array(256),
@@ -41,7 +48,10 @@ function modulo(value: bigint): bigint {
   return rest
 }
 
-/** Yields chunks of `minBytes` to `maxBytes`, with `averageBytes` on average. The last one may be shorter. Requires `16 <= min <= average <= max`. */
+/**
+ * Yields chunks of `minBytes` to `maxBytes`, with an average size of `averageBytes`. The last chunk may be shorter.
+ * Requires `16 <= minBytes <= averageBytes <= maxBytes`.
+ */
 export async function* cutByContent(
   content: AsyncIterable<Uint8Array>,
   minBytes: number,
@@ -60,7 +70,8 @@ export async function* cutByContent(
   window[0] = 1
   for await (const piece of content) {
     for (let i = 0; i < piece.length; ) {
-      // Skips the bytes before the window of the first possible end of a chunk.
+      // A chunk cannot end before `minBytes`, so the bytes before that position's window are copied without being
+      // hashed.
       const skipped = Math.min(minBytes - WINDOW_BYTES - filled, piece.length - i)
       if (skipped > 0) {
         chunk.set(piece.subarray(i, i + skipped), filled)

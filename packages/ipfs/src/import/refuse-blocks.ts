@@ -1,4 +1,4 @@
-/** Ends an upload that has a denied block, before that block is stored. Called by `import-files.ts`. */
+/** Aborts an upload that contains a denied block, before that block is stored. Called by `import-files.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
@@ -9,10 +9,12 @@ import type { CidString, ImportOutput } from '../types.ts'
 export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
 /**
- * Passes the events on. The name of a file or directory follows its blocks, so the rest of them is dropped before the error.
+ * Forwards the events of an import until it meets a denied block. The error should name the affected file or directory,
+ * but that name only arrives after the entry's blocks. So the remaining blocks are dropped until the name arrives, and
+ * then the error is thrown.
  *
- * @param hasNames - false for CAR files
- * @throws {DeniedBlockError}
+ * @param hasNames - false for CAR files, for which the error is thrown at once
+ * @throws {DeniedBlockError} if a block is denied
  */
 export async function* refuseBlocks(
   events: AsyncGenerator<ImportEvent, CidString>,
@@ -35,9 +37,9 @@ export async function* refuseBlocks(
         return step.value
       }
       const event = step.value
-      // A CAR file may name a root without having its block.
+      // Check outputs as well as blocks, because a CAR file may name a root without containing its block.
       denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
-      // A copy, because the memory of the upload is used again.
+      // Copy the bytes, because the upload's buffers are reused.
       if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
         bytes ??= Uint8Array.from(event.block.bytes)
       if (denied === undefined) yield event

@@ -1,4 +1,7 @@
-/** Computes the CIDs that a stored file or folder would get if it were uploaded with other options. It reads each block once, and stores nothing. */
+/**
+ * Computes the CIDs that a stored file or folder would get if it were uploaded with other options. It reads each block
+ * once, and stores nothing.
+ */
 
 import { PassThrough, Readable } from 'node:stream'
 import { threadTurns } from '@quorate/base'
@@ -9,18 +12,22 @@ import type { BlockSource } from '../dag/unixfs-node.ts'
 import { type NamedNode, utf8Of } from './dag-pb.ts'
 import { type DagNode, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
 
-/** As in an upload. */
+/** Maximum depth of folders, the same as for an upload. */
 const MAX_LEVELS = 256
-/** Of the folders on one path. An entry takes about 250 bytes of memory for each set of options. */
+/**
+ * Maximum total number of entries in the folders on the current path. Each entry takes about 250 bytes of memory per
+ * set of options.
+ */
 const MAX_OPEN_ENTRIES = 200_000
 
 const discard = async (): Promise<void> => undefined
 
 /**
- * Modes and times are left out, as they are in an upload without the options for them.
+ * Computes the root CID of stored content for each set of import options. Modes and modification times are left out, as
+ * in an upload with the default options.
  *
- * @returns one CID for each set of options. Undefined if the root is neither a file nor a folder
- * @throws {Error} if a block cannot be read, or the content is not what an upload can have
+ * @returns one CID for each set of options, or undefined if the root is neither a file nor a folder
+ * @throws {Error} if a block cannot be read, or if an upload could not produce this content
  */
 export async function reimport(
   root: CID,
@@ -60,7 +67,7 @@ export async function reimport(
 
 async function encodeFile(file: OpenFile, writers: readonly UnixfsWriter[], signal: AbortSignal): Promise<DagNode[]> {
   if (isSymlink(file)) return writers.map((writer) => writer.symlink(Buffer.from(file.unixfs.data ?? [])).node)
-  // The slowest writer sets the pace, so the file is never in memory as a whole.
+  // The file is piped to all writers with backpressure from the slowest one, so it is never in memory as a whole.
   const source = Readable.from(contentOf(file, { signal }), { objectMode: false })
   const copies = writers.map(() => source.pipe(new PassThrough()))
   source.once('error', (error) => {

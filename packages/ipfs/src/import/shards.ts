@@ -1,6 +1,7 @@
 /**
- * Spreads the entries of a large directory over a tree of blocks (a HAMT), as Kubo does. Each level uses the next bits of the hash of the name. Only the
- * shards on the current path are in memory. Called by `unixfs.ts`.
+ * Splits the entries of a large directory over a tree of blocks called shards (a HAMT), as Kubo does. Each level of the
+ * tree uses the next bits of the hash of an entry's name. Only the shards on the current path are kept in memory.
+ * Called by `unixfs.ts`.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
@@ -14,7 +15,7 @@ import { AddError } from './errors.ts'
 
 /** Kubo uses the first 64 bits of the hash. */
 const HASH_BYTES = 8
-/** This many entries are one piece of work for `threadTurns`. */
+/** Sharding lets other requests run (`threadTurns`) after this many entries. */
 const ENTRIES_PER_TURN = 256
 
 type Link = Omit<NamedNode, 'name'>
@@ -22,15 +23,16 @@ type Link = Omit<NamedNode, 'name'>
 interface ShardsInit {
   /** The number of slots in a shard: a power of 2, at most 1,024. */
   readonly fanout: number
-  /** Stored in the root. */
+  /** The directory's mode and modification time, which are stored in the root shard. */
   readonly stat: FileStat | undefined
   readonly signal: AbortSignal | undefined
 }
 
 /**
- * Returns what `store` returned for the root.
+ * Builds the shards of a directory.
  *
- * @param store - receives the shards, children before parents
+ * @param store - receives each shard, children before parents
+ * @returns the result of `store` for the root shard
  * @throws {AddError} if two names have the same hash
  */
 export async function makeShards<Stored extends Link>(

@@ -1,6 +1,7 @@
 /**
- * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/), with the same CIDs as Kubo. Called by `import-files.ts`
- * for each file and each directory. The block of a leaf has a buffer of its own that nothing reads afterwards, so it can move to the thread of the IPFS node.
+ * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/), with the same CIDs as
+ * Kubo. Called by `import-files.ts` for each file and each directory. Each leaf block has its own buffer, which is not
+ * read again here, so the buffer can be transferred to the IPFS node's thread.
  */
 
 import { CID } from 'multiformats/cid'
@@ -34,15 +35,29 @@ import { AddError } from './errors.ts'
 import { balanced, trickle } from './layouts.ts'
 import { makeShards } from './shards.ts'
 
-/** The links of a node in a file: as many to a CIDv0 as fit into 8 KiB, and the number of `unixfs-v1-2025`. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+/**
+ * Default maximum number of links of a node in a file's DAG. 174 links to a CIDv0 fit into 8 KiB. The profile
+ * `unixfs-v1-2025` uses 1,024.
+ *
+ * @see https://specs.ipfs.tech/ipips/ipip-0499/
+ */
 const MAX_CHILDREN = 174
 const MAX_CHILDREN_2025 = 1024
-/** No block has room for more, because each link and its size take at least 13 bytes. */
+/**
+ * Upper bound on the links of a node. No block has room for more, because each link and its size take at least 13
+ * bytes.
+ */
 const MOST_CHILDREN = Math.ceil(MAX_BLOCK_BYTES / 13)
-/** As in Kubo 0.40, a directory is sharded if its names and CIDs are longer than this. In `unixfs-v1-2025`, its whole block counts. */
+/**
+ * As in Kubo 0.40, a directory is sharded if the names and CIDs of its entries total more than this many bytes. In the
+ * profile `unixfs-v1-2025`, the size of the whole encoded block is compared instead.
+ */
 const SHARDING_THRESHOLD_BYTES = 256 * 1024
 const DEFAULT_FANOUT = 256
-/** The limits of Kubo, which reads no wider shard and no longer inline CID. */
+/**
+ * The allowed shard widths and the maximum size of an inline block. Kubo cannot read wider shards or longer inline
+ * CIDs.
+ */
 const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
 const MAX_INLINE_BYTES = 128
 const DEFAULT_INLINE_BYTES = 32
@@ -51,17 +66,17 @@ export type UnixfsOptions = Omit<ImportOptions, 'format' | 'wrapWithDirectory' |
 
 export interface DagNode {
   readonly cid: CID
-  /** Total size of this block and all blocks below it, counted once for each link. */
+  /** Total size of this block and all blocks below it. A block that is linked several times is counted each time. */
   readonly dagBytes: number
 }
 
-/** A file or directory that is one block. */
+/** A DAG node together with its encoded block, for example a small file or an unsharded directory. */
 export interface SingleBlock {
   readonly node: DagNode
   readonly block: IpfsBlock
 }
 
-/** Receives the blocks, children before parents. The next block is created after it resolves. */
+/** Receives each block, children before parents. The next block is only created after the returned promise resolves. */
 export type PutBlock = (block: IpfsBlock) => Promise<void>
 
 export class UnixfsWriter {
@@ -69,10 +84,10 @@ export class UnixfsWriter {
   readonly #chunker: Chunker
   readonly #hash: HashFunction
   readonly #maxLinks: number
-  /** Negative if no block is inlined. */
+  /** Blocks up to this size are embedded in their CIDs. Negative if inlining is off. */
   readonly #inlineBytes: number
 
-  /** @throws {AddError} `invalid-parameter` */
+  /** @throws {AddError} `invalid-parameter` if an option is invalid */
   constructor(options: UnixfsOptions) {
     const hash = hashFunctionNamed(options.hash === '' ? 'sha2-256' : options.hash.toLowerCase())
     if (hash === undefined) throw new AddError('invalid-parameter', `hash function name not known: "${options.hash}"`)
@@ -86,13 +101,17 @@ export class UnixfsWriter {
     this.#inlineBytes = options.inline === true ? (options.inlineLimitBytes ?? DEFAULT_INLINE_BYTES) : -1
   }
 
-  /** Returns undefined if the file may need more than one block. */
+  /** Encodes a file as a single block. Returns undefined if the file may need more than one block. */
   smallFile(content: Uint8Array, stat?: FileStat): SingleBlock | undefined {
     const isOneBlock = content.length <= this.#chunker.minBytes && this.#options.layout === 'balanced'
     return isOneBlock ? this.#leaf([content], stat) : undefined
   }
 
-  /** @param onRead - called with the number of bytes read so far */
+  /**
+   * Encodes a file from a stream, passes its blocks to `put`, and resolves to its root.
+   *
+   * @param onRead - called with the number of bytes read so far
+   */
   async file(
     content: AsyncIterable<Uint8Array>,
     put: PutBlock,
@@ -110,7 +129,7 @@ export class UnixfsWriter {
       return store(this.#node(encodeFile(children, fileBytes, ofRoot), children), fileBytes)
     }
     try {
-      // The next two chunks. The second one tells whether the first is the whole file.
+      // Up to two chunks are read ahead. If there is no second chunk, the first chunk is the whole file.
       const ahead: Chunk[] = []
       const readAhead = async () => {
         const next = await chunks.next()
@@ -139,7 +158,11 @@ export class UnixfsWriter {
     return this.#node(encodeSymlink(target, stat), [])
   }
 
-  /** Returns undefined if the directory must be sharded. @param entries - sorted by the UTF-8 of their names, which are unique */
+  /**
+   * Encodes a directory as a single block. Returns undefined if the directory must be sharded.
+   *
+   * @param entries - must have unique names, and be sorted by the UTF-8 bytes of those names
+   */
   flatDirectory(entries: readonly NamedNode[], stat?: FileStat): SingleBlock | undefined {
     const { maxDirectoryLinks, profile } = this.#options
     if (maxDirectoryLinks && entries.length > maxDirectoryLinks) return undefined
@@ -164,7 +187,7 @@ export class UnixfsWriter {
     return await makeShards(entries, store, { fanout: this.#options.maxHamtFanout || DEFAULT_FANOUT, stat, signal })
   }
 
-  /** The block is the only copy of the chunk that is made. */
+  /** Encodes a chunk as a leaf block. This is the only place where the chunk's bytes are copied. */
   #leaf(chunk: Chunk, stat: FileStat | undefined): SingleBlock {
     const { rawLeaves, layout } = this.#options
     if (rawLeaves) return this.#node(Buffer.concat(chunk), [], RAW)
@@ -182,14 +205,17 @@ export class UnixfsWriter {
       bytes.length <= this.#inlineBytes
         ? Digest.create(IDENTITY, Uint8Array.from(bytes))
         : Digest.create(this.#hash.code, this.#hash.digest(bytes))
-    // Version 0 can name only dag-pb with SHA2-256.
+    // CID version 0 only supports dag-pb with SHA2-256.
     const cid = CID.create(codec === DAG_PB && digest.code === SHA2_256 ? this.#options.cidVersion : 1, codec, digest)
     const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, bytes.length)
     return { node: { cid, dagBytes }, block: { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true } }
   }
 }
 
-/** The messages that Kubo has too are in its words. */
+/**
+ * Validates the options, and returns an error message if they are invalid. Where Kubo has the same check, the message
+ * is Kubo's.
+ */
 function problemOf(options: UnixfsOptions): string | undefined {
   const { inline, inlineLimitBytes = 0, maxFileLinks = 0, maxDirectoryLinks = 0, maxHamtFanout = 0 } = options
   const { preserveMode, preserveMtime, fileMode, mtime, mtimeNsecs = 0 } = options

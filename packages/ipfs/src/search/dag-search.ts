@@ -1,8 +1,10 @@
 /**
- * Finds the DAGs that contain one block. The embedded node and the connector to Kubo each give it their way to read a stored block.
+ * Finds the DAGs that contain a given block. The embedded node and the Kubo connector both use it, each with its own
+ * way of reading stored blocks.
  *
- * The walk is depth first, and compares links, so neither the block nor any leaf is needed. It notes for each node whether it leads to the block, so a
- * shared subtree is walked once. The notes and the stack go to temporary files when they are large.
+ * The walk is depth first and compares links, so it never has to read the block itself or a known leaf. For each DAG
+ * node it keeps a note of whether that node leads to the block, so a shared subtree is only walked once. The notes and
+ * the stack spill to temporary files when they grow large.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -18,16 +20,22 @@ import { SpillingStack } from '../embedded/store/spilling-stack.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString, PinRoot } from '../types.ts'
 
-/** For the notes of about 350,000 nodes. */
+/** Memory for the notes, enough for about 350,000 DAG nodes. */
 const MEMORY_BYTES = 8 * 1024 * 1024
-/** Forgetting the notes is safe, but the repeated visits in a DAG with many shared nodes may never end. */
+/**
+ * Maximum number of times that the notes are cleared for lack of disk space. Clearing them is safe, but in a DAG with
+ * many shared nodes the repeated visits might never end.
+ */
 const MAX_FORGETTING = 1000
-/** The first character of an item on the stack: the node is yet to be read, or its links are above it. */
+/**
+ * The first character of each stack item gives its state. An `UNREAD` node still has to be read. An `ON_PATH` node has
+ * been read, and its links are above it on the stack.
+ */
 const UNREAD = 'u'
 const ON_PATH = 'p'
 
 export interface SearchedBlocks {
-  /** Resolves to undefined if the block is missing or damaged. */
+  /** Reads a stored block. Resolves to undefined if the block is missing or damaged. */
   read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined>
   /** Whether the block is known to have no links. */
   isLeaf(cid: CID): boolean
@@ -35,9 +43,13 @@ export interface SearchedBlocks {
 }
 
 export interface DagSearchInit {
-  /** Where temporary files go. */
+  /** The folder for temporary files. */
   readonly folder: string
-  /** @default MEMORY_BYTES */
+  /**
+   * Memory for the notes, in bytes.
+   *
+   * @default MEMORY_BYTES
+   */
   readonly memoryBytes?: number
 }
 
@@ -73,7 +85,7 @@ export class DagSearch implements BlockSearch {
       }
       return found
     } catch (error) {
-      // The stack has the rest of this walk.
+      // Close the search, because the stack still contains items of the failed walk and would corrupt the next one.
       this.#closed.abort(error)
       throw error
     }
@@ -89,7 +101,8 @@ export class DagSearch implements BlockSearch {
     this.#stack.push(UNREAD + packCid(root))
     for (let item = this.#stack.pop(); item !== undefined; item = this.#stack.pop()) {
       const packed = item.slice(1)
-      // After a find, the rest of the stack only yields the path to it.
+      // Once the block is found, unread nodes are skipped. The remaining `ON_PATH` nodes are its ancestors, and are
+      // noted as leading to it.
       if (item[0] === ON_PATH) this.#note(unpackCid(packed), isFound)
       else if (!isFound) isFound = await this.#visit(unpackCid(packed), turn, signal)
       signal.throwIfAborted()
@@ -98,7 +111,10 @@ export class DagSearch implements BlockSearch {
     return isFound
   }
 
-  /** Resolves to true if the node is known to lead to the block. Otherwise its links are on the stack. */
+  /**
+   * Visits one DAG node. Resolves to true if the node links to the block or is known to lead to it. Otherwise any links
+   * that need a visit are pushed onto the stack.
+   */
   async #visit(cid: CID, turn: Turn, signal: AbortSignal): Promise<boolean> {
     if (this.#blocks.isLeaf(cid) || this.#notes.has(this.#noteOf(cid, false))) return false
     if (this.#notes.has(this.#noteOf(cid, true))) return true
@@ -114,7 +130,10 @@ export class DagSearch implements BlockSearch {
     return false
   }
 
-  /** With the codec, because the links of a block depend on it. */
+  /**
+   * Returns the fingerprint under which a node's note is stored. It includes the codec, because the links of a block
+   * depend on its codec.
+   */
   #noteOf(cid: CID, leadsToBlock: boolean): Uint32Array {
     return fingerprintOf(this.#salt, `${leadsToBlock} ${cid.code} ${blockKey(cid)}`)
   }

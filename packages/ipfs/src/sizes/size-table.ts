@@ -1,8 +1,10 @@
 /**
- * The sizes of pins, in a LevelDB: the index of the embedded node, or a database of its own beside a Kubo daemon.
+ * Stores the sizes of pins in a LevelDB. That is the index of the embedded node, or a separate database if the peer
+ * uses a Kubo daemon.
  *
- * The key is `/size/` and the ID of the size: a letter for the mode, and the CID in base32. A size follows from these two alone. So an entry that
- * outlives its pin is still true, for example after a release without sizes has used the folder.
+ * The key is `/size/` followed by the *size ID*, which is a letter for the pin's mode followed by its CID in base32. A
+ * size depends only on the mode and the CID. An entry therefore stays correct even if it outlives its pin, for example
+ * after an older release that does not store sizes has used the folder.
  */
 
 import { crc32 } from 'node:zlib'
@@ -20,17 +22,23 @@ const PREFIX_END = '/size0'
 const VERSION = 1
 const TEXT = { valueEncoding: 'utf8' } as const
 const PAGE_ENTRIES = 1024
-/** Scans run one at a time, because each reads the whole table. */
+/**
+ * Maximum number of scans that may be running or waiting. Scans run one at a time, because each reads the whole table.
+ */
 const MAX_SCANS = 16
 
 export type SizeChange =
   | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: string }
 
-/** @param name - the bytes of the CID in base32 */
+/**
+ * Returns the size ID of a pin.
+ *
+ * @param name - the bytes of the pin's CID in base32
+ */
 export const sizeId = (name: string, mode: PinMode): string => mode[0] + name
 
-/** The text of a version 1 is base32 already. */
+/** Returns the size ID of a pin. A CID that starts with `b` is already in base32, and is not parsed. */
 export const sizeIdOf = ({ cid, mode }: PinRoot): string =>
   sizeId(cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes), mode)
 
@@ -47,12 +55,15 @@ export const putSize = (id: string, bytes: number): SizeChange => ({
 
 export const deleteSize = (id: string): SizeChange => ({ type: 'del', key: PREFIX + id })
 
-/** The size, the version of the format, and a checksum. It is text, because LevelDB lists strings faster than buffers. */
+/**
+ * Encodes a value as the size, the format version and a checksum. The value is text, because LevelDB iterates over
+ * strings faster than over buffers.
+ */
 const encode = (key: string, bytes: number): string => `${bytes} ${VERSION} ${crc32(`${key} ${bytes}`)}`
 
 const uncheckedSize = (value: string): number => Number.parseInt(value, 10)
 
-/** A damaged entry counts as missing, so the pin is measured again. */
+/** Whether an entry matches its checksum. A damaged entry is treated as missing, so the pin is measured again. */
 const isIntact = (key: string, value: string): boolean => value === encode(key, uncheckedSize(value))
 
 export class SizeTable {
@@ -70,7 +81,7 @@ export class SizeTable {
     return values.map((value, at) => (value && isIntact(keys[at]!, value) ? uncheckedSize(value) : undefined))
   }
 
-  /** See `PinSizes.largest`. Has at most twice `limit` entries in memory. */
+  /** Returns the largest pins (see `PinSizes.largest`). It keeps at most `2 * limit` entries in memory. */
   async largest(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
     if (this.#scans >= MAX_SCANS)
       throw new IpfsRequestError(`${MAX_SCANS} searches for the largest pins are waiting already`)

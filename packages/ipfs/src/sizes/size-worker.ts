@@ -1,13 +1,18 @@
+/**
+ * A background worker that measures the pins that have no stored size, and saves the results in `size-table.ts`. Used
+ * by `pin-sizes.ts` for the embedded node, and by `kubo-sizes.ts` for a Kubo daemon.
+ */
+
 import { LoopWorker, pause, Wakeup } from '@quorate/base'
 import { IpfsRequestError } from '../errors.ts'
 import { putSize, type SizeChange, type SizeTable } from './size-table.ts'
 
-/** Pins beyond this are found by a scan of all pins. */
+/** Maximum number of pins in the queue. Pins that do not fit are found later by a scan of all pins. */
 const MAX_QUEUED = 10_000
-/** Sizes are saved together, when there are so many or the first is so old. */
+/** Sizes are saved in batches. A batch ends after `SAVE_COUNT` pins or after `SAVE_MS`. */
 const SAVE_COUNT = 256
 const SAVE_MS = 1000
-/** New pins wait so long, because the embedder usually makes more of them. */
+/** Delay before new pins are measured, so that pins that are created together are handled in one batch. */
 const GATHER_MS = 500
 const RETRY_MS = 15_000
 /** Pins that could not be measured are tried again after this time. */
@@ -15,21 +20,29 @@ const RETRY_SKIPPED_MS = 3_600_000
 
 export interface SizeWorkerComponents {
   readonly table: Pick<SizeTable, 'get'>
-  /** Lists the size IDs of all pins, always in the same order. @param after - the last one that was seen */
+  /**
+   * Lists the size IDs (see `size-table.ts`) of all pins, page by page and always in the same order.
+   *
+   * @param after - the list resumes after this ID
+   */
   pins(after: string | undefined, signal: AbortSignal): AsyncIterable<readonly string[]>
-  /** Undefined if the node does not have the whole pin. @throws {IpfsRequestError} if only this pin cannot be measured */
+  /**
+   * Measures one pin. Resolves to undefined if the node does not have all of its blocks.
+   *
+   * @throws {IpfsRequestError} if the failure only affects this pin. The worker then skips the pin.
+   */
   measure(id: string, signal: AbortSignal): Promise<number | undefined>
   save(changes: readonly SizeChange[]): Promise<void>
-  /** Called between pieces of work, to let other work go first. */
+  /** Called between steps, so that other work can run first. */
   pause(signal: AbortSignal): Promise<void>
 }
 
 export class SizeWorker extends LoopWorker {
   readonly #parts: SizeWorkerComponents
   readonly #queue = new Set<string>()
-  /** The pins that leave the queue after the next save. */
+  /** The pins in the current batch. They are removed from the queue once the batch is saved. */
   #taken = new Set<string>()
-  /** How far the scan for pins without a size is. Undefined if none is needed. */
+  /** The position of the scan for pins without a size. Undefined if no scan is needed. */
   #scan: { after?: string | undefined } | undefined = {}
   #hasOverflowed = false
   #skipped = 0
@@ -46,14 +59,14 @@ export class SizeWorker extends LoopWorker {
     return super.stop()
   }
 
-  /** Whether every pin has its size. */
+  /** Whether every pin has been measured. */
   get isComplete(): boolean {
     return !this.#hasWork && this.#skipped === 0
   }
 
-  /** Measures a new pin soon, unless it has a size. */
+  /** Queues a new pin for measuring. It is skipped if its size is already stored. */
   add(id: string): void {
-    // It may have been incomplete when it was taken.
+    // Keep the pin queued even if it is in the current batch, because it may have been incomplete when it was measured.
     this.#taken.delete(id)
     if (this.#queue.size < MAX_QUEUED) this.#queue.add(id)
     else this.#hasOverflowed = true
@@ -94,7 +107,7 @@ export class SizeWorker extends LoopWorker {
     }, RETRY_SKIPPED_MS)
   }
 
-  /** Looks for missing sizes among all pins. */
+  /** Starts a new scan of all pins for missing sizes. */
   rescan(): void {
     this.#scan = {}
     this.#hasOverflowed = false
@@ -102,7 +115,10 @@ export class SizeWorker extends LoopWorker {
     this.#wakeup.wake()
   }
 
-  /** Fills the queue. The list is closed before pins are measured, because that can take hours. */
+  /**
+   * Continues the scan, and queues the pins that have no size. The list of pins is closed before measuring begins,
+   * because measuring can take hours.
+   */
   async #findMissing(signal: AbortSignal): Promise<void> {
     const scan = this.#scan
     if (scan === undefined) return
@@ -117,7 +133,7 @@ export class SizeWorker extends LoopWorker {
     if (this.#scan === scan) this.#scan = undefined
   }
 
-  /** A pin stays in the queue until its size is saved, so a failure loses none. */
+  /** Measures the queued pins. A pin stays in the queue until its size is saved, so no pin is lost if a step fails. */
   async #measureQueued(signal: AbortSignal): Promise<void> {
     while (this.#queue.size > 0) {
       const ids = this.#queue.values().take(SAVE_COUNT).toArray()

@@ -391,6 +391,7 @@ export class BlockStore {
   }
 
   // ---
+  // losse
   // losses ---------------------------------------------------------------------------------------------------------------
 
   /**
@@ -475,6 +476,7 @@ export class BlockStore {
   }
 
   // ---
+  // location
   // locations ---------------------------------------------------------------------------------------------------------------
 
   /** Returns the write buffer that contains a block, or undefined if the block is not waiting to be written. */
@@ -508,6 +510,7 @@ export class BlockStore {
   }
 
   // ---
+  // pack
   // packs ----------------------------------------------------------------------------------------------------------------
 
   #remove(pack: number, permit: DeletionPermit): void {
@@ -556,6 +559,7 @@ export class BlockStore {
   }
 
   // ---
+  // writin
   // writing --------------------------------------------------------------------------------------------------------------
 
   #add(key: string, bytes: Uint8Array, cid?: CID): void {

@@ -237,6 +237,7 @@ export class PackFiles {
   }
 
   // ---
+  // deletin
   // deleting ---------------------------------------------------------------------------------------------------------------
 
   truncate(pack: number, bytes: number, permit: DeletionPermit): void {
@@ -264,6 +265,7 @@ export class PackFiles {
   }
 
   // ---
+  // disk
   // disks ---------------------------------------------------------------------------------------------------------------
 
   /** The first configured disk that is not in use, if there is one. */

@@ -1,6 +1,7 @@
 /**
- * The calls from the main thread to the embedded node, one in each row. `worker.ts` runs the rows, and `node-thread.ts` takes the types of their
- * arguments, results and streams from them. Only the connector sends arguments, so they are not checked.
+ * The table of calls that the main thread can make to the embedded node. Each entry, called a row, implements one call.
+ * `worker.ts` runs the rows, and `node-thread.ts` derives the types of the arguments, results and streams from them.
+ * Arguments are not validated, because only the connector sends them.
  */
 
 import type {
@@ -21,10 +22,13 @@ import type { EmbeddedNode } from '../node.ts'
 import type { NodePinOptions } from '../pinner.ts'
 import type { Handler, ServedCall } from './channel.ts'
 
-/** The answer of the connector to `compare` is a stream of these: the missing pins, and at the end perhaps why they are not known. */
+/**
+ * One item of the connector's response to a `compare` event. The response streams the pins that the node should have
+ * but lacks. If those pins cannot be determined, it ends with an error item.
+ */
 export type ComparisonLine = PinRoot | { readonly error: string }
 
-/** The first argument of each row. */
+/** The context of a call, which each row receives as its first argument. */
 export interface NodeCall<Upload = never, Progress = unknown> extends ServedCall<Upload, Progress> {
   readonly node: EmbeddedNode
   readonly onCompared: (id: number, lines: AsyncIterable<ComparisonLine>) => Promise<void>
@@ -32,7 +36,10 @@ export interface NodeCall<Upload = never, Progress = unknown> extends ServedCall
 
 export type Row = (call: NodeCall, ...args: never[]) => ReturnType<Handler>
 
-/** Each row is also a method of the connector, which takes the same arguments and then `AbortOptions`. A row has no default or rest parameter. */
+/**
+ * Calls that the connector exposes unchanged. Each becomes a method that takes the same arguments, followed by
+ * `AbortOptions`. A row must not have default or rest parameters, because the connector counts its parameters.
+ */
 export const directCalls = {
   id: async ({ node }) => node.id(),
   hasLostIndex: async ({ node }) => node.hasLostIndex,
@@ -54,7 +61,10 @@ export const directCalls = {
   swarmPeers: async ({ node }) => node.network.peers()
 } satisfies Record<string, Row>
 
-/** For the other rows, the connector converts arguments, sets another time limit or handles a stream. */
+/**
+ * All calls. For the calls that are not in `directCalls`, the connector converts arguments, sets a different timeout or
+ * handles a stream.
+ */
 export const calls = {
   ...directCalls,
   pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>

@@ -1,10 +1,12 @@
 /**
- * The protocol between the connector on the main thread (`node-thread.ts`) and the embedded node in its worker thread (`worker.ts`). It
- * provides calls over a `MessagePort`, with streams in both directions. Flow control limits the memory that a stream uses in the receiving
- * thread. An abort is passed to the other thread. When the worker ends, all pending calls fail with `IpfsUnavailableError`.
+ * The protocol between the connector on the main thread (`node-thread.ts`) and the embedded node in its worker thread
+ * (`worker.ts`). It provides calls over a `MessagePort`, with streams in both directions. Flow control limits the
+ * memory that a stream uses in the receiving thread. An abort is forwarded to the other thread. When the worker exits,
+ * all pending calls fail with `IpfsUnavailableError`.
  *
- * The caller chooses the ID of a call and sends `call`. Then follow any number of `progress`, `chunk` (in both directions) and `credit`, and
- * finally one `result` or `error`. `abort` asks the other thread to stop. Its response is ignored.
+ * The caller chooses an ID for the call and sends `call`. Any number of `progress`, `chunk` (in either direction) and
+ * `credit` messages follow, and finally one `result` or `error`. `abort` asks the worker to stop the call, and the
+ * caller then ignores the call's response.
  */
 
 import { type AbortOptions, Wakeup } from '@quorate/base'
@@ -12,25 +14,31 @@ import type { IpfsBlock } from '../../connector.ts'
 import { isOnlyUse } from '../../dag/block-buffers.ts'
 import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
 
-/** The maximum number of bytes of a stream that were sent but not consumed yet, and of all streams in one direction. */
+/**
+ * Flow control windows: the maximum number of bytes that have been sent but not consumed yet. `WINDOW_BYTES` applies to
+ * one stream, and `ALL_WINDOWS_BYTES` to all streams in one direction.
+ */
 const WINDOW_BYTES = 4 * 1024 * 1024
 const ALL_WINDOWS_BYTES = 64 * 1024 * 1024
-/** The receiver reports consumed bytes in steps of this size, so no window may be smaller. */
+/**
+ * The receiver acknowledges consumed bytes in steps of this size. A smaller window would therefore stall the stream.
+ */
 const CREDIT_BYTES = 1024 * 1024
 /** A chunk is sent when it reaches this size, or at the end of the event-loop turn. */
 const CHUNK_BYTES = 1024 * 1024
 const CHUNK_ITEMS = 512
 const SMALL_BLOCK_BYTES = 32 * 1024
-/** The estimated size of an item without its bytes. */
+/** The estimated size of a stream item, excluding its payload bytes. */
 const ITEM_BYTES = 512
 
-/** Created once, because creating an error takes longer than most calls. */
+/** This error is created once and reused, because creating an error takes longer than most calls. */
 const CALL_ENDED = new Error('the call has ended')
 
-/** The window of each of several streams. */
+/** Returns the window size of each stream when this many streams are open. */
 const windowBytes = (streams: number): number =>
   Math.max(CREDIT_BYTES, Math.min(WINDOW_BYTES, ALL_WINDOWS_BYTES / streams))
 
+/** An error in a form that can be sent to the other thread. */
 export interface WireError {
   readonly name: string
   readonly message: string
@@ -70,7 +78,10 @@ function sizeOf(item: unknown): number {
   return ITEM_BYTES + (bytes instanceof Uint8Array ? bytes.byteLength : 0)
 }
 
-/** Sends a stream. It batches items, and waits while the window is full. `sent - acknowledged <= window + one item`. */
+/**
+ * Sends a stream. It batches the items, and waits while the flow control window is full. Invariant:
+ * `sent - acknowledged <= window + one item`.
+ */
 class StreamSender {
   readonly #port: Port
   readonly #id: number
@@ -138,8 +149,11 @@ class StreamSender {
 }
 
 /**
- * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view twice, so the bytes are copied to a new buffer, which is
- * transferred. A complete buffer, or one with a single block, needs no copy, but only if the caller owns it, because it becomes unusable in this thread.
+ * Prepares an item for sending to the other thread. Given a view, `postMessage` would copy the whole underlying buffer
+ * twice. The bytes are therefore copied into a new buffer, which is transferred.
+ *
+ * If the underlying buffer contains nothing but this item, it is transferred without a copy. That is only done if the
+ * sender owns the buffer, because a transferred buffer becomes unusable in this thread.
  */
 function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   const bytes = item instanceof Uint8Array ? item : (item as { bytes?: unknown } | null)?.bytes
@@ -151,7 +165,10 @@ function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
 }
 
-/** Like `pack`, but small blocks share one buffer, because each transferred buffer costs more than a copy of a small block. */
+/**
+ * Like `pack`, for a batch of items. Small blocks are copied into one shared buffer, because transferring a buffer
+ * costs more than copying a small block.
+ */
 function packTogether(items: readonly unknown[], transfer: ArrayBuffer[]): unknown[] {
   const isSmall = (item: unknown): item is IpfsBlock => {
     const bytes = (item as { bytes?: unknown } | null)?.bytes
@@ -169,7 +186,7 @@ function packTogether(items: readonly unknown[], transfer: ArrayBuffer[]): unkno
   })
 }
 
-/** Receives a stream. It returns credit to the sender when items are consumed. */
+/** Receives a stream. As items are consumed, it sends `credit` messages that allow the sender to continue. */
 class StreamReceiver implements AsyncIterableIterator<unknown> {
   readonly #port: Port
   readonly #id: number
@@ -241,6 +258,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   }
 }
 
+/** The context that the worker passes to the handler of a call. */
 export interface ServedCall<Upload = unknown, Progress = unknown> {
   readonly id: number
   readonly signal: AbortSignal
@@ -249,7 +267,7 @@ export interface ServedCall<Upload = unknown, Progress = unknown> {
   readonly upload: AsyncIterable<Upload>
 }
 
-/** The parts of the type of a row in `calls.ts`. */
+/** These types extract the arguments, the result and the stream items from the type of a row in `calls.ts`. */
 export type ArgumentsOf<F> = F extends (call: never, ...args: infer Arguments) => unknown ? Readonly<Arguments> : never
 export type ResultOf<F> = F extends (...args: never[]) => Promise<infer Result> ? Result : never
 export type ItemOf<F> = F extends (...args: never[]) => AsyncIterable<infer Item> ? Item : never
@@ -285,7 +303,10 @@ export class Caller<Table> {
     this.#port = port
   }
 
-  /** Makes a call with a single result. The ID of the call identifies resources that the call leaves in the worker, such as an upload. */
+  /**
+   * Makes a call with a single result. The ID of the call identifies resources that the call leaves in the worker, such
+   * as an upload.
+   */
   call<Name extends keyof Table & string>(
     method: Name,
     args: ArgumentsOf<Table[Name]>,
@@ -320,7 +341,7 @@ export class Caller<Table> {
           sender.send(upload, uploadEnd.signal).then(
             () => this.#port.postMessage({ type: 'end', id } satisfies Message),
             (error) => {
-              // The source failed. The worker stops the call, and the caller gets the error of the source.
+              // The upload stream failed. Abort the call in the worker, and reject with the stream's error.
               this.#port.postMessage({ type: 'abort', id } satisfies Message)
               reject(error)
             }
@@ -409,7 +430,7 @@ export class Caller<Table> {
   }
 }
 
-/** A function of the worker. It returns a promise or a stream. */
+/** Implements one call in the worker. It returns a promise or a stream. */
 export type Handler = (args: readonly unknown[], call: ServedCall) => Promise<unknown> | AsyncIterable<unknown>
 
 /** Receives calls and runs their handlers. Used in the worker. */

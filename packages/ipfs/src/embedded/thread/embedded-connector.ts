@@ -1,4 +1,7 @@
-/** `IpfsConnector` on the embedded IPFS node. It runs on the main thread, and turns its methods into the calls of `calls.ts`. */
+/**
+ * Implements `IpfsConnector` for the embedded IPFS node. The connector runs on the main thread, and forwards its
+ * methods to the node's worker thread as the calls in `calls.ts`.
+ */
 
 import { randomUUID } from 'node:crypto'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
@@ -18,15 +21,23 @@ export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly limits?: Partial<EmbeddedLimits>
 }
 
-/** Limits from the configuration. A time limit of 0 means no limit. */
+/** Limits from the configuration. A timeout of 0 means no timeout. */
 export interface EmbeddedLimits {
-  /** A call fails if nothing is received for this time. It does not apply to pins. @default 300000 */
+  /**
+   * A call fails if the node sends nothing for this long. This timeout does not apply to pinning.
+   *
+   * @default 300000
+   */
   readonly ipfsRequestTimeoutMs: number
   /** @default 10800000 */
   readonly unpinTimeoutMs: number
   /** @default 86400000 */
   readonly repogcTimeoutMs: number
-  /** Reject unpin requests. @default false */
+  /**
+   * Whether unpin requests are rejected.
+   *
+   * @default false
+   */
   readonly unpinDisable: boolean
 }
 
@@ -37,17 +48,24 @@ const DEFAULT_LIMITS: EmbeddedLimits = {
   unpinDisable: false
 }
 
-/** The list of background work is wanted most when the node hangs, so it has a short time limit. */
+/**
+ * Timeout for listing the node's background work. It is short because operators need this list most when the node
+ * hangs.
+ */
 const WORKERS_TIMEOUT_MS = 5000
 
-/** How the worker answers `pinLsMany`. Other letters mean that there is no pin. */
+/** Maximum number of roots that `spare` remembers. */
 const MAX_SPARED = 50_000
 
+/**
+ * Decodes the letters with which the worker responds to `pinLsMany`. Any other letter means that the CID is not pinned.
+ */
 const modeLetters: { readonly [letter: string]: PinMode | undefined } = { r: 'recursive', d: 'direct' }
 
 /**
- * The embedded node. `start` resolves when it listens (within a second), and rejects with `IpfsUnavailableError` if it cannot, for example
- * because the folder or the address is in use. It then tries again until `stop`.
+ * Creates the connector for the embedded node. Its `start` resolves once the node is listening, which takes up to a
+ * second. If the node cannot start, for example because its folder or address is in use, `start` rejects with
+ * `IpfsUnavailableError`, and the connector keeps retrying until `stop` is called.
  */
 export function createEmbeddedConnector({ logger, limits: given, ...init }: EmbeddedConnectorInit): IpfsConnector {
   const limits = { ...DEFAULT_LIMITS, ...given }
@@ -81,7 +99,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     pinLs: (options) => thread.read('pinLs', [], options),
     async pinLsMany(cids, options) {
       if (cids.length === 0) return []
-      // As one text each way, because `postMessage` copies a long list in several times as long.
+      // The request and the response are each one string, because `postMessage` takes several times as long to copy a
+      // long array.
       return Array.from(await thread.ask('pinLsMany', [cids.join(' ')], options), (letter) => modeLetters[letter])
     },
     verifyPin: ({ cid, mode }, options) => thread.call('verifyPin', [{ cid, mode }], { signal: options?.signal }),
@@ -95,11 +114,12 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     getBlock: (cid, options) => thread.ask('getBlock', [cid, options?.isLocal === true], options).then(adoptBlock),
     async openFetch({ cid: root }, origins) {
       const id = randomUUID()
-      // Without a signal, because the node answers at once, and must not keep a fetch that the caller does not know.
+      // This call cannot be aborted, because an abort could leave a fetch open in the node that nobody would release.
+      // The node responds immediately anyway.
       await thread.call('openFetch', [id, root, origins])
       return {
         getBlock: (cid, options) => thread.ask('fetchBlock', [id, cid], options),
-        // The node keeps each block from the moment that it is asked for.
+        // Nothing needs to be done, because the node protects each block from the moment it is requested.
         keep: async () => undefined,
         release: () => void thread.call('endFetch', [id]).catch(() => undefined)
       }
@@ -161,14 +181,14 @@ async function putBlocks(
   try {
     await result
   } catch (error) {
-    // The worker may have finished before it received the abort.
+    // Release the blocks, because the worker may have stored them all before it received the abort.
     release()
     throw error
   }
   return { release }
 }
 
-/** Strings, because `postMessage` would copy the whole buffer of each multihash. */
+/** Converts multihashes to strings, because `postMessage` would copy the whole underlying buffer of each multihash. */
 async function* keysOf(pages: AsyncIterable<readonly Uint8Array[]>): AsyncGenerator<string> {
   for await (const page of pages) for (const multihash of page) yield multihashKey(multihash)
 }

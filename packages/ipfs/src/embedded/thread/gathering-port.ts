@@ -1,6 +1,7 @@
 /**
- * Sends the messages of one turn of the event loop to the other thread as one list. Each `postMessage` wakes up that thread, which costs more than most
- * calls. Used by `node-thread.ts` and `worker.ts` for the messages of `channel.ts`.
+ * Batches the messages of one event loop turn, and sends them to the other thread as one array. Each `postMessage`
+ * wakes that thread up, which costs more than most calls do. Used by `node-thread.ts` and `worker.ts` for the messages
+ * of `channel.ts`.
  */
 
 import type { Message, Port } from './channel.ts'
@@ -13,10 +14,14 @@ export class GatheringPort implements Port {
     this.#port = port
   }
 
-  /** The message must not be changed afterwards. One with buffers is sent at once, together with the earlier ones. */
+  /**
+   * Queues a message, which the caller must not modify afterwards. A message that transfers buffers is sent at once,
+   * together with the messages queued before it.
+   */
   postMessage(message: Message, transfer: readonly ArrayBuffer[] = []): void {
     this.#messages.push(message)
-    // An abort ends its list, so that the aborted call can end before the next one begins, such as a garbage collection.
+    // An abort is sent at once and ends its batch. The aborted call can then stop before the next call, such as a
+    // garbage collection, begins.
     if (transfer.length > 0 || message.type === 'abort') this.#send(transfer)
     else if (this.#messages.length === 1) setImmediate(() => this.#send([]))
   }

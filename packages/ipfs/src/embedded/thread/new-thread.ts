@@ -1,14 +1,21 @@
-/** Creates the thread of the embedded node. It imports nothing else, so that a peer can let the thread load its code beside the main thread. */
+/**
+ * Creates the worker thread of the embedded node. This file imports no other module of the project, so a peer can start
+ * the thread early, and both threads load their code in parallel.
+ */
 
 import { Worker } from 'node:worker_threads'
 
 let prepared: Worker | undefined
 
-/** The thread does nothing until it gets `WorkerData` as its first message. */
+/**
+ * Returns a worker thread for the node: the prepared thread if there is one, otherwise a new one. The thread does
+ * nothing until it receives `WorkerData` as its first message.
+ */
 export function newThread(): Worker {
   const spare = prepared
   prepared = undefined
-  // A thread that has ended has no ID. The next one then reports the same fault.
+  // A `threadId` of -1 means that the prepared thread has failed. A new thread is then created, which will hit the same
+  // error and report it.
   if (spare !== undefined && spare.threadId !== -1) {
     spare.ref()
     return spare
@@ -18,7 +25,10 @@ export function newThread(): Worker {
   return new Worker(new URL(`./worker.${extension}`, import.meta.url), { name: 'quorate-ipfs' })
 }
 
-/** Begins the thread that the next `newThread` returns. Until then it does not keep the process alive. */
+/**
+ * Starts a thread in advance, which the next call of `newThread` returns. Until then, the thread does not keep the
+ * process alive.
+ */
 export function prepareThread(): void {
   prepared = newThread().on('error', () => undefined)
   prepared.unref()

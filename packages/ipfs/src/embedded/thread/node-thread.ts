@@ -1,6 +1,7 @@
 /**
- * Runs the embedded IPFS node in a worker thread, so that hashing, disk access and block exchange do not delay the timers of the main thread. It
- * starts the worker for `embedded-connector.ts`, forwards the calls of `calls.ts` to it, and restarts it after a crash.
+ * Runs the embedded IPFS node in a worker thread, so that hashing, disk access and block exchange do not delay the
+ * timers of the main thread. This file starts the worker for `embedded-connector.ts`, forwards the calls in `calls.ts`
+ * to it, and restarts it after a crash.
  */
 
 import { join } from 'node:path'
@@ -21,9 +22,9 @@ import type { WorkerData, WorkerEvent } from './worker.ts'
 
 const FIRST_RESTART_PAUSE_MS = 500
 const LONGEST_RESTART_PAUSE_MS = 30_000
-/** After this running time, a crash no longer increases the pause before the restart. */
+/** If the worker ran for at least this long before it crashed, the restart backoff is reset. */
 const STEADY_AFTER_MS = 60_000
-/** A worker that has not stopped after this time is terminated. Pinned content is on disk in both cases. */
+/** A worker that has not stopped within this time is terminated. Pinned content is already on disk either way. */
 const STOP_TIMEOUT_MS = 5000
 
 /** A running worker thread. */
@@ -32,11 +33,11 @@ interface Running {
   readonly init: EmbeddedNodeInit
   readonly caller: Caller<Calls>
   readonly sinceMs: number
-  /** The result of `run`. It is replaced when pins are lost. */
+  /** The token that `NodeThread.run` returns. It is replaced when the node loses pins. */
   run: object
-  /** Ends the latest comparison. */
+  /** Aborts the most recent `#compare`. */
   comparing: AbortController | undefined
-  /** Why the thread has ended. */
+  /** The reason to report when the thread exits. */
   cause: string
   isReady: boolean
   readonly started: PromiseWithResolvers<void>
@@ -60,7 +61,7 @@ export class NodeThread {
   #swarm: ArgumentsOf<Calls['connectSwarm']> | undefined
   #denyList: DenyListData | undefined
 
-  /** @param timeoutMs - the default time limit of a call */
+  /** @param timeoutMs - the default timeout of a call */
   constructor(init: EmbeddedNodeInit, logger: Logger, timeoutMs: number) {
     this.#init = init
     this.#logger = logger
@@ -141,7 +142,8 @@ export class NodeThread {
       if (running.isReady) this.embedder?.onPinsLost()
     } else if (event.type === 'ready') this.#onReady(running)
     else if (event.type === 'failed') running.cause = event.error.message
-    // The node has stopped, but timers of its libraries would keep the thread running for another second.
+    // The node has stopped. Terminate the thread, because timers in its libraries would keep it running for another
+    // second.
     else void running.worker.terminate()
   }
 
@@ -162,7 +164,7 @@ export class NodeThread {
   #onExit(running: Running): void {
     const { cause } = running
     running.ended.resolve()
-    // The next thread may find another store.
+    // Invalidate the cached block locations, because the store may be different after a restart.
     Atomics.add(this.#removals, 0, 1)
     running.comparing?.abort()
     this.#lastFailure = cause
@@ -174,7 +176,10 @@ export class NodeThread {
     } else if (!this.#stopping) this.#onCrash(running)
   }
 
-  /** Answers the question of a garbage collection, as fast as it reads the answer. Never rejects. */
+  /**
+   * Answers a garbage collection's request for the pins that the node should have but lacks. The pins are streamed as
+   * fast as the collection reads them. Never rejects.
+   */
   async #compare(running: Running, id: number): Promise<void> {
     running.comparing?.abort()
     const comparing = new AbortController()
@@ -190,7 +195,7 @@ export class NodeThread {
         yield { error: errorMessage(error) }
       }
     }
-    // The collection gets the error of a broken stream.
+    // Errors can be ignored here, because the collection itself fails if the stream breaks.
     await running.caller.call('compared', [id], { signal, upload: lines() }).result.catch(() => undefined)
     comparing.abort()
   }
@@ -231,7 +236,7 @@ export class NodeThread {
     return this.#running.caller
   }
 
-  /** Makes a call with a single result, without a time limit. */
+  /** Makes a call that has a single result, without a timeout. */
   async call<Name extends keyof Calls>(
     method: Name,
     args: ArgumentsOf<Calls[Name]>,
@@ -240,7 +245,7 @@ export class NodeThread {
     return this.caller.call(method, args, options).result
   }
 
-  /** Makes a call with a single result, within a time limit. */
+  /** Makes a call that has a single result, with a timeout. */
   async ask<Name extends keyof Calls>(
     method: Name,
     args: ArgumentsOf<Calls[Name]>,
@@ -251,7 +256,7 @@ export class NodeThread {
     return await this.caller.call(method, args, { signal: deadline.signal }).result
   }
 
-  /** Makes a call that returns a stream. It fails if the node sends nothing for too long. */
+  /** Makes a call that returns a stream. The call fails if the node sends nothing for `timeoutMs`. */
   async *read<Name extends keyof Calls>(
     method: Name,
     args: ArgumentsOf<Calls[Name]>,
@@ -272,18 +277,19 @@ export class NodeThread {
 
   async setDisks(disks: readonly DiskInit[], options?: AbortOptions): Promise<void> {
     options?.signal?.throwIfAborted()
-    // Without the signal, because the next thread must get the list that this one has.
+    // This call cannot be aborted. Otherwise the running thread could apply a list that is not saved below for the next
+    // thread.
     if (this.#running !== undefined) await this.ask('setDisks', [disks])
     this.#init = { ...this.#init, disks }
   }
 
-  /** A thread that is starting gets the list before any other call. */
+  /** Sets the list of denied content. A thread that is still starting receives the list before any other call. */
   setDenyList(list: DenyListData): void {
     this.#denyList = list
     this.#running?.caller.tell('setDenyList', [list])
   }
 
-  /** A restarted thread gets the same call. */
+  /** Tells the node which other nodes to stay connected to. The call is repeated if the thread restarts. */
   connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void> {
     this.#swarm = [addresses, options?.roles]
     return this.call('connectSwarm', this.#swarm, { signal: options?.signal })

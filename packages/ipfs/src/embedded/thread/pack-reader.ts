@@ -1,9 +1,10 @@
 /**
- * Reads blocks from the packs in the thread pool. `node-thread.ts` uses it on the main thread, so that the bytes need no message. This reader
- * reports no damage: its caller asks the store for every block that it does not get.
+ * Reads blocks directly from the packs (the files that contain blocks), using the thread pool. `node-thread.ts` uses it
+ * on the main thread, so that the bytes do not have to be sent between threads. This reader does not report damage. If
+ * it cannot return a block, its caller requests the block from the store instead.
  *
- * It remembers locations until the node removes any block. The node counts removals in shared memory before it reports them, so a deleted block is
- * not found.
+ * The locations of blocks are cached until the node removes any block. The node increments a counter in shared memory
+ * before it reports a removal, so this reader never returns a deleted block.
  */
 
 import { close, open, read } from 'node:fs'
@@ -15,59 +16,77 @@ import { inBatches } from '../batches.ts'
 import { checksumOf } from '../store/checksum.ts'
 import { type PlaceOnDisk as Place, packPath } from '../store/pack-files.ts'
 
-/** Well below the size of the thread pool, in which the log of consensus must not wait. */
+/**
+ * Maximum number of concurrent reads. It is well below the size of the thread pool, so that the consensus log never has
+ * to wait for a thread.
+ */
 const MAX_READS = 4
-/** For the listed disks. */
+/**
+ * A read from one of the configured disks is abandoned after this long. Reads from the built-in folder have no timeout.
+ */
 const OVERDUE_MS = 1000
 const MAX_WAITING = 4096
 const MAX_OPEN_PACKS = 64
-/** A pack is opened again after this time, because an open file keeps its space when it is deleted. */
+/** An open pack is closed after this long, because the space of a deleted file is not freed while the file is open. */
 const OPEN_MS = 1000
 const PLACE_CACHE_BYTES = 4 * 1024 * 1024
-/** Blocks are read in one call if at most this many other bytes lie between them. */
+/** Two blocks are read in one call if the gap between them is at most this many bytes. */
 const GAP_BYTES = 8 * 1024
-/** The memory of a location. */
+/** Estimated memory use of one cached location. */
 const PLACE_BYTES = 64
 
 const openFile = promisify(open)
 const closeFile = promisify(close)
-/** The closes in each folder run one after the other, because they can hang too. */
+/**
+ * One lock per folder, so that its files are closed one at a time. Closing a file on a hanging disk blocks a pool
+ * thread too.
+ */
 const closing = new Map<string, Lock>()
 
-/** The locations of blocks, given as `packCid` makes them. Undefined for a block that is not on disk. */
+/**
+ * Asks the node for the locations of blocks. The CIDs are encoded with `packCid`. The result is undefined for each
+ * block that is not on disk.
+ */
 export type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
 
-/** Neighbouring blocks in a pack. */
+/** A byte range of a pack that covers neighbouring blocks. */
 type Run = Omit<Place, 'checksum'>
 
 interface OpenPack {
   readonly file: Promise<number>
   readonly folder: string
   readonly timer: NodeJS.Timeout
-  /** The reads in progress, and one more while the pack is in `#open`. */
+  /** Reference count: the number of reads in progress, plus 1 while the pack is in `#open`. */
   users: number
 }
 
 export class PackReader {
   readonly #folder: string
-  /** Resolves to undefined also if the node does not answer. */
+  /**
+   * Asks the node for a block's location. Resolves to undefined if the block is not on disk or the node does not
+   * respond.
+   */
   readonly #locate: (cid: string) => Promise<Place | undefined>
   readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
-  /** Reads that wait for one of the running ones to end. False: none is expected to end. */
+  /**
+   * Reads that are waiting for a running read to finish. They are resolved with false, and give up, if all running
+   * reads are overdue.
+   */
   readonly #queued: ((mayRead: boolean) => void)[] = []
-  /** The folder of each running read that is overdue. */
+  /** The folder of each running read that has exceeded `OVERDUE_MS`. */
   readonly #overdue: string[] = []
   #places = new ByteCache<Place>(PLACE_CACHE_BYTES)
-  /** When `#places` was made. */
+  /** The value of the removal counter when the cache `#places` was created. */
   #removalCount = 0
   #waitingCount = 0
   #readCount = 0
 
   /**
-   * @param folder - the folder of the packs whose location names none
-   * @param locate - not needed for `readAll`
-   * @param removals - its only number changes whenever a block is deleted, lost or moved. Without it, no location is remembered
+   * @param folder - the folder of the packs, for locations that do not name a folder
+   * @param locate - finds the locations of blocks. It can be omitted if only `readAll` is used.
+   * @param removals - a shared counter that changes whenever a block is deleted, lost or moved. Without it, locations
+   *   are not cached.
    */
   constructor(folder: string, locate: Locate = async () => [], removals?: Int32Array) {
     this.#folder = folder
@@ -78,17 +97,20 @@ export class PackReader {
     this.#removals = removals
   }
 
-  /** False in every case of doubt, and when the signal aborts. */
+  /** Whether a block is on disk. Resolves to false if that cannot be determined, or if the signal aborts. */
   async has(cid: string, signal: AbortSignal | undefined): Promise<boolean> {
     return (this.#knownPlaces()?.get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
   }
 
-  /** Resolves to undefined in every case of doubt, and when the signal aborts. */
+  /** Reads a block. Resolves to undefined if the read fails for any reason, or if the signal aborts. */
   read(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     return this.#waitFor(() => this.#load(cid, signal), signal)
   }
 
-  /** Reads neighbouring blocks in one call. They may share a buffer. A block is undefined if it cannot be read, or is damaged. */
+  /**
+   * Reads the blocks at the given locations. Neighbouring blocks are read in one call, and may share a buffer. The
+   * result is undefined for each block that is unreadable or damaged.
+   */
   async readAll(places: readonly Place[]): Promise<ReadonlyMap<Place, Uint8Array | undefined>> {
     const found = new Map<Place, Uint8Array | undefined>()
     const read = async (blocks: readonly Place[]): Promise<void> => {
@@ -96,7 +118,8 @@ export class PackReader {
       const run = { ...first, bytes: last.offset + last.bytes - first.offset }
       const data = await this.#waitFor(() => this.#readInTurn(run, undefined), undefined)
       if (data !== undefined && blocks.length > 1) markShared(data)
-      // Otherwise another node could ask for tiny blocks, and keep the gaps between them in memory.
+      // If the range is mostly gaps, copy the blocks out of it. Otherwise another node could request tiny blocks and
+      // make this node keep the gaps in memory.
       const isSparse = 2 * blocks.reduce((sum, { bytes }) => sum + bytes, 0) < run.bytes
       for (const place of blocks) {
         const block = checked(data?.subarray(place.offset - run.offset), place)
@@ -107,7 +130,7 @@ export class PackReader {
     return found
   }
 
-  /** Closes each pack when its reads have ended. */
+  /** Closes all packs. A pack that is being read is closed when its reads have finished. */
   close(): void {
     for (const pack of this.#open.keys()) this.#retire(pack)
   }
@@ -120,7 +143,11 @@ export class PackReader {
     return this.#places
   }
 
-  /** @param work - never rejects */
+  /**
+   * Runs `work`. Resolves to undefined instead if too many requests are waiting, or if the signal aborts.
+   *
+   * @param work - must never reject
+   */
   #waitFor<T>(work: () => Promise<T | undefined>, signal: AbortSignal | undefined): Promise<T | undefined> {
     return new Promise((resolve) => {
       if (this.#waitingCount >= MAX_WAITING || signal?.aborted === true) return resolve(undefined)
@@ -136,7 +163,8 @@ export class PackReader {
   }
 
   async #find(cid: string): Promise<Place | undefined> {
-    // If a block is removed before the answer arrives, this cache is not used again.
+    // Get the cache before asking the node. If a block is removed in the meantime, this cache is discarded together
+    // with the outdated response.
     const places = this.#knownPlaces()
     const place = await this.#locate(cid)
     if (place !== undefined) places?.add(cid, place, PLACE_BYTES)
@@ -162,7 +190,10 @@ export class PackReader {
     return await (folder === undefined ? reading : this.#unlessOverdue(reading, folder))
   }
 
-  /** A read that hangs keeps its thread of the pool, but nothing waits for it. The store finds out what is wrong with the disk. */
+  /**
+   * Resolves to undefined if a read takes longer than `OVERDUE_MS`. The hanging read still occupies its pool thread,
+   * but nothing waits for it. Diagnosing the disk is left to the store.
+   */
   #unlessOverdue(reading: Promise<Uint8Array | undefined>, folder: string): Promise<Uint8Array | undefined> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => {
@@ -208,7 +239,7 @@ export class PackReader {
   }
 }
 
-/** The block at the beginning of `data`, unless it is damaged. */
+/** Returns the block at the beginning of `data`, or undefined if it does not match its checksum. */
 function checked(data: Uint8Array | undefined, { bytes, checksum }: Place): Uint8Array | undefined {
   const block = data?.length === bytes ? data : data?.subarray(0, bytes)
   return block !== undefined && checksumOf(block) === checksum ? block : undefined

@@ -1,6 +1,7 @@
 /**
- * The worker thread of the embedded node. It creates the node from its first message and runs the rows of `calls.ts` for `node-thread.ts`, which starts
- * and stops the thread. An uncaught error ends the thread, and the connector then starts a new one.
+ * The entry point of the embedded node's worker thread. It creates the node from the first message, and runs the calls
+ * in `calls.ts`. `node-thread.ts` starts and stops this thread. An uncaught error ends the thread, and the connector
+ * then starts a new one.
  */
 
 import { addAbortListener, once } from 'node:events'
@@ -18,7 +19,10 @@ import { GatheringPort } from './gathering-port.ts'
 
 export interface WorkerData {
   readonly init: EmbeddedNodeInit
-  /** For `pack-reader.ts`. */
+  /**
+   * A shared counter that the node increments whenever it removes or moves a block. `pack-reader.ts` uses it to
+   * invalidate its cache.
+   */
   readonly removals: Int32Array
 }
 
@@ -27,7 +31,7 @@ export type WorkerEvent =
   | { readonly type: 'failed'; readonly error: WireError }
   | { readonly type: 'stopped' }
   | { readonly type: 'pins-lost' }
-  /** The connector answers with a call of `compared`. */
+  /** Asks for the pins that the node should have but lacks. The connector responds by calling `compared`. */
   | { readonly type: 'compare'; readonly id: number }
   | { readonly type: 'announced'; readonly status: AnnounceStatus }
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly message: string }
@@ -44,7 +48,10 @@ function log(level: keyof Logger) {
 }
 const logger: Logger = { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') }
 
-/** Collections run one at a time, so only the latest question counts. `answer` resolves when no more lines are wanted. */
+/**
+ * The latest request to the connector for the missing pins. Collections run one at a time, so earlier requests are
+ * obsolete. `answer` receives the response stream, and resolves when the collection has stopped reading it.
+ */
 let question:
   | { readonly id: number; readonly answer: (lines: AsyncIterable<ComparisonLine>) => Promise<void> }
   | undefined
@@ -53,7 +60,7 @@ async function* missingPins(signal: AbortSignal): AsyncGenerator<PinRoot> {
   signal.throwIfAborted()
   const answered = Promise.withResolvers<AsyncIterable<ComparisonLine>>()
   const ended = Promise.withResolvers<void>()
-  // The end of the call also ends the stream.
+  // On abort, resolving `ended` completes the `compared` call, which also closes its stream.
   using _listener = addAbortListener(signal, () => {
     answered.reject(signal.reason)
     ended.resolve()
@@ -79,7 +86,7 @@ const node = new EmbeddedNode(init, logger, {
   missingPins,
   onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => post({ type: 'pins-lost' }),
-  // Ends the thread. The connector starts a new one, which opens the index again.
+  // Throw an uncaught error to end the thread. The connector then starts a new thread, which reopens the index.
   onStuck: (error) =>
     void setImmediate(() => {
       throw error
@@ -124,7 +131,8 @@ function fail(error: unknown): void {
 }
 
 port.on('message', (message: Message[] | { readonly type: 'stop' }) => {
-  // Gathered calls can arrive after `stop`. The connector fails them when this thread has ended.
+  // Batched calls can arrive after `stop`. They are ignored here, and the connector rejects them when this thread
+  // exits.
   if (isStopping) return
   if (Array.isArray(message)) for (const each of message) answerer.receive(each)
   else stop().catch(fail)
