@@ -1,11 +1,17 @@
-/** Tells the access log and the audit log when a request is over. Fastify's hook `onResponse` does not run if the caller closes the connection first. */
+/**
+ * Notifies the access log and the audit log when a request has ended. They cannot use Fastify's `onResponse` hook,
+ * because that hook does not run if the caller closes the connection first.
+ */
 
 import type { FastifyReply } from 'fastify'
 
-/** The status that nginx logs if the caller has left before the answer began. */
+/** The status to log if the caller disconnected before the response began. nginx uses the same number. */
 const CALLER_LEFT = 499
 
-/** @param onEnd - called once, when the answer is sent or the connection has closed */
+/**
+ * Calls `onEnd` once, when the response has been sent or the connection has closed. `isComplete` is false if the
+ * connection closed first.
+ */
 export function onAnswerEnd(reply: FastifyReply, onEnd: (status: number, isComplete: boolean) => void): void {
   const { raw: response } = reply
   const onFinish = (): void => {

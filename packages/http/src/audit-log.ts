@@ -1,8 +1,13 @@
 /**
- * Writes the audit log of an HTTP endpoint: one JSON object for each request that needs the role `admin`. Created by `http-listener.ts`.
+ * Writes the audit log of an HTTP endpoint: one JSON object for each request that requires the role `admin`. Created by
+ * `http-listener.ts`.
  *
- * Such requests are rare, so each line is written at once. A full file becomes `<file>.1` and replaces the one before, so both together never exceed the
- * limit. Those who are refused must not replace the log with their requests: strangers are left out, and each user or token gets a small share of a file.
+ * Such requests are rare, so each line is written synchronously. A full file is renamed to `<file>.1`, replacing any
+ * older file of that name. The two files together never exceed the size limit.
+ *
+ * An attacker must not be able to push real entries out of the log by sending many requests that are refused. Refused
+ * anonymous requests are therefore not logged, and the refused requests of each user or token may fill only a small
+ * part of a file.
  */
 
 import { appendFileSync, renameSync, statSync } from 'node:fs'
@@ -13,32 +18,35 @@ import { onAnswerEnd } from './answer-end.ts'
 import type { Sender } from './authenticate.ts'
 import { clientOf } from './forwarded.ts'
 
-/** Longer addresses are cut off. */
+/** Longer URLs are truncated in the log. */
 const MAX_URL_CHARACTERS = 1024
-/** The part of a file that the refused requests of one user or token may fill. */
+/** The fraction of a log file that the refused requests of one user or token may fill. */
 const REFUSED_SHARE = 0.1
 
 export class AuditLog {
   readonly #file: string
   readonly #maxFileBytes: number
   readonly #logger: Logger
-  /** Since the current file began, by token ID or user. */
+  /** Bytes logged for refused requests since the current file was started, by token ID or user name. */
   readonly #refusedBytes = new Map<string, number>()
   #bytes: number | undefined
 
-  /** @param maxBytes - of both files together */
+  /** @param maxBytes - the size limit for the current file and the previous file together */
   constructor(file: string, maxBytes: number, logger: Logger) {
     this.#file = file
     this.#maxFileBytes = Math.floor(maxBytes / 2)
     this.#logger = logger
   }
 
-  /** Writes the line of a request when it is over. Call it before the role of the sender is checked. */
+  /**
+   * Writes the log line for a request once the request has ended. Call this before the sender's role is checked, so
+   * that refused requests are logged too.
+   */
   watch(reply: FastifyReply, { name, role, tokenId, owner }: Sender): void {
     const isRefused = role !== 'admin'
     if (isRefused && name === '') return
     const request = reply.request.raw
-    // Owners are many, so they have one share together.
+    // There can be many owners, so all of them share one allowance for refused requests.
     const [key, who] = owner === undefined ? [tokenId ?? name, name] : ['', 'owners']
     onAnswerEnd(reply, (status, isComplete) => {
       const line = `${JSON.stringify({
@@ -55,12 +63,15 @@ export class AuditLog {
     })
   }
 
-  /** Writes the line of an action that did not come through HTTP. */
+  /** Logs an action that was not requested over HTTP. */
   write(entry: object): void {
     this.#append(`${JSON.stringify({ time: new Date().toISOString(), ...entry })}\n`)
   }
 
-  /** Whether the line of a refused request may be written. */
+  /**
+   * Charges the line of a refused request to its sender's allowance. Returns false if the allowance is used up, in
+   * which case the line must not be written.
+   */
   #takeShare(key: string, name: string, line: string): boolean {
     const share = this.#maxFileBytes * REFUSED_SHARE
     const before = this.#refusedBytes.get(key) ?? 0
@@ -72,7 +83,7 @@ export class AuditLog {
     return true
   }
 
-  /** If the file cannot be written, this is logged, and the request still succeeds. */
+  /** Appends a line, after rotating the file if it is full. A write error is logged and does not fail the request. */
   #append(line: string): void {
     try {
       this.#bytes ??= statSync(this.#file, { throwIfNoEntry: false })?.size ?? 0

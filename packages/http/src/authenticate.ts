@@ -1,8 +1,15 @@
 /**
- * Finds out who sends an HTTP request, and which role the sender has. Called by `http-listener.ts` for each request.
+ * Determines who sent an HTTP request (the *sender*) and which access role the sender has. Called by `http-listener.ts`
+ * for each request.
  *
- * A sender has a password of `basic_auth_credentials`, a JSON Web Token that was made for such a user (`json-web-token.ts`), an access token of the
- * cluster (`ctl token create`), or nothing. Browsers can only send a user and a password, so an access token is also accepted as a password, for any user.
+ * A request carries one of the following credentials, or none:
+ *
+ * - a user name and password from `basic_auth_credentials`
+ * - a JSON Web Token that was issued to such a user (`json-web-token.ts`)
+ * - an access token of the cluster (`ctl token create`)
+ *
+ * Browsers can only send a user name and password, so an access token is also accepted as the password, with any user
+ * name.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto'
@@ -24,52 +31,70 @@ import { verifyJwt } from './json-web-token.ts'
 const REALM = 'realm="Restricted IPFS Cluster API"'
 const OWNER_HEADER = ownerHeader.toLowerCase()
 
-/** Who sent a request. */
+/** The identity and the permissions of whoever sent a request. */
 export interface Sender {
-  /** The user, `token <name>` or `token <name> of <owner>`. Empty if the sender is unknown. */
+  /**
+   * The name for logs and messages: the user name, `token <name>` or `token <name> of <owner>`. Empty for an anonymous
+   * sender.
+   */
   readonly name: string
   readonly role: AccessRole
-  /** Set if the sender has proved to be this user of `basic_auth_credentials`. */
+  /** The user in `basic_auth_credentials`, if the sender authenticated as one. */
   readonly user?: string
-  /** Set if the sender has proved to have this access token. */
+  /** The ID of the access token, if the sender authenticated with one. */
   readonly tokenId?: string
-  /** Set if the sender sees and changes only what this owner has. */
+  /** If set, the sender can see and change only what belongs to this owner. */
   readonly owner?: string | undefined
-  /** Set if the sender may only publish and roll back the names with these labels. */
+  /** If set, the sender may only publish and roll back the IPNS names with these labels. */
   readonly names?: readonly string[] | undefined
-  /** Set if the request comes from this other datacenter. */
+  /** The name of the other datacenter, if the request comes from one. */
   readonly datacenter?: string
-  /** Whether that datacenter asks for itself, as its mirror does, and does not pass on the request of a caller. */
+  /**
+   * True if the other datacenter makes the request on its own behalf, for example to mirror pins. False if it forwards
+   * the request of a caller.
+   */
   readonly isMirror?: boolean
-  /** Set if the sender has an access token: whether it is valid now. */
+  /**
+   * Checks whether the sender's access token is still valid. Set only if the sender authenticated with an access token.
+   */
   readonly hasValidToken?: () => boolean
-  /** Set if the sender has an access token: where it is kept, and when it expires. */
+  /**
+   * The ID of the sender's access token, the token store that contains it, and its expiry time. Set only if the sender
+   * authenticated with an access token.
+   */
   readonly token?: { readonly id: string; readonly tokens: KnownTokens; readonly expireAtMs: number | undefined }
 }
 
 export type KnownTokens = Pick<AccessTokens, 'get' | 'onRevoked' | 'refresh'>
 
-/** The answer to a request without valid credentials. */
+/** The error message and the `WWW-Authenticate` header for a request without valid credentials. */
 export interface AuthChallenge {
   readonly message: string
   readonly challenge: string | string[]
 }
 
-/** The key of the sender in a request. A `WeakMap` would take longer for each request, and for each collection of garbage. */
+/**
+ * The property under which the sender is stored on the request object. A `WeakMap` would slow down every request and
+ * every garbage collection.
+ */
 const SENDER = Symbol('sender')
 
 interface Admitted extends IncomingMessage {
   [SENDER]?: Sender
 }
 
+/** Stores the sender on the request, so that `senderOf` can return it. */
 export function rememberSender(request: IncomingMessage, sender: Sender): void {
   ;(request as Admitted)[SENDER] = sender
 }
 
-/** Who sent a request that the listener has admitted. Undefined if the request needs no credentials. */
+/** Returns the sender of a request that the listener has accepted. Undefined if the request needs no credentials. */
 export const senderOf = (request: IncomingMessage): Sender | undefined => (request as Admitted)[SENDER]
 
-/** For the trash: the user, token or datacenter that sent a request, or else its address. */
+/**
+ * Returns the name that is recorded for a change, for example in the trash for a removed pin. It is the user, token or
+ * datacenter that sent the request, or the address of an anonymous sender.
+ */
 export const nameOfSender = (request: IncomingMessage): string =>
   senderOf(request)?.name || clientOf(request).address || 'local socket'
 
@@ -80,10 +105,16 @@ export function checkRole({ name, role }: Sender, needed: AccessRole): void {
   throw new ApiError('role-missing', `this request needs the role ${needed}, and ${who} the role ${role}`)
 }
 
-/** What a route allows to tokens with a limit. Without a rule it refuses them. */
+/**
+ * What a route allows to limited tokens, which are the tokens of owners and the tokens restricted to certain IPNS
+ * names. A route without a rule refuses such tokens.
+ */
 export type LimitRule = Pick<Route<never, never, never, never>, 'ownerRole' | 'forNames'>
 
-/** Like {@link checkRole}, also for the token of an owner and for one that is limited to some names. */
+/**
+ * Checks the sender's role like {@link checkRole}. If the sender acts as an owner or is restricted to certain IPNS
+ * names, it also applies the route's {@link LimitRule}.
+ */
 export function checkRights(sender: Sender, needed: AccessRole, rule: () => LimitRule | undefined): void {
   if (sender.owner === undefined && sender.names === undefined) {
     checkRole(sender, needed)
@@ -97,11 +128,15 @@ export function checkRights(sender: Sender, needed: AccessRole, rule: () => Limi
       'forbidden',
       `this request is for the operators of the cluster, not for the owner ${sender.owner}`
     )
-  // `needed` may be that of a command that goes to Kubo, which a token with names never reaches.
+  // The route's `ownerRole` takes precedence over `needed`. `needed` may be the role for forwarding the command to
+  // Kubo, and the requests of a limited token are never forwarded.
   checkRole(sender, ownerRole ?? needed)
 }
 
-/** An admin acts as an owner by naming it in a header. Nobody else may name another one. */
+/**
+ * Returns the sender whose permissions apply to the request. An admin can act as an owner by naming that owner in a
+ * request header. Any other sender who names a different owner is refused.
+ */
 export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
   const named = headers[OWNER_HEADER]
   if (named === undefined || named === sender.owner) return sender
@@ -109,11 +144,14 @@ export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
   return { ...sender, role: 'pin', owner: parseOwnerName(String(named)) }
 }
 
-/** The peer as the sender may see it. */
+/** Returns the sender's view of the peer: the restricted view for an owner, and the full peer for everybody else. */
 export const peerFor = (peer: ClusterPeer, sender: Sender | undefined): ClusterPeer =>
   sender?.owner === undefined ? peer : peer.ofOwner(sender.owner)
 
-/** Passes on the items of a request or an answer without an end, until the access token of the client is revoked or expires. */
+/**
+ * Passes on the items of a long-running request or response stream. Throws at the next item once the sender's access
+ * token has been revoked or has expired.
+ */
 export async function* whileAdmitted<T>(sender: Sender | undefined, items: AsyncIterable<T>): AsyncGenerator<T> {
   for await (const item of items) {
     checkStillAdmitted(sender)
@@ -121,23 +159,28 @@ export async function* whileAdmitted<T>(sender: Sender | undefined, items: Async
   }
 }
 
-/** For requests that take long. @throws {UnauthorizedError} if the access token was revoked or has expired since the request began */
+/**
+ * Checks the access token again during a long request.
+ *
+ * @throws {UnauthorizedError} if the token has been revoked or has expired since the request began
+ */
 export function checkStillAdmitted(sender: Sender | undefined): void {
   if (sender?.hasValidToken?.() === false) throw new UnauthorizedError(invalidToken.message)
 }
 
-/** Timers cannot wait for more than 24 days. */
+/** The longest delay that `setTimeout` supports, about 24 days. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
 /**
- * Aborts a request that may write, as soon as its access token is revoked or expires. No write is proposed with a signal that has aborted, so this is the
- * check of the right at each commit.
+ * Aborts a request other than GET or HEAD as soon as its access token is revoked or expires. A write is never proposed
+ * to the cluster after its signal has aborted, so the permission is in effect checked again before each commit.
  */
 export function abortWithToken(request: IncomingMessage, response: ServerResponse, running: AbortController): void {
   const sender = senderOf(request)
   if (sender?.token === undefined || request.method === 'GET' || request.method === 'HEAD') return
   const abort = (): void => running.abort(new UnauthorizedError(invalidToken.message))
-  // The body may have taken long, and nothing would end the watch of a closed response.
+  // The token may have become invalid while the body was arriving. If the response is already closed, the `close`
+  // listener below would never run to remove the watch.
   if (response.destroyed || sender.hasValidToken?.() === false) {
     abort()
     return
@@ -152,19 +195,28 @@ export function abortWithToken(request: IncomingMessage, response: ServerRespons
   })
 }
 
-/** For the end of an upload: also asks the cluster, because another peer may just have revoked the token. @throws {UnauthorizedError} */
+/**
+ * Checks the access token again at the end of an upload. Unlike `checkStillAdmitted`, it first asks the cluster,
+ * because another peer may just have revoked the token.
+ *
+ * @throws {UnauthorizedError} if the token has been revoked or has expired
+ */
 export async function confirmAdmitted(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
   await sender?.token?.tokens.refresh(sender.token.id, { signal })
   checkStillAdmitted(sender)
 }
 
-/** The error to answer with. Many calls report an abort with an error of their own, which would hide that the token is the cause. */
+/**
+ * Chooses the error to send for a failed request. If the request was aborted because its access token became invalid,
+ * this is the `UnauthorizedError`. Many operations report an abort with an error of their own, which would hide that
+ * cause.
+ */
 export const refusalOr = (error: unknown, signal: AbortSignal): unknown =>
   signal.reason instanceof UnauthorizedError ? signal.reason : error
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
 
-/** Whether anybody may send requests, if only to read. */
+/** Whether the API accepts any requests without credentials, even if only reads. */
 export const allowsAnybody = (config: HttpApiSection): boolean => anonymousRole(config) !== 'none'
 
 /** The role of a sender without credentials. */
@@ -175,9 +227,12 @@ export const anonymousRole = ({
   anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'admin' : 'none') : anonymousRole
 
 /**
- * @param tokens - undefined if the peer does not know them yet
- * @param tokenHeader - a header that may contain an access token, besides `Authorization`
- * @returns a promise only for a JSON Web Token, so that other requests do not wait for one
+ * Checks the credentials of a request.
+ *
+ * @param tokens - the access tokens of the cluster, or undefined if the peer has not loaded them yet
+ * @param tokenHeader - another header, besides `Authorization`, that may contain an access token
+ * @returns the sender, or a challenge if the credentials are missing or invalid. The result is a promise only for a
+ *   JSON Web Token, so that all other requests are handled synchronously
  */
 export function authenticate(
   config: HttpApiSection,
@@ -245,7 +300,10 @@ function bearerOf({ headers }: IncomingMessage, tokenHeader: string | undefined)
   return /^bearer (.*)$/i.exec(headers.authorization ?? '')?.[1]
 }
 
-/** The user and the password, which are empty if they cannot be read. */
+/**
+ * Parses the user name and password of basic authentication. Both are empty if the header is malformed. Returns
+ * undefined if the header is missing or has a bearer token.
+ */
 function basicOf({ headers }: IncomingMessage): { readonly user: string; readonly password: string } | undefined {
   const { authorization } = headers
   if (authorization === undefined || /^bearer /i.test(authorization)) return undefined

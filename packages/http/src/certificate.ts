@@ -14,10 +14,16 @@ export interface Certificate {
   readonly key: Buffer
 }
 
-/** OpenSSL reads neither UTF-16 nor lines that end with CR. */
+/**
+ * Reads a PEM file and converts it to UTF-8 with LF line endings. OpenSSL accepts neither UTF-16 nor lines that end
+ * with CR.
+ */
 const readPem = async (path: string): Promise<Buffer> => Buffer.from(withLineFeeds(await readTextFile(path)))
 
-/** The errors of OpenSSL do not say which files they are about. */
+/**
+ * Reads a certificate and its key, and checks that they form a valid pair. The error names both files, because
+ * OpenSSL's own messages do not.
+ */
 export async function readCertificate(certFile: string, keyFile: string): Promise<Certificate> {
   const files = { cert: await readPem(certFile), key: await readPem(keyFile) }
   try {
@@ -32,10 +38,11 @@ export async function readCertificate(certFile: string, keyFile: string): Promis
 }
 
 /**
- * Reads the files of a certificate every ten seconds.
+ * Rereads the certificate and key files every ten seconds.
  *
- * @param onChange - called with each new certificate, or with the reason why it cannot be used
- * @returns a timer that the caller clears
+ * @param onChange - called when the files have changed, with the new certificate or with a message that says why it is
+ *   unusable
+ * @returns an interval timer, which the calling code must clear
  */
 export function watchCertificate(
   current: Certificate,

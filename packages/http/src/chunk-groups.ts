@@ -1,12 +1,18 @@
-/** Reads a large body in few steps. Node's own iterator takes a step for each 64 KB, which costs more than the work on them. */
+/**
+ * Reads a large request body in groups of chunks. Node's own stream iterator yields every 64 KB chunk separately, and
+ * that overhead costs more than processing the chunk.
+ */
 
 import { finished, type Readable } from 'node:stream'
 
-/** The stream is paused while so much waits. */
+/** The stream is paused while this many bytes, or `GROUP_CHUNKS` chunks, are buffered. */
 const GROUP_BYTES = 1024 * 1024
 const GROUP_CHUNKS = 256
 
-/** Yields the chunks that have arrived in a turn of the event loop. If the reader stops early, the stream is paused and not destroyed. */
+/**
+ * Yields together all chunks that arrived during one turn of the event loop. If the iteration stops early, the stream
+ * is paused but not destroyed.
+ */
 export async function* chunkGroups(stream: Readable): AsyncGenerator<readonly Buffer[]> {
   const chunks: Buffer[] = []
   let bytes = 0

@@ -1,15 +1,18 @@
 /**
- * Redirects of requests whose path has a slash too many, as in IPFS Cluster: clients with the base URL `http://host:9094/` ask for `//pins`. Called by the
- * REST API and the Pinning Service API.
+ * Computes the redirect for a request whose path has extra slashes, as IPFS Cluster does. For example, a caller that is
+ * configured with the base URL `http://host:9094/` requests `//pins`. Used by the REST API and the Pinning Service API.
  */
 
 import type { IncomingMessage } from 'node:http'
 import { pathOf } from './http-listener.ts'
 
-/** Returns the path without repeated slashes and without one at the end, and the query. Undefined if the path has none of these. */
+/**
+ * Returns the URL to redirect to: the path without repeated or trailing slashes, followed by the original query.
+ * Returns undefined if the path is already clean.
+ */
 export function cleanLocation(request: IncomingMessage): string | undefined {
   const path = pathOf(request)
-  // A complete URL is a valid path too, and has other slashes.
+  // The request target may also be an absolute URL. The `//` after its scheme is not a repeated slash.
   const isRepeated = path.startsWith('/') && path.includes('//')
   if (!isRepeated && (path.length === 1 || !path.endsWith('/'))) return undefined
   const clean = path.replace(/\/+/g, '/').replace(/\/$/, '')

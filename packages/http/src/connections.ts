@@ -1,9 +1,12 @@
 /**
- * Limits the number of connections to one HTTP listener, and closes those whose clients are too slow. Created by `http-listener.ts`.
+ * Limits the number of connections to one HTTP listener, and closes connections whose callers are too slow. Created by
+ * `http-listener.ts`.
  *
- * Node closes connections that are idle before or between requests (`headersTimeout`, `keepAliveTimeout`). It does not close a connection when the body
- * of a request stops arriving, or when the client does not read the answer. Many such connections would block all other clients.
- * A stream of HTTP/2 is treated as one more connection.
+ * Node closes connections that are idle before or between requests (`headersTimeout`, `keepAliveTimeout`). It does not
+ * close a connection when a request body stops arriving, or when the caller does not read the response. Many such
+ * connections would lock out all other callers. A periodic *sweep* over all connections finds them.
+ *
+ * Each HTTP/2 stream is treated as a connection of its own.
  */
 
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
@@ -15,28 +18,40 @@ import { limitPipelining } from './pipelining.ts'
 import { type AnswerChannel, breakOff, readBudget } from './read-budget.ts'
 import { SendQueues } from './send-queues.ts'
 
-/** How often all connections are checked. More often if a timeout is short. */
+/** Time between two sweeps. The actual interval is shorter if a configured timeout is short. */
 const SWEEP_INTERVAL_MS = 1_000
-/** At the connection limit, a connection that has waited for its client for this long is closed in favour of a new one. */
+/**
+ * When the connection limit is reached, a connection that has waited this long for its caller may be closed to make
+ * room for a new connection.
+ */
 const EVICTABLE_AFTER_MS = 1_000
-/** Connections beyond the limit that Node accepts, so that this class can choose which one to close. */
+/**
+ * How many connections Node may accept beyond the limit. The margin lets `Connections` choose which connection to
+ * close, instead of Node always dropping the newest.
+ */
 const ACCEPTED_BEYOND_LIMIT = 64
-/** The most that Linux keeps for one connection by default. */
+/** Linux's default maximum size of the send buffer of one connection. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
-/** How long the rest of an upload is read after its answer, if the connection is to be closed. */
+/** How long `closeInStages` keeps reading the rest of an upload after the response has been sent. */
 const LINGER_MS = 5_000
 
 export interface ConnectionLimits {
-  /** Each connection takes a file descriptor, which the consensus log and the links to other peers need too. */
+  /**
+   * Maximum number of open connections. Each one uses a file descriptor, and the consensus log and the connections to
+   * other peers need descriptors too.
+   */
   readonly maxConnections: number
-  /** Longest pause while the body of a request arrives; 0: no limit. */
+  /** Longest allowed pause while a request body is arriving. 0 means no limit. */
   readonly idleTimeoutMs: number
-  /** Longest time until the request of a stream is complete; 0: no limit. Node enforces it for HTTP/1.1. */
+  /**
+   * Longest allowed time to receive a whole request on an HTTP/2 stream. For HTTP/1.1, Node enforces this timeout
+   * itself. 0 means no limit.
+   */
   readonly readTimeoutMs: number
-  /** Longest time from the header of a request to the end of its answer; 0: no limit. */
+  /** Longest allowed time from receiving the request headers to the end of the response. 0 means no limit. */
   readonly writeTimeoutMs: number
-  /** Whether `idleTimeoutMs` also limits the time in which a client reads nothing of its answer. */
+  /** Whether to also close a connection whose caller reads nothing of the response for `idleTimeoutMs`. */
   readonly closesStalled: boolean
 }
 
@@ -46,7 +61,7 @@ interface Exchange {
   readonly sinceMs: number
 }
 
-/** A socket, or the answer on a stream of HTTP/2. */
+/** A socket, or the response object that represents one HTTP/2 stream. */
 interface Channel extends AnswerChannel {
   readonly bytesRead: number
   on(event: 'close', listener: () => void): unknown
@@ -54,13 +69,13 @@ interface Channel extends AnswerChannel {
 
 interface Connection {
   readonly socket: Channel
-  /** `session`: a connection of HTTP/2, whose requests are on its streams. */
+  /** A `session` is an HTTP/2 connection. Each of its requests is tracked as a separate entry of the kind `stream`. */
   readonly kind: 'http1' | 'session' | 'stream'
-  /** The open streams of a session. */
+  /** Number of open streams, if this is an HTTP/2 session. */
   streamCount: number
-  /** The running request; undefined before the first, and once its answer has ended. */
+  /** The request in progress and its response. Undefined while no request is in progress. */
   exchange: Exchange | undefined
-  /** Number of bytes sent and received until the last sweep. */
+  /** Total bytes sent and received, as of the last sweep. */
   bytes: number
   /** Time of the last sweep at which `bytes` had changed. */
   activeMs: number
@@ -71,11 +86,14 @@ export class Connections {
   readonly #errorResponse: (error: unknown) => ErrorResponse
   readonly #onRefused: () => void
   readonly #open = new Map<Channel, Connection>()
-  /** Connections that may be closed in favour of a new one, most recently active first. Updated by each sweep. */
+  /**
+   * Connections that may be closed to make room for a new connection, most recently active first. Each sweep rebuilds
+   * the list.
+   */
   #evictable: Connection[] = []
   readonly #sendQueues = new SendQueues()
   #sweeper: NodeJS.Timeout | undefined
-  /** At most a quarter of the shortest timeout. */
+  /** Time between two sweeps. It is at most a quarter of the shortest timeout. */
   readonly sweepIntervalMs: number
 
   /**
@@ -95,7 +113,7 @@ export class Connections {
     this.sweepIntervalMs = Math.min(SWEEP_INTERVAL_MS, ...timeouts.map((ms) => Math.ceil(ms / 4)))
   }
 
-  /** Starts to manage the connections of a server. The owner must close the server. */
+  /** Starts to manage the connections of a server. The calling code remains responsible for closing the server. */
   watch(server: Server, isSecure: boolean): void {
     server.maxConnections = this.#limits.maxConnections + ACCEPTED_BEYOND_LIMIT
     server.on('drop', this.#onRefused)
@@ -118,7 +136,11 @@ export class Connections {
     } else this.refuse(socket, new ApiError('bad-request', `the request cannot be read: ${error.message}`))
   }
 
-  /** @returns false if there is no room. The caller must then refuse a stream; a socket is closed */
+  /**
+   * Registers a new connection or stream. At the connection limit, it tries to make room by closing an idle connection.
+   *
+   * @returns false if there is no room. A socket has then been closed, but a stream must be refused by the calling code
+   */
   add(socket: Channel, kind: Connection['kind']): boolean {
     if (this.#open.size >= this.#limits.maxConnections && !this.#evict()) {
       this.#onRefused()
@@ -130,7 +152,12 @@ export class Connections {
     return true
   }
 
-  /** @param socket - the socket of the HTTP/2 session @returns false if the listener has no room for another stream */
+  /**
+   * Registers a new HTTP/2 stream.
+   *
+   * @param socket - the socket of the stream's session
+   * @returns false if the listener has no room for another stream
+   */
   addStream(socket: Socket, request: IncomingMessage, response: ServerResponse & Channel): boolean {
     const session = this.#open.get(socket)
     if (session === undefined) return false
@@ -154,7 +181,7 @@ export class Connections {
     })
   }
 
-  /** @returns whether a connection was closed */
+  /** Closes the evictable connection that has been idle longest. Returns false if there is none. */
   #evict(): boolean {
     for (let found = this.#evictable.pop(); found !== undefined; found = this.#evictable.pop()) {
       if (found.streamCount > 0 || !this.#open.delete(found.socket)) continue
@@ -170,7 +197,7 @@ export class Connections {
     let mayBeQueuedBytes = 0
     for (const connection of this.#open.values()) {
       const { socket, kind, exchange } = connection
-      // Pings do not make a session active.
+      // Ignore the traffic of an HTTP/2 session itself, so that pings do not make it look active.
       const bytes = kind === 'session' ? 0 : socket.bytesRead + socket.bytesWritten
       if (kind !== 'stream') mayBeQueuedBytes += Math.min(socket.bytesWritten, MAX_QUEUED_BYTES)
       if (bytes !== connection.bytes) {
@@ -188,7 +215,7 @@ export class Connections {
         breakOff(socket)
       } else if (silentMs > EVICTABLE_AFTER_MS && awaitsClient(connection)) evictable.push(connection)
     }
-    // The order matters only if a connection may have to be closed.
+    // Sort only when the connection limit is near, because the order matters only for eviction.
     if (this.#open.size > maxConnections / 2) evictable.sort((a, b) => b.activeMs - a.activeMs)
     this.#evictable = evictable
     const { maxBytes } = readBudget
@@ -199,7 +226,7 @@ export class Connections {
     void this.#sendQueues.limit(sockets, maxBytes)
   }
 
-  /** Closes a connection or a stream. Sends the error first, unless an answer has already started. */
+  /** Closes a connection or a stream. Sends the error response first, unless a response has already started. */
   refuse(channel: Channel, error: ApiError): void {
     const { exchange, kind } = this.#open.get(channel) ?? {}
     const socket = channel as Socket
@@ -225,8 +252,11 @@ export const headerTooLarge = (): ApiError =>
   new ApiError('too-large', 'the header of the request is larger than max_header_bytes allows', { status: 431 })
 
 /**
- * For an upload with `Connection: close`, as `ipfs` sends it. Node would close the socket right after an early error, such as that of a quota, and the
- * client would report a broken pipe instead. This closes it in stages (RFC 9112, section 9.6). The caller must resume the request.
+ * Closes the connection of an upload in stages (RFC 9112, section 9.6), so that the caller can read an early error
+ * response such as "over quota". `ipfs` sends uploads with `Connection: close`. Node would then close the socket right
+ * after the response, and `ipfs` would report a broken pipe instead of the error.
+ *
+ * The calling code must resume the request stream, so that the rest of the body is discarded.
  */
 export function closeInStages(request: IncomingMessage, response: ServerResponse): void {
   if (response.shouldKeepAlive || request.httpVersion !== '1.1') return
@@ -240,17 +270,23 @@ export function closeInStages(request: IncomingMessage, response: ServerResponse
   })
 }
 
-/** Whether the server waits for the rest of a request body. False while the server itself has paused an upload. */
+/**
+ * Whether the server is waiting for the caller to send more of the request body. False while the server itself has
+ * paused an upload.
+ */
 function awaitsBody({ exchange }: Connection): boolean {
   return exchange !== undefined && !exchange.request.complete && exchange.request.readableFlowing === true
 }
 
-/** Whether an answer waits for its client. A stream that is open after the end of its answer does so too. */
+/**
+ * Whether the server is waiting for the caller to read the response. This includes an HTTP/2 stream that is still open
+ * after the whole response has been written.
+ */
 function awaitsReader({ socket, kind, exchange }: Connection): boolean {
   return socket.writableLength > 0 || (kind === 'stream' && exchange?.response.writableEnded === true)
 }
 
-/** Whether the connection waits for its client to send or read data. */
+/** Whether the server is waiting for the caller to send or read data on this connection. */
 function awaitsClient(connection: Connection): boolean {
   if (connection.streamCount > 0) return false
   return connection.exchange === undefined || awaitsReader(connection) || awaitsBody(connection)

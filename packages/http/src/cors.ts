@@ -1,7 +1,9 @@
 /**
- * Creates the CORS headers from the `cors_*` settings, so that browsers let allowed pages read the answers. The headers are the same as in IPFS Cluster
- * (rs/cors), with one exception: an origin that only `*` allows may read but not write, and never with credentials. `web-access.ts` has already rejected
- * requests from other origins. Pure functions.
+ * Builds the CORS headers from the `cors_*` settings, so that browsers let allowed web pages read the responses.
+ * `web-access.ts` has already rejected requests from origins that are not allowed.
+ *
+ * The headers are the same as in IPFS Cluster (which uses rs/cors), with one exception: an origin that matches only an
+ * entry with a `*` may read but not write, and may never send credentials. All functions are pure.
  */
 
 export interface CorsPolicy {
@@ -16,7 +18,7 @@ export interface CorsPolicy {
 export interface CorsRequest {
   readonly origin: string | undefined
   readonly method: string
-  /** `Access-Control-Request-Method` and `-Headers` of a preflight request. */
+  /** The headers `Access-Control-Request-Method` and `Access-Control-Request-Headers` of a preflight request. */
   readonly requestMethod: string | undefined
   readonly requestHeaders: string | undefined
 }
@@ -26,13 +28,13 @@ type Headers = Record<string, string>
 /** The allowed request headers if none are configured. */
 const SIMPLE_HEADERS = ['accept', 'content-type', 'x-requested-with']
 
-/** Whether the list contains the exact origin. */
+/** Whether `cors_allowed_origins` lists this origin explicitly, and not just through a wildcard. */
 export function isNamed(policy: Pick<CorsPolicy, 'corsAllowedOrigins'>, origin: string): boolean {
   const asked = origin.toLowerCase()
   return policy.corsAllowedOrigins.some((allowed) => allowed !== '*' && allowed.toLowerCase() === asked)
 }
 
-/** Whether an entry with a `*` matches the origin. */
+/** Whether the origin matches a wildcard entry (one with a `*`) in `cors_allowed_origins`. */
 export function matchesPattern(policy: Pick<CorsPolicy, 'corsAllowedOrigins'>, origin: string): boolean {
   const asked = origin.toLowerCase()
   return policy.corsAllowedOrigins.some((entry) => {
@@ -44,7 +46,7 @@ export function matchesPattern(policy: Pick<CorsPolicy, 'corsAllowedOrigins'>, o
   })
 }
 
-/** Undefined if the origin may not use this method. */
+/** Returns the headers that grant access to an origin, or undefined if the origin may not use this method. */
 function originHeaders(policy: CorsPolicy, origin: string | undefined, method: string): Headers | undefined {
   if (origin === undefined || !methodAllowed(policy, method)) return undefined
   if (isNamed(policy, origin)) {
@@ -85,7 +87,7 @@ export function preflightHeaders(policy: CorsPolicy, request: CorsRequest): Head
   }
 }
 
-/** The headers of all other answers. */
+/** Returns the CORS headers for the response to any request other than a preflight request. */
 export function corsHeaders(policy: CorsPolicy, request: CorsRequest): Headers {
   const allowance = originHeaders(policy, request.origin, request.method)
   if (allowance === undefined) return { Vary: 'Origin' }
@@ -98,7 +100,10 @@ export function corsHeaders(policy: CorsPolicy, request: CorsRequest): Headers {
   }
 }
 
-/** For a route whose URL is its only credential. Browsers do not combine `*` with cookies or passwords. */
+/**
+ * CORS headers that allow every origin, for a route whose secret URL is its only credential. Browsers do not allow
+ * cookies or passwords together with the origin `*`.
+ */
 export const anyOriginHeaders: Headers = {
   'Access-Control-Allow-Origin': '*',
   'Access-Control-Allow-Methods': 'POST',

@@ -1,5 +1,6 @@
 /**
- * Turns errors into HTTP answers, with the status and code of `client/src/api/error-codes.ts` and a body in the format of IPFS Cluster.
+ * Converts errors into HTTP responses. The status and the error code come from `client/src/api/error-codes.ts`, and the
+ * body has the format of IPFS Cluster.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -31,7 +32,10 @@ const codeByName: Readonly<Record<string, ErrorCode>> = {
   UploadError: 'bad-request'
 }
 
-/** API codes for the codes of `AddError` and `IpfsRequestError` that are caused by the request. */
+/**
+ * Maps the `code` of an `AddError` or `IpfsRequestError` to an API error code, for failures that the request itself
+ * caused.
+ */
 const codeByReason: Readonly<Record<string, ErrorCode>> = {
   'invalid-parameter': 'bad-request',
   'invalid-content': 'bad-request',
@@ -54,13 +58,16 @@ export function codeOf(error: unknown): ErrorCode {
   return codeByName[typeof remoteName === 'string' ? remoteName : error.name] ?? 'internal'
 }
 
-/** The headers, or the trailers after a stream, from which a program learns what kind of error it is. */
+/**
+ * Returns the headers that give a program the error's code and reason. After a streamed response they are sent as
+ * trailers.
+ */
 export const errorFields = (error: unknown): Record<string, string> => ({
   [errorCodeHeader]: codeOf(error),
   ...(error instanceof ApiError && error.reason !== undefined && { [errorReasonHeader]: error.reason })
 })
 
-/** @param error - any error that a route has thrown */
+/** Builds the HTTP response for any error that a route has thrown. */
 export function errorResponse(error: unknown): ErrorResponse {
   const code = codeOf(error)
   const status = error instanceof ApiError ? error.status : errorCodes[code].status
@@ -72,26 +79,29 @@ export function errorResponse(error: unknown): ErrorResponse {
       'Content-Type': 'application/json',
       ...errorFields(error),
       ...retryAfter(error, status),
-      // Caches keep this status by default, but a denial can be removed.
+      // Caches store a 410 response by default, but denied content can be allowed again later.
       ...(status === 410 && { 'Cache-Control': 'no-store' })
     },
     body: `${JSON.stringify({ code: status, message: hideTokenSecrets(message) })}\n`
   }
 }
 
-/** The header that says when to repeat a request, for the answers that have one. */
+/** Returns the `Retry-After` header for status 429 or 503, and no header for any other status. */
 export function retryAfter(error: unknown, status: number): Record<string, string> {
   if (status !== 429 && status !== 503) return {}
   const waitMs = (error instanceof ApiError ? error.retryAfterMs : undefined) ?? 1000
   return { 'Retry-After': String(Math.ceil(waitMs / 1000)) }
 }
 
-/** Clients limit the total size of headers and trailers, Node to 16 KiB. */
+/**
+ * Maximum length of the error message in a trailer. HTTP clients limit the total size of headers and trailers. Node's
+ * limit is 16 KiB.
+ */
 const MAX_TRAILER_CHARS = 2_000
 
 /**
- * The value of the trailer `X-Stream-Error`. It is one line of printable ASCII, because other characters are unsafe in a header. It is never empty,
- * because an empty value means success.
+ * The value of the trailer `X-Stream-Error`. It is one line of printable ASCII, because other characters are unsafe in
+ * a header. It is never empty, because an empty value means success.
  */
 export function failureTrailer(error: unknown): string {
   const line = hideTokenSecrets(errorMessage(error))

@@ -1,27 +1,32 @@
 /**
- * Finds the client of a request that may have come through reverse proxies. Called by `http-listener.ts` and the metrics server.
+ * Determines the original caller of a request that may have passed through reverse proxies. Used by `http-listener.ts`
+ * and the metrics server.
  *
- * Anybody can send `X-Forwarded-*`, so these headers count only on a connection from `trusted_proxies`. Loopback is not trusted unless it is listed. Each
- * proxy appends the address of its own client, so only the right end of a list comes from trusted proxies.
+ * Anybody can send `X-Forwarded-*` headers, so they are used only if the connection comes from an address in
+ * `trusted_proxies`. Even loopback is trusted only if it is listed. Each proxy appends the address from which it
+ * received the request, so only the last entries of such a header were written by trusted proxies.
  */
 
 import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, SocketAddress } from 'node:net'
 import { parseRange } from '@quorate/config'
 
-/** Where a request comes from, and under which address its client knows the endpoint. */
+/** The address of the caller of a request, and the URL under which the caller reached the endpoint. */
 export interface Client {
-  /** An IP address, or a peer ID. Empty for a Unix socket. */
+  /** The caller's IP address, or its peer ID for a request over libp2p. Empty for a Unix socket. */
   readonly address: string
   /** Set if the connection comes from a trusted proxy. The remaining fields are what that proxy reports. */
   readonly isForwarded?: true
   readonly host?: string | undefined
   readonly isHttps?: boolean
-  /** The path that the proxy has removed, such as `/quorate`. */
+  /** The path prefix that the proxy removed from the URL, such as `/quorate`. */
   readonly prefix?: string | undefined
 }
 
-/** Anybody can pose as a proxy, so the log names only this many. */
+/**
+ * Maximum number of untrusted proxy addresses that are logged. Anybody can pose as a proxy, and could otherwise flood
+ * the log.
+ */
 const MAX_REPORTED = 8
 
 export class TrustedProxies {
@@ -32,8 +37,9 @@ export class TrustedProxies {
   readonly #reported = new Set<string>()
 
   /**
-   * @param entries - addresses, CIDR ranges, and `unix`
-   * @param onUntrusted - called once for each of the first few addresses whose headers are ignored
+   * @param entries - the trusted proxies: IP addresses, CIDR ranges, or the word `unix` for Unix sockets
+   * @param onUntrusted - called when an untrusted address sends `X-Forwarded-*` headers, once for each of the first
+   *   `MAX_REPORTED` addresses
    */
   constructor(entries: readonly string[], onUntrusted?: (address: string) => void) {
     this.#onUntrusted = onUntrusted
@@ -43,7 +49,12 @@ export class TrustedProxies {
     this.#isEmpty = entries.length === 0
   }
 
-  /** @param isUnix - whether the request came through a Unix socket. A missing address does not tell, because a closed socket has none either */
+  /**
+   * Determines the caller of a request.
+   *
+   * @param isUnix - whether the request came through a Unix socket. This cannot be inferred from a missing remote
+   *   address, because a closed TCP socket has no address either
+   */
   clientOf({ socket, headers }: Pick<IncomingMessage, 'socket' | 'headers'>, isUnix = false): Client {
     let address = unmapped(socket.remoteAddress ?? '')
     if (this.#isEmpty || !(isUnix ? this.#trustsUnix : this.#has(address))) {
@@ -57,7 +68,8 @@ export class TrustedProxies {
       if (!this.#has(hop) || hops.length === 0) break
       proxies++
     }
-    // A proxy either replaces these headers or appends to them.
+    // A proxy may replace these headers or append to them. Use the earliest value that a trusted proxy can have
+    // written.
     const reported = (name: string): string | undefined => listOf(headers[name]).slice(-proxies)[0] || undefined
     return {
       address,
@@ -87,10 +99,16 @@ const listOf = (header: string | string[] | undefined): string[] =>
         .split(',')
         .map((item) => item.trim())
 
-/** A socket on `::` reports a client of IPv4 as `::ffff:10.0.0.1`. */
+/**
+ * Converts an IPv4-mapped address to plain IPv4. A socket that listens on `::` reports an IPv4 caller as, for example,
+ * `::ffff:10.0.0.1`.
+ */
 const unmapped = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
 
-/** The address in its shortest form. Some proxies add a port. Undefined for anything else, such as `unknown`. */
+/**
+ * Parses one entry of `X-Forwarded-For` into an IP address in canonical form, without the port that some proxies add.
+ * Returns undefined if the entry is not an IP address, such as `unknown`.
+ */
 function ipOf(hop = ''): string | undefined {
   const [, inBrackets, beforePort] = /^(?:\[(.*)\](?::\d+)?|([\d.]+):\d+)$/.exec(hop) ?? []
   const address = (inBrackets ?? beforePort ?? hop).replace(/%.*/, '')
@@ -100,7 +118,10 @@ function ipOf(hop = ''): string | undefined {
     : unmapped(new SocketAddress({ address, family: family === 4 ? 'ipv4' : 'ipv6' }).address)
 }
 
-/** Only a plain path, because a redirect to `//name` or `/\name` leads to another site. */
+/**
+ * Validates `X-Forwarded-Prefix`. Only a plain path is accepted, because a redirect to `//name` or `/\name` would lead
+ * to another site.
+ */
 const prefixOf = (text = ''): string | undefined => /^((?:\/[\w.~%@:+=-]+)+)\/?$/.exec(text)?.[1]
 
 const CLIENT = Symbol('client')
@@ -109,18 +130,21 @@ interface Located extends IncomingMessage {
   [CLIENT]?: Client
 }
 
+/** Stores the caller on the request, so that `clientOf` can return it. */
 export function rememberClient(request: IncomingMessage, client: Client): void {
   ;(request as Located)[CLIENT] = client
 }
 
+/** Returns the caller that `rememberClient` stored. Falls back to the remote address of the socket. */
 export const clientOf = (request: IncomingMessage): Client =>
   (request as Located)[CLIENT] ?? { address: request.socket.remoteAddress ?? '' }
 
 /**
- * For an error that depends on the host of a request. It omits the address of the proxy, because strangers read it.
+ * Returns a hint that the request's `X-Forwarded-Host` was ignored, to be appended to an error about the host. The hint
+ * does not reveal the proxy's address, because anybody may see the error.
  *
- * @param section - such as `api.gateway`
- * @returns undefined unless a proxy that is not trusted reports another host
+ * @param section - the configuration section of the endpoint, such as `api.gateway`
+ * @returns undefined unless an untrusted proxy reported a host that differs from the `Host` header
  */
 export function ignoredHost(request: IncomingMessage, section: string): string | undefined {
   const [reported] = listOf(request.headers['x-forwarded-host'])
@@ -128,7 +152,10 @@ export function ignoredHost(request: IncomingMessage, section: string): string |
   return `X-Forwarded-Host ${JSON.stringify(reported.slice(0, 80))} is ignored, because the address of the proxy is not in ${section}.trusted_proxies`
 }
 
-/** Whether a request shows signs of a proxy, trusted or not. Anybody can fake them, so use this only to be more careful. */
+/**
+ * Whether a request seems to have passed through a proxy, trusted or not. Anybody can fake the headers that indicate
+ * this, so use the result only to choose the more cautious behaviour.
+ */
 export const mayBeForwarded = (request: IncomingMessage): boolean =>
   (request as Located)[CLIENT]?.isForwarded === true ||
   ['x-forwarded-for', 'x-real-ip', 'forwarded', 'via'].some((name) => name in request.headers)

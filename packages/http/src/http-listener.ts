@@ -1,7 +1,9 @@
 /**
- * The HTTP listener that all endpoints of a peer use: fastify on one or more addresses. It checks the host, the origin, the credentials and the rate of
- * the requests, sets the CORS headers, and writes the access log. `connections.ts` limits the connections. An endpoint such as `rest/rest-api.ts` adds its
- * routes.
+ * The HTTP listener on which the endpoints of a peer are built. It runs Fastify on one or more addresses. For each
+ * request it checks the host, the origin, the credentials and the rate limit, sets the CORS headers and writes the
+ * access log. `connections.ts` limits the number of connections.
+ *
+ * An endpoint, such as the REST API in `service/src/api/rest/rest-api.ts`, only adds its routes.
  */
 
 import { rm, stat } from 'node:fs/promises'
@@ -52,46 +54,62 @@ const DRAIN_MS = 1_000
 const MAX_CONNECTIONS = 2048
 /** Minimum time between two warnings about refused connections. */
 const REFUSAL_REPORT_MS = 30_000
-/** Limit of a request body in memory. Uploads are streamed and have no limit. */
+/**
+ * Maximum size of a request body that is read into memory. Uploads are streamed, so this limit does not apply to them.
+ */
 const MAX_BODY_BYTES = 64 * 1024
-/** Room for the URL of a request besides `max_header_bytes`. It may contain the longest name of a pin, with nine bytes for a character. */
+/**
+ * Space allowed for the request URL, in addition to `max_header_bytes`. The URL must be able to contain the longest
+ * allowed pin name, in which each character can take nine bytes when percent-encoded.
+ */
 const MAX_URL_BYTES = 9 * pinLimits.nameCharacters + 4096
 /** Timeout of a TLS handshake if `read_header_timeout` is 0. */
 const HANDSHAKE_TIMEOUT_MS = 120_000
 const MIN_TLS_VERSION = 'TLSv1.2'
 
-/** An endpoint, which adds its routes to the listener. */
+/** Describes one HTTP API to the listener: its routes, its access rules and its error format. */
 export interface HttpEndpoint {
   /** The name in messages, such as `the REST API`. */
   readonly name: string
   /** The name of the configuration section, such as `api.restapi`. */
   readonly section: string
-  /** The access tokens of the cluster. Without them none is valid. */
+  /** The access tokens of the cluster. If omitted, every access token is refused. */
   readonly tokens?: AccessTokens | undefined
-  /** A header that may contain an access token, besides `Authorization`. */
+  /** Another header, besides `Authorization`, that may contain an access token. */
   readonly tokenHeader?: string
-  /** Whether a path may have escaped bytes that are not UTF-8. The routes must then read it from the URL. */
+  /**
+   * Whether a path may contain percent-encoded bytes that are not valid UTF-8. If so, the routes must read the path
+   * from the raw URL.
+   */
   readonly takesBytePaths?: boolean
-  /** Whether a client that reads nothing of its answer for `idle_timeout` is disconnected. Operators may leave a list in a pager. */
+  /**
+   * Whether to disconnect a caller that reads nothing of the response for `idle_timeout`. This is optional because an
+   * operator may leave a long list open in a pager.
+   */
   readonly closesStalled?: boolean
-  /** Whether clients may use HTTP/2 on the addresses with TLS. */
+  /** Whether callers may use HTTP/2 on the addresses that have TLS. */
   readonly speaksHttp2?: boolean
-  /** The role that the sender of a request needs. `none`: the request needs no credentials. */
+  /** Returns the access role that a request requires, or `none` if it needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
-  /** What the token of an owner, or one for some names, may do. @default nothing */
+  /**
+   * Returns what the request's route allows to the tokens of owners and to tokens that are restricted to certain IPNS
+   * names. Without a rule, such tokens are refused.
+   */
   readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
-  /** Whether web pages of every origin may send a request, which then needs no credentials. */
+  /** Whether web pages of any origin may send this request. Such a request needs no credentials. */
   readonly isForAnyOrigin?: (request: FastifyRequest) => boolean
   /** Creates the answer for an error. */
   readonly errorResponse: (error: unknown) => ErrorResponse
-  /** Adds routes, and hooks that run after those of the listener. Called once for each address. */
+  /**
+   * Adds the endpoint's routes and hooks. Its hooks run after the listener's own. Called once for each listen address.
+   */
   readonly register: (app: FastifyInstance, context: EndpointContext) => void
 }
 
 export interface EndpointContext {
-  /** Aborts when the listener stops. The reason is the answer to later requests. */
+  /** Aborts when the listener stops. The abort reason is the error to send for requests that arrive afterwards. */
   readonly stopping: AbortSignal
-  /** Logs an error that the endpoint has answered itself. Errors caused by the client are not logged. */
+  /** Logs an error for which the endpoint has already sent a response. Only unexpected internal errors are logged. */
   readonly report: (request: FastifyRequest, error: unknown) => void
 }
 
@@ -102,7 +120,10 @@ export class HttpListener implements Startable {
   readonly #maxConnections: number
   readonly #proxies: TrustedProxies
   readonly #rateLimit: RateLimit
-  /** The IP addresses of clients over libp2p. Their peer IDs cost nothing, so these cannot be limited. */
+  /**
+   * The IP address behind each socket that came in over libp2p. The rate limit applies to this address instead of the
+   * peer ID, because a caller can create any number of peer IDs.
+   */
   readonly #ipOf = new WeakMap<Duplex, string>()
   readonly #stopping = new AbortController()
   readonly #apps: FastifyInstance[] = []
@@ -114,7 +135,7 @@ export class HttpListener implements Startable {
   #certificateTimer: NodeJS.Timeout | undefined
   #refusalReportedMs = Number.NEGATIVE_INFINITY
 
-  /** @param maxConnections - for each address */
+  /** @param maxConnections - the connection limit for each listen address */
   constructor(endpoint: HttpEndpoint, config: HttpApiSection, logger: Logger, maxConnections = MAX_CONNECTIONS) {
     this.#endpoint = endpoint
     this.#config = config
@@ -128,7 +149,7 @@ export class HttpListener implements Startable {
     this.#rateLimit = new RateLimit(config)
   }
 
-  /** Undefined if none is configured, and before `start`. */
+  /** The audit log. Undefined before `start`, or if no audit log is configured. */
   get auditLog(): AuditLog | undefined {
     return this.#auditLog
   }
@@ -157,11 +178,11 @@ export class HttpListener implements Startable {
       try {
         const socketFile = /^\/unix(\/.*)$/s.exec(address)?.[1]
         if (socketFile !== undefined) await removeDeadSocket(socketFile)
-        // Clients speak plain HTTP through a Unix socket, which does not leave this machine.
+        // A Unix socket does not use TLS, because its traffic never leaves this machine.
         const app = await this.#createApp({ isSecure: socketFile === undefined, isUnix: socketFile !== undefined })
         this.#apps.push(app)
         const place = socketFile === undefined ? listenOptions(address) : { path: socketFile }
-        // A client that finds the queue full tries again only after a second or more.
+        // Use a long accept queue. A caller that finds the queue full retries only after a second or more.
         await app.listen({ ...place, backlog: MAX_CONNECTIONS })
       } catch (error) {
         await this.stop()
@@ -172,7 +193,10 @@ export class HttpListener implements Startable {
     if (this.#certificate !== undefined) this.#followRenewals(this.#certificate)
   }
 
-  /** New connections use a renewed certificate. If it is invalid, they use the old one. */
+  /**
+   * Watches the certificate files and uses a renewed certificate for new connections. If the new certificate is
+   * invalid, the old one stays in use.
+   */
   #followRenewals(current: Certificate): void {
     const { name } = this.#endpoint
     this.#certificateTimer = watchCertificate(current, (found) => {
@@ -193,7 +217,7 @@ export class HttpListener implements Startable {
     try {
       const identity = decodeIdentity(id, privateKey, this.#endpoint.section)
       const { listenOverLibp2p } = await import('./libp2p-sockets.ts')
-      // libp2p encrypts the connection.
+      // TLS is not needed, because libp2p encrypts the connection.
       const app = await this.#createApp({ isSecure: false })
       this.#apps.push(app)
       const onSocket = (socket: Duplex, ip: string): void => {
@@ -209,7 +233,11 @@ export class HttpListener implements Startable {
     }
   }
 
-  /** Answers requests that come another way than through the addresses, with the sender that `rememberSender` has set. Call `stop` at the end. */
+  /**
+   * Handles a request that did not arrive on a listen address, such as a request from another datacenter. The sender
+   * must already be set with `rememberSender`. `stop` must be called at the end, even if the listener was never
+   * started.
+   */
   readonly answer = (request: IncomingMessage, response: ServerResponse): void => {
     this.#detached ??= this.#createApp().then((app) => {
       this.#apps.push(app)
@@ -229,7 +257,7 @@ export class HttpListener implements Startable {
     }, DRAIN_MS)
     await Promise.all(this.#apps.map((app) => app.close()))
     await this.#sockets?.stop()
-    // The server of the sockets has no address, so fastify does not close it.
+    // Fastify does not close a server that never listened on an address, such as the server for libp2p sockets.
     for (const app of this.#apps) if (app.server.address() === null) app.server.close()
     clearTimeout(force)
     clearInterval(this.#certificateTimer)
@@ -277,14 +305,15 @@ export class HttpListener implements Startable {
       bodyLimit: MAX_BODY_BYTES,
       exposeHeadRoutes: false,
       forceCloseConnections: 'idle',
-      // Fastify's own answer has no error code of the API.
+      // Fastify's built-in 503 response lacks the API's error code.
       return503OnClosing: false,
       routerOptions: { maxParamLength: 1024 },
-      // The router refuses a path that is not UTF-8. The first hook restores the bytes.
+      // The router rejects a path that is not valid UTF-8, so non-ASCII bytes are escaped a second time for routing.
+      // The first hook restores the original URL.
       ...(endpoint.takesBytePaths && { rewriteUrl: ({ url = '/' }: IncomingMessage) => routable(url) }),
-      // No route has a JSON schema. Without this option Fastify loads its compilers for them.
+      // No route has a JSON schema. This option keeps Fastify from loading its schema compilers.
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
-      // Answers requests that fastify rejects before the hooks.
+      // Answers requests that Fastify rejects before any hook runs.
       frameworkErrors: (error: Error, _request: FastifyRequest, reply: FastifyReply) => this.#answerError(reply, error),
       clientErrorHandler: (error: NodeJS.ErrnoException, socket: Parameters<Connections['refuseUnreadable']>[1]) =>
         connections.refuseUnreadable(error, socket)
@@ -309,10 +338,13 @@ export class HttpListener implements Startable {
       })
 
     const policy: WebAccessPolicy = { ...config, section: endpoint.section, hostname: hostname() }
-    // See `hostRefusal`.
+    // `hostRefusal` explains why the host check is unnecessary with TLS, or when credentials are required.
     const checksHost = !isSecure && allowsAnybody(config)
     let acceptedHost: string | undefined
-    /** Nearly all requests have the same host as the one before. */
+    /**
+     * Throws if the host name is not allowed. The last accepted host is cached, because nearly all requests use the
+     * same host.
+     */
     const checkHost = (host: string, request: IncomingMessage): void => {
       if (!checksHost || host === acceptedHost) return
       const fault = hostRefusal(policy, host)
@@ -345,7 +377,10 @@ export class HttpListener implements Startable {
     return app
   }
 
-  /** Checks a request. Throws if it is rejected, answers it if it is a preflight request, and otherwise lets it pass. */
+  /**
+   * Applies the host, origin, rate limit and permission checks to a request. Throws if the request is rejected. A CORS
+   * preflight request is answered here. Any other request continues to its route.
+   */
   #admit(
     policy: WebAccessPolicy,
     checkHost: (host: string, request: IncomingMessage) => void,
@@ -358,7 +393,8 @@ export class HttpListener implements Startable {
     const { host: ownHost, origin } = raw.headers
     if (ownHost === undefined && raw.httpVersion === '1.1')
       throw new ApiError('bad-request', 'the request has no Host header, which HTTP/1.1 needs')
-    // Both names are checked, because a proxy may pass on an `X-Forwarded-Host` that a web page has set.
+    // Check both `Host` and `X-Forwarded-Host`, because a proxy may pass on an `X-Forwarded-Host` that a web page has
+    // set.
     if (ownHost !== undefined) checkHost(ownHost, raw)
     if (client.host !== undefined) {
       checkHost(client.host, raw)
@@ -388,7 +424,8 @@ export class HttpListener implements Startable {
 
     const role = this.#endpoint.roleFor(request)
     const { tokens, tokenHeader } = this.#endpoint
-    // Only a request of another datacenter has a sender by now. Its connection has proved that it comes from a peer.
+    // At this point a sender is set only for a request from another datacenter. The connection of such a request has
+    // already proved that it comes from a peer.
     const peer = senderOf(raw)
     const isPublic = role === 'none' || method === 'OPTIONS'
     const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {
@@ -418,13 +455,14 @@ export class HttpListener implements Startable {
     const sender = isPublic ? undefined : (peer ?? authenticate(this.#config, tokens, raw, tokenHeader))
     if (!(sender instanceof Promise)) return admitSender(sender)
     return sender.then((checked) => {
-      // A route would wait forever for the end of a connection that has already closed.
+      // The connection may have closed while the token was verified. The route would then wait forever for its `close`
+      // event.
       if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
       return admitSender(checked)
     })
   }
 
-  /** For a host or an origin that is refused. A proxy that is not trusted may be the cause. */
+  /** Builds the error for a refused host or origin. It adds a hint if an untrusted proxy may be the cause. */
   #refusal(fault: string, request: IncomingMessage): ApiError {
     const ignored = ignoredHost(request, this.#endpoint.section)
     return new ApiError('forbidden', ignored === undefined ? fault : `${fault}. ${ignored}`)
@@ -432,7 +470,7 @@ export class HttpListener implements Startable {
 
   #answerError(reply: FastifyReply, error: unknown): FastifyReply {
     const { status, headers, body } = this.#endpoint.errorResponse(asApiError(error))
-    // As bytes, because fastify adds a charset to text.
+    // Send the body as bytes, because for a string Fastify would add a charset to the content type.
     return reply
       .code(status)
       .headers({ ...retryAfter(error, status), ...headers })
@@ -449,7 +487,10 @@ export class HttpListener implements Startable {
     )
   }
 
-  /** Logs errors without an API code, unless the client has disconnected. */
+  /**
+   * Logs an unexpected error, which is one with the API code `internal`. Nothing is logged if the caller has
+   * disconnected.
+   */
   #report(request: FastifyRequest, error: unknown): void {
     if (codeOf(error) !== 'internal' || request.raw.destroyed) return
     const stack = String(error instanceof Error ? error.stack : error)
@@ -460,7 +501,10 @@ export class HttpListener implements Startable {
   }
 }
 
-/** Puts the path that a proxy has removed before the paths in an answer. */
+/**
+ * Prepends the path prefix that a proxy removed from the request to the `Location` and `Content-Location` headers of
+ * the response.
+ */
 function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unknown, done: () => void): void {
   const { prefix } = clientOf(raw)
   for (const name of ['location', 'content-location']) {
@@ -471,7 +515,10 @@ function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unkno
   done()
 }
 
-/** Removes the file of a Unix socket that a killed process has left. The address of a running process stays in use. */
+/**
+ * Removes a Unix socket file that a killed process left behind. If a process still listens on the socket, the file is
+ * kept, and listening on it will fail.
+ */
 async function removeDeadSocket(file: string): Promise<void> {
   const found = await stat(file).catch(() => undefined)
   if (found?.isSocket() !== true) return
@@ -483,11 +530,15 @@ async function removeDeadSocket(file: string): Promise<void> {
   if (isDead) await rm(file, { force: true })
 }
 
-/** The reply if a check has answered the request, undefined if the request passes, or a promise that it passes. */
+/**
+ * The result of a request check: the reply if the check has sent a response itself, undefined if the request may
+ * continue, or a promise that resolves when it may continue.
+ */
 type Checked = FastifyReply | undefined | Promise<undefined>
 
 /**
- * A hook that waits only if its check returns a promise, so that most requests need none.
+ * Turns a check into a Fastify hook. The hook completes synchronously unless the check returns a promise, so most
+ * requests avoid the cost of a promise.
  *
  * @param check - throws or rejects if the request is refused
  */
@@ -513,7 +564,7 @@ function header(request: IncomingMessage, name: string): string | undefined {
   return Array.isArray(value) ? value.join(', ') : value
 }
 
-/** Converts fastify's own errors, which have other codes. */
+/** Converts an error of Fastify (with a code `FST_…`) into an `ApiError`. Other errors are returned unchanged. */
 function asApiError(error: unknown): unknown {
   const { statusCode, code } = error as { statusCode?: number; code?: string }
   if (error instanceof ApiError || typeof code !== 'string' || !code.startsWith('FST_')) return error

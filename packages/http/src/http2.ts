@@ -1,6 +1,9 @@
 /**
- * Adds HTTP/2 to a listener with TLS. Kubo fetches content only from servers that speak it. Each stream counts as a connection in `connections.ts`, so it
- * has the same limits and timeouts. This file adds the limits of a session. Called by `http-listener.ts`.
+ * Adds HTTP/2 to a listener that uses TLS. This is needed because Kubo fetches content over HTTP only from servers that
+ * support HTTP/2. Called by `http-listener.ts`.
+ *
+ * `connections.ts` treats each stream as a connection, so streams have the same limits and timeouts as HTTP/1.1
+ * connections. This file adds the limits for a whole HTTP/2 connection (a *session*).
  */
 
 import { type IncomingMessage, METHODS, type RequestListener, type Server, type ServerResponse } from 'node:http'
@@ -11,14 +14,20 @@ import { ApiError } from '@quorate/client/api'
 import { type Connections, headerTooLarge } from './connections.ts'
 import { ReadShare, readBudget } from './read-budget.ts'
 
-/** The least that RFC 9113 recommends. */
+/** Maximum number of concurrent streams in a session. This is the lowest value that RFC 9113 recommends. */
 const MAX_STREAMS = 100
-/** A client may cause so many resets at once, and `RESETS_PER_SECOND` from then on. A browser resets all of its streams when it leaves a page. */
+/**
+ * Rate limit for stream resets in a session: a burst of this many, and then `RESETS_PER_SECOND`. The burst is large
+ * because a browser resets all its streams when the user leaves a page.
+ */
 const RESET_BURST = 500
 const RESETS_PER_SECOND = 50
-/** A header that exceeds the limit by no more than this gets an answer that explains it. A larger one resets its stream. */
+/**
+ * If the request headers exceed the size limit by at most this much, the caller gets an error response that explains
+ * the limit. If they are larger still, the stream is reset.
+ */
 const HEADER_MARGIN_BYTES = 8192
-/** How long a client has to close its side of an idle session. */
+/** How long the caller has to close its side of a session after the server has announced the close. */
 const GOODBYE_MS = 1000
 const RECOUNT_MS = 250
 const MAX_WAITING = 4096
@@ -30,9 +39,9 @@ export interface Http2Options {
   readonly answer: RequestListener
   readonly maxHeaderBytes: number
   readonly maxBodyBytes: number
-  /** Longest time until the first request; 0: no limit. */
+  /** How long a new session may wait for its first request. If 0, `idleTimeoutMs` applies instead. */
   readonly readHeaderTimeoutMs: number
-  /** Longest time without a stream after that; 0: no limit. Pings do not count. */
+  /** How long a session may stay open without any stream. Pings do not extend this time. 0 means no limit. */
   readonly idleTimeoutMs: number
   /** Aborts when the listener stops. Running requests may then continue for `drainMs`. */
   readonly stopping: AbortSignal
@@ -40,12 +49,13 @@ export interface Http2Options {
 }
 
 const turns = new Turns(256)
-/** The streams that wait for `turns`, also those that were reset meanwhile. */
+/** Number of streams that are queued in `turns`, including streams that were reset while they waited. */
 let waitingCount = 0
 
-/** Call it after the server has all of its listeners for HTTP/1.1. */
+/** Enables HTTP/2 on a TLS server. Call this after all event listeners for HTTP/1.1 have been added to the server. */
 export function serveHttp2(server: Server, options: Http2Options): void {
-  // As an option, it would also reach the second server that fastify creates for `localhost`, which speaks only HTTP/1.1.
+  // Set ALPN on this server object directly. As a Fastify option it would also apply to the second server that Fastify
+  // creates for `localhost`, which supports only HTTP/1.1.
   Object.assign(server, { ALPNProtocols: Buffer.from('\x02h2\x08http/1.1') })
   const sessions = new Set<Session>()
   options.stopping.addEventListener('abort', () => {
@@ -74,9 +84,9 @@ class Session {
   #streamCount = 0
   #isClosing = false
   #closeTimer: NodeJS.Timeout | undefined
-  /** The recent resets. The count drains at `RESETS_PER_SECOND`. */
+  /** Counter of recent stream resets, for the rate limit. It decreases by `RESETS_PER_SECOND` every second. */
   #resets = { count: 0, atMs: 0 }
-  /** The bytes of closed streams that may still wait for the socket. */
+  /** Bytes that streams wrote before they were closed, and that may still be queued in the socket. */
   #orphanedBytes = 0
   #share: ReadShare | undefined
   readonly #recountTimer = setTimeout(() => this.#recount(), RECOUNT_MS)
@@ -93,7 +103,8 @@ class Session {
     })
     this.#session = process.getBuiltinModule('node:http2').performServerHandshake(socket, {
       settings: { maxConcurrentStreams: MAX_STREAMS, maxHeaderListSize: options.maxHeaderBytes + HEADER_MARGIN_BYTES },
-      // In megabytes. Node counts the answers that wait too, and the budget for readers decides about those.
+      // The unit is megabytes. Node includes queued responses in this limit. It is set above the read budget, so that
+      // the read budget decides which responses to drop.
       maxSessionMemory: Math.ceil(readBudget.maxBytes / 1e6) + 10,
       strictSingleValueFields: false
     } as object)
@@ -102,7 +113,7 @@ class Session {
     this.#closeAfter(options.readHeaderTimeoutMs || options.idleTimeoutMs)
   }
 
-  /** Tells the client to send no more requests, and breaks the connection if it is still open after `graceMs`. */
+  /** Tells the caller to send no more requests, and destroys the connection if it is still open after `graceMs`. */
   close(graceMs: number): void {
     if (this.#isClosing) return
     this.#isClosing = true
@@ -111,7 +122,7 @@ class Session {
     this.#session.close()
   }
 
-  /** @param ms - 0: never */
+  /** Schedules the session to close after `ms`, replacing any earlier schedule. 0 only cancels the earlier schedule. */
   #closeAfter(ms: number): void {
     if (this.#isClosing) return
     clearTimeout(this.#closeTimer)
@@ -122,7 +133,8 @@ class Session {
     const { connections, answer, maxHeaderBytes, maxBodyBytes, idleTimeoutMs } = this.#options
     stream.on('error', () => undefined)
     const headerBytes = rawHeaders.reduce((sum, text) => sum + text.length, 0)
-    // The limit in the settings holds only after the client has acknowledged it.
+    // Check the header size here too, because Node enforces `maxHeaderListSize` only after the caller has acknowledged
+    // the settings.
     if (stream.destroyed || this.#socket.destroyed || headerBytes > maxHeaderBytes + HEADER_MARGIN_BYTES) {
       stream.destroy(new Error('the stream is refused'))
       this.#countReset()
@@ -157,7 +169,7 @@ class Session {
         .next()
         .then(() => {
           waitingCount--
-          // A stream that was reset at once costs no more work.
+          // Skip a stream that was reset or answered while it waited.
           if (stream.closed || response.headersSent) return
           if (headers.expect === '100-continue') response.writeContinue()
           answer(...pair)
@@ -166,7 +178,10 @@ class Session {
     }
   }
 
-  /** Also counts the resets that this side sends, because a client can provoke them with invalid frames. */
+  /**
+   * Counts a stream reset, and destroys the connection if the rate limit is exceeded. Resets that the server sends
+   * count too, because a caller can provoke them with invalid frames.
+   */
   #countReset(): void {
     const atMs = performance.now()
     const drained = ((atMs - this.#resets.atMs) / 1000) * RESETS_PER_SECOND
@@ -175,8 +190,11 @@ class Session {
   }
 
   /**
-   * Charges the budget for memory that belongs to no request. A reset cannot take back what a stream has passed to a blocked socket. And until the
-   * client has acknowledged the settings, Node keeps an unfinished header that is far beyond the limit.
+   * Charges the read budget for memory of this session that belongs to no request. There are two kinds:
+   *
+   * - Data that a stream had already queued in a blocked socket when the stream was reset.
+   * - Incomplete request headers. Until the caller has acknowledged the settings, Node buffers them far beyond the size
+   *   limit.
    */
   #recount(): void {
     const socket = this.#socket
@@ -199,6 +217,9 @@ class Session {
   }
 }
 
-/** A session writes past the socket's stream, whose `writableLength` therefore stays 0. Only the handle knows what waits. */
+/**
+ * Returns the number of bytes that are queued for sending. An HTTP/2 session writes directly to the socket's native
+ * handle, so the socket's `writableLength` is always 0.
+ */
 const queuedBytes = (socket: TLSSocket): number =>
   (socket as { _handle?: { writeQueueSize?: number } | null })._handle?.writeQueueSize ?? 0

@@ -1,6 +1,7 @@
 /**
  * The HTTP listener that all APIs of a peer share. It authenticates requests, checks their origin, and limits their
- * number and their memory. `api/` has what several APIs need to read a request or to write an answer.
+ * rate and their memory use. The folder `api/` contains the helpers that several APIs use to read requests and write
+ * responses.
  *
  * @packageDocumentation
  */

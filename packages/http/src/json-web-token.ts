@@ -1,25 +1,30 @@
 /**
- * JSON Web Tokens as IPFS Cluster makes them: `POST /token` returns one for the calling user, signed with the password of the user. They are valid
- * until the password changes, and on every peer that has the same password.
+ * Issues and verifies JSON Web Tokens that are compatible with IPFS Cluster. `POST /token` returns a token for the
+ * calling user, signed with that user's password. The token is valid until the password changes, on every peer that has
+ * the same password for the user.
  *
  * @see https://www.rfc-editor.org/rfc/rfc7519
  */
 
 import { ApiError, UnauthorizedError } from '@quorate/client/api'
 
-/** IPFS Cluster signs with the first one, and accepts all of them. */
+/** The accepted signature algorithms. IPFS Cluster signs with HS256 and accepts all three. */
 const ALGORITHMS = ['HS256', 'HS384', 'HS512']
-/** Signatures are checked in Node's thread pool. While a slow disk blocks it, requests of unknown senders must not pile up. */
+/**
+ * Maximum number of tokens that may wait for verification. Signatures are verified in Node's thread pool, which a slow
+ * disk can block. Unauthenticated requests must not pile up in the meantime.
+ */
 const MAX_CHECKS = 4096
 
 let checks = 0
 
 /**
- * The answer to `POST /token`.
+ * Creates the response to `POST /token`.
  *
- * @param user - who has sent the request; undefined if this is no user of `basic_auth_credentials`
- * @param passwords - by user
- * @throws {UnauthorizedError} without a user
+ * @param user - the user in `basic_auth_credentials` who sent the request, or undefined if the sender is not such a
+ *   user
+ * @param passwords - the password of each user
+ * @throws {UnauthorizedError} if `user` is undefined
  */
 export async function userToken(
   user: string | undefined,
@@ -33,8 +38,10 @@ export async function userToken(
 }
 
 /**
- * @returns the user for whom the token was made; undefined if it is invalid
- * @throws {ApiError} if too many tokens wait to be checked
+ * Verifies a JSON Web Token.
+ *
+ * @returns the user to whom the token was issued, or undefined if the token is invalid
+ * @throws {ApiError} `rate-limited` if too many tokens are waiting for verification
  */
 export async function verifyJwt(
   token: string,
@@ -57,13 +64,14 @@ async function userOf(
 ): Promise<string | undefined> {
   const [{ decodeJwt }, { jwtVerify }] = await Promise.all([import('jose/jwt/decode'), import('jose/jwt/verify')])
   try {
-    // The claim only chooses the key. The signature then proves it.
+    // The unverified `iss` field only selects the password to verify with. A valid signature then proves that it is
+    // genuine.
     const { iss: user } = decodeJwt(token)
     if (typeof user !== 'string' || user === '' || !Object.hasOwn(passwords, user) || passwords[user] === '')
       return undefined
     const options = { algorithms: ALGORITHMS, currentDate: new Date(nowMs) }
     const { payload } = await jwtVerify(token, Buffer.from(passwords[user]!), options)
-    // Unlike IPFS Cluster, `jose` accepts a token that was issued in the future.
+    // Reject a token whose issue time is in the future, as IPFS Cluster does. `jose` would accept it.
     return (payload.iat ?? 0) <= nowMs / 1000 ? user : undefined
   } catch {
     return undefined

@@ -1,7 +1,10 @@
 /**
- * Lets an HTTP server answer over libp2p, as IPFS Cluster does with `libp2p_listen_multiaddress`. Each request comes in a stream of the protocol
- * `/libp2p-http`, and the server takes the stream for a socket. The connections are encrypted and prove the ID of the API, so they need no certificate.
- * Called by `http-listener.ts`. This host has an identity of its own, and is not part of the cluster network.
+ * Serves HTTP over libp2p, as IPFS Cluster does with `libp2p_listen_multiaddress`. Each request arrives in a libp2p
+ * stream of the protocol `/libp2p-http`, which is handed to the HTTP server as if it were a socket. No TLS certificate
+ * is needed, because libp2p encrypts the connection and authenticates the API's peer ID.
+ *
+ * The libp2p node that is created here has its own identity and is not part of the cluster network. Used by
+ * `http-listener.ts`.
  */
 
 import type { Duplex } from 'node:stream'
@@ -21,7 +24,10 @@ const MAX_STREAMS_PER_CONNECTION = 64
 export interface Libp2pSocketsInit {
   readonly listen: readonly string[]
   readonly privateKey: PrivateKey
-  /** @param ip - of the client, whose socket has its peer ID as address */
+  /**
+   * Called for each new stream. The socket's remote address is the caller's peer ID, and `ip` is the caller's IP
+   * address.
+   */
   readonly onSocket: (socket: Duplex, ip: string) => void
 }
 
@@ -38,7 +44,7 @@ export async function listenOverLibp2p({ listen, privateKey, onSocket }: Libp2pS
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [boundedYamux(yamux())],
-    // By default libp2p accepts only five connections a second from one address, and a script makes more calls.
+    // By default libp2p accepts only five connections per second from one address, which is too few for a script.
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: MAX_CONNECTIONS,

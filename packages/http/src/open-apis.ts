@@ -1,4 +1,7 @@
-/** Finds the APIs through which other machines can write without credentials. The daemon logs the result at its start, and `doctor` shows it. */
+/**
+ * Finds the APIs through which other machines can make changes without credentials. The daemon logs the result when it
+ * starts, and `doctor` shows it.
+ */
 
 import { isLoopbackIp } from '@quorate/base'
 import { type ServiceConfig, sections } from '@quorate/config'
@@ -13,7 +16,10 @@ const NAMES = {
 
 type ApiName = keyof typeof NAMES
 
-/** @returns undefined if there is no such API */
+/**
+ * Returns a warning that lists the APIs through which other machines can write without credentials, with advice on how
+ * to secure them. Returns undefined if there is no such API.
+ */
 export function openApiWarning(api: ServiceConfig['api']): { message: string; advice: string } | undefined {
   const open = (Object.keys(NAMES) as ApiName[]).flatMap((name) => {
     const place = openAt(api, name)
@@ -31,13 +37,16 @@ export function openApiWarning(api: ServiceConfig['api']): { message: string; ad
   }
 }
 
-/** The sections of the APIs that give a caller without credentials more than an owner may have, also on loopback. */
+/**
+ * Returns the configuration sections of the APIs through which an owner could bypass its restrictions by sending no
+ * credentials. APIs that listen only on loopback are included.
+ */
 export const anonymousApis = (api: ServiceConfig['api']): string[] =>
   (Object.keys(NAMES) as ApiName[]).flatMap((name) => {
     const section = api[name]
     if (section === undefined || addressesOf(section).length === 0) return []
     const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
-    // Consul's API shows no pins.
+    // Read access to Consul's API is harmless here, because that API shows no pins.
     return role === 'none' || (name === 'consul' && role !== 'admin') ? [] : [`api.${name}`]
   })
 
@@ -46,7 +55,10 @@ const addressesOf = (section: NonNullable<ServiceConfig['api'][ApiName]>): reado
     ? section.listenMultiaddress
     : [...section.httpListenMultiaddress, ...section.libp2pListenMultiaddress]
 
-/** Where other machines can write to an API. */
+/**
+ * Returns the address at which other machines can write to an API without credentials, or the text
+ * `behind a reverse proxy`. Returns undefined if they cannot.
+ */
 function openAt(api: ServiceConfig['api'], name: ApiName): string | undefined {
   const section = api[name]
   if (section === undefined) return undefined
@@ -63,12 +75,12 @@ function isLocal(address: string): boolean {
   return protocol === 'unix' || host === 'localhost' || isLoopbackIp(host)
 }
 
-/** The options with which `quorate-ctl` reaches the REST API from its machine. */
+/** Returns the command-line options that `quorate-ctl` needs to reach the REST API from the peer's own machine. */
 function hostOptions({ restapi }: ServiceConfig['api']): string {
   const address = restapi?.httpListenMultiaddress[0]?.replace(/^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\//, '/ip4/127.0.0.1/')
   if (address === undefined) return ''
   const isHttps = restapi?.sslCertFile !== undefined && !address.startsWith('/unix/')
-  // The certificate has the name of the peer, and not this address.
+  // Skip the certificate check, because the certificate is issued for the peer's host name and not for this address.
   const https = isHttps ? '--https --no-check-certificate ' : ''
   return address === '/ip4/127.0.0.1/tcp/9094' ? https : `--host ${address} ${https}`
 }

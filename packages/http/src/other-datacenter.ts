@@ -1,4 +1,7 @@
-/** Answers a request of the HTTP API with the answer of another datacenter, as it arrives. Called by the endpoints for requests with `?dc=NAME`. */
+/**
+ * Forwards an HTTP API request to another datacenter and streams its response back. The endpoints use this for requests
+ * with `?dc=NAME`.
+ */
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
@@ -8,7 +11,7 @@ import type { HttpDatacenters } from '@quorate/ports'
 import { abortWithToken, refusalOr, senderOf, whileAdmitted } from './authenticate.ts'
 import { mayBeForwarded } from './forwarded.ts'
 
-/** What another datacenter needs. The password and the cookies of the client stay here. */
+/** The request headers that are forwarded. The caller's credentials and cookies are deliberately not among them. */
 const requestHeaders = [
   'accept',
   'content-type',
@@ -19,34 +22,50 @@ const requestHeaders = [
   'last-event-id',
   'te'
 ]
-/** Tells the role of the client, so that it does not get the rights of its datacenter. */
+/**
+ * The header that carries the caller's access role. Without it, the caller would get all the permissions of the
+ * forwarding datacenter.
+ */
 const ROLE_HEADER = 'x-quorate-role'
 
-/** The role of a request from another datacenter: the lower one of that datacenter's and of its client's. */
+/**
+ * Returns the access role for a request from another datacenter. It is the lower of two roles: the role granted to that
+ * datacenter, and the role of the original caller.
+ */
 export const roleOfPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>, ofDatacenter: AccessRole): AccessRole =>
   accessRoles.find((role) => role === ofDatacenter || role === headers[ROLE_HEADER])!
 
-/** Releases up to 0.12.2 leave the header out for an admin, who then sees what a mirror sees. */
+/**
+ * Whether a request from another datacenter was forwarded for a caller, as opposed to made by that datacenter itself to
+ * mirror pins. Releases up to 0.12.2 omit the role header for an admin, so their admins are treated like a mirror.
+ */
 export const isPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>): boolean => ROLE_HEADER in headers
 
-/** Those of one connection. */
+/** Response headers that apply to a single connection and are therefore not forwarded. */
 const connectionHeaders: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding', 'date'])
 
 /**
- * Limit of the requests that wait for changes in one other datacenter. Each takes one of the 64 streams that two servers may have, and mirrors, DNS and all
- * other requests need some too.
+ * Maximum number of long-polling and event-stream requests that may be open to one other datacenter. Each of them
+ * occupies one of the 64 streams allowed between two servers. The remaining streams are left for mirrors, DNS and all
+ * other requests.
  */
 const MAX_WAITING = 48
-/** The number of these requests by datacenter. */
+/** Number of open long-polling and event-stream requests, by the name of the target datacenter. */
 const waiting = new WeakMap<HttpDatacenters, Map<string, number>>()
 
-/** The datacenter that a request names with `dc`; undefined if it is this one. */
+/**
+ * Returns the datacenter that the URL's `dc` parameter names. Undefined if the parameter is missing or names the local
+ * datacenter.
+ */
 export function otherDatacenter({ local }: HttpDatacenters, url = '/'): string | undefined {
   const name = splitTarget(url).query.get('dc')?.toLowerCase()
   return name === undefined || name === '' || name === local ? undefined : name
 }
 
-/** Changes `dc` in the query; an empty name removes it. The path stays as it was when the role of the sender was checked, also with `..` in it. */
+/**
+ * Sets the `dc` parameter of a URL, or removes it if `name` is empty. The path is not normalized, even if it contains
+ * `..`, because it must stay the path for which the sender's role was checked.
+ */
 export function withDatacenter(url: string, name: string): string {
   const { path, query } = splitTarget(url)
   query.delete('dc')
@@ -59,13 +78,17 @@ function splitTarget(url: string): { readonly path: string; readonly query: URLS
   return { path, query: new URLSearchParams(rest.join('?')) }
 }
 
-/** Whether the answer comes with the next change, or never ends. */
+/** Whether the request is an endless event stream, or a Consul blocking query that waits for the next change. */
 function waits(url: string): boolean {
   const { path, query } = splitTarget(url)
   return path === '/events' || (path.startsWith('/v1/') && query.has('index'))
 }
 
-/** Counts a request that waits until its response is closed. @throws {ApiError} `too-many-streams` */
+/**
+ * Counts a request against `MAX_WAITING` until its response is closed.
+ *
+ * @throws {ApiError} `too-many-streams` if the limit has been reached
+ */
 function countWaiting(datacenters: HttpDatacenters, name: string, response: ServerResponse): void {
   const counts = waiting.get(datacenters) ?? new Map<string, number>()
   waiting.set(datacenters, counts)
@@ -81,8 +104,10 @@ function countWaiting(datacenters: HttpDatacenters, name: string, response: Serv
 }
 
 /**
- * @returns sends the answer
- * @throws {ApiError} `unknown-datacenter`, `datacenter-unreachable`, `too-many-streams`
+ * Forwards a request to the datacenter `name` and waits for the response headers.
+ *
+ * @returns a function that streams the response to the caller. Its argument has this peer's own headers to include
+ * @throws {ApiError} `unknown-datacenter`, `datacenter-unreachable` or `too-many-streams`
  */
 export async function askDatacenter(
   datacenters: HttpDatacenters,
@@ -106,12 +131,14 @@ export async function askDatacenter(
         return typeof value === 'string' ? [[header, value]] : []
       }),
       [ROLE_HEADER, sender?.role ?? 'admin'],
-      // The other datacenter then answers in a way that passes a proxy, see `rest/stream-answer.ts`.
+      // Tell the other datacenter that the caller is behind a proxy, so that it responds in a way that works through
+      // proxies. See `api/stream-answer.ts`.
       ...(mayBeForwarded(request) ? [['via', '1.1 quorate']] : [])
     ]),
     signal: gone.signal
   }
-  // The other datacenter does not know the access token of the client, so it cannot notice that the token is revoked.
+  // Keep checking the caller's access token here. The other datacenter does not know the token, so it cannot notice a
+  // revocation.
   const body = hasBody
     ? Readable.from(whileAdmitted(sender, request.iterator({ destroyOnReturn: false })), { objectMode: false })
     : undefined
@@ -127,7 +154,7 @@ export async function askDatacenter(
       if (response.useChunkedEncodingByDefault) response.addTrailers(answer.trailers as Record<string, string>)
       response.end()
     } catch {
-      // The client sees that the answer is incomplete.
+      // Break the connection, so that the caller can tell that the response is incomplete.
       response.destroy()
       answer.destroy()
     }

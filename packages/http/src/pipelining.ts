@@ -1,7 +1,10 @@
 /**
- * Lets an HTTP server answer one request of each connection at a time, and stops reading a connection on which the next one waits. Node itself starts
- * all requests that it has read, and keeps their answers in memory. It also parses all bytes of a read at once, which can be thousands of requests, so
- * this gives it one after the other. Used by every HTTP server of the service.
+ * Limits HTTP/1.1 pipelining. The server handles only one request per connection at a time, and stops reading from a
+ * connection while a further request is waiting on it. Used by every HTTP server of the service.
+ *
+ * By default, Node starts all requests that it has read and buffers their responses in memory. It also parses all data
+ * from one socket read at once, which can be thousands of requests. This module therefore feeds Node's parser one
+ * request at a time.
  */
 
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
@@ -11,16 +14,26 @@ import { Turns } from '@quorate/base'
 import { ReadShare, readBudget } from './read-budget.ts'
 
 const END_OF_HEAD = Buffer.from('\r\n\r\n')
-/** A body may contain `END_OF_HEAD` any number of times, so it is not cut into smaller pieces. They have room for at most 15 requests. */
+/**
+ * Minimum size of the pieces in which a request body is fed to the parser. The input is split at each `END_OF_HEAD`,
+ * and a body could contain that sequence any number of times. A piece of this size has room for at most 15 pipelined
+ * requests.
+ */
 const MIN_BODY_PIECE_BYTES = 256
-/** Smaller reads are parsed at once. A larger one can take 10 ms, if it is a body with chunks of one byte. */
+/**
+ * Data up to this size is parsed immediately. More data may have to wait for its turn on the event loop, because
+ * parsing it can take 10 ms if it is a body with one-byte chunks.
+ */
 const SMALL_READ_BYTES = 2048
 
 const isUpload = ({ method }: IncomingMessage): boolean => method === 'POST' || method === 'PUT'
 
 const turns = new Turns(256)
 
-/** Call it after the server has its listeners for `request`, and before it has connections. */
+/**
+ * Installs the limit on a server. Call this after the server's `request` listeners have been added, and before it
+ * accepts connections.
+ */
 export function limitPipelining(server: Server): void {
   const lines = new WeakMap<Socket, RequestQueue>()
   server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
@@ -37,38 +50,41 @@ export function limitPipelining(server: Server): void {
       for (const listener of listeners) listener.call(server, request, response)
     })
   )
-  // Node would send this answer itself, without an event.
+  // Without this listener, Node would send the 417 response itself, and the request would bypass the queue.
   server.on(
     'checkExpectation',
     inOrder((_request, response) => void response.writeHead(417).end())
   )
 }
 
-/** The requests of one connection. */
+/** Feeds the data of one connection to Node's parser, and starts the connection's requests one at a time. */
 class RequestQueue {
   readonly #socket: Socket
-  /** Node's listener for `data`. */
+  /** Node's own `data` listener, which runs its HTTP parser. */
   readonly #parse: (bytes: Buffer) => void
   #latest: IncomingMessage | undefined
-  /** The requests that are parsed and not started. */
+  /** Number of requests that have been parsed but not started. */
   #waitingCount = 0
-  /** Whether this class has paused the socket. Node also pauses it, and only Node may end such a pause. */
+  /**
+   * Whether this class has paused the socket. Node also pauses sockets, and this class must not resume a socket that
+   * Node has paused.
+   */
   #hasPaused = false
   #turn: 'none' | 'awaited' | 'granted' = 'none'
-  /** Counts the bytes that are not parsed. */
+  /** Charges the read budget for data that has been received but not parsed. */
   #share: ReadShare | undefined
 
   constructor(socket: Socket) {
     this.#socket = socket
     this.#parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void
-    // With a listener of ours, Node does not pass the bytes to its parser directly.
+    // Adding our own `data` listener stops Node from passing the data to its parser directly.
     socket.off('data', this.#parse).on('data', (bytes: Buffer) => this.#receive(bytes))
     socket.on('close', () => this.#share?.close())
   }
 
   add(request: IncomingMessage, response: ServerResponse, answer: RequestListener): void {
     this.#latest = request
-    // A response gets the socket when the one before it has ended.
+    // Node assigns the socket to a response only after the previous response on the connection has ended.
     if (response.socket !== null) return void answer(request, response)
     this.#waitingCount++
     response.once('socket', () => {
@@ -92,12 +108,12 @@ class RequestQueue {
       }
       if (socket.isPaused()) {
         socket.unshift(bytes.subarray(at))
-        // A paused socket reads until its buffer is full, which takes at most one more read.
+        // Also charge for one more read, because a paused socket keeps reading until its buffer is full.
         this.#hold(bytes.length + (bytes.length > SMALL_READ_BYTES ? socket.readableHighWaterMark : 0))
         return
       }
       const found = bytes.indexOf(END_OF_HEAD, this.#latest?.complete === false ? at + MIN_BODY_PIECE_BYTES : at)
-      // Only a request that uploads may take so much time at once.
+      // A large body can be slow to parse, so only a POST or PUT body is parsed in large pieces.
       const maxBytes = this.#latest?.complete === false && !isUpload(this.#latest) ? SMALL_READ_BYTES : bytes.length
       const end = Math.min(at + maxBytes, found === -1 ? bytes.length : found + END_OF_HEAD.length)
       this.#parse(end - at === bytes.length ? bytes : bytes.subarray(at, end))
@@ -126,7 +142,7 @@ class RequestQueue {
   }
 
   #hold(bytes: number): void {
-    // An upload that waits for the peer is not the fault of its client.
+    // Charge only if pipelined requests are waiting. An upload that this peer has paused is not the caller's fault.
     if (bytes > 0 && this.#waitingCount > 0) {
       this.#share ??= new ReadShare(readBudget, this.#socket)
       this.#share.hold(bytes - this.#share.heldBytes)

@@ -1,20 +1,26 @@
 /**
- * Keeps the answers to requests with credentials out of shared caches. nginx stores an answer whatever `Authorization` its request had, and would then
- * send it to anybody. Called by `http-listener.ts`.
+ * Keeps responses to authenticated requests out of shared caches. nginx caches a response regardless of the request's
+ * `Authorization` header, and would then serve it to anybody. Used by `http-listener.ts`.
  */
 
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 
-/** A `private` with a list of headers covers only those. */
+/**
+ * Matches the `Cache-Control` directives that are replaced by a plain `private`. An existing `private` is replaced too,
+ * because the form with a list of headers protects only those headers.
+ */
 const FOR_SHARED_CACHES = /^(?:public|private|s-maxage)\b/i
 
-/** The same `Cache-Control`, but only for the cache of the client. */
+/** Rewrites a `Cache-Control` value so that only the caller's own cache may store the response. */
 function privately(value = ''): string {
   const directives = value.match(/[^\s,](?:"[^"]*"|[^,"])*/g) ?? []
   return ['private', ...directives.filter((directive) => !FOR_SHARED_CACHES.test(directive))].join(', ')
 }
 
-/** Every answer passes `writeHead`, also one that bypasses fastify, comes from a cache, or is passed on from Kubo. So no route can forget the rule. */
+/**
+ * Marks a response as `Cache-Control: private` by wrapping its `writeHead`. Every response goes through `writeHead`,
+ * even if it bypasses Fastify, comes from a cache or is forwarded from Kubo. No route can therefore miss this rule.
+ */
 export function keepPrivate(response: ServerResponse): void {
   const writeHead = response.writeHead.bind(response)
   response.writeHead = ((status: number, headers: OutgoingHttpHeaders = {}) => {

@@ -1,7 +1,10 @@
 /**
- * Limits the rate of requests to one HTTP endpoint, for each owner, other access token, user or address. Called by `http-listener.ts` and the metrics server.
+ * Limits the request rate of one HTTP endpoint. Each owner, access token and user has its own limit, and anonymous
+ * requests are limited by address. All tokens of an owner share that owner's limit. Used by `http-listener.ts` and the
+ * metrics server.
  *
- * This is a token bucket that needs one number for each client: the time at which its bucket is full again (the generic cell rate algorithm).
+ * This is a token bucket in the form of the generic cell rate algorithm. It stores only one number for each caller: the
+ * time at which the caller's bucket will be full again.
  */
 
 import { isIP } from 'node:net'
@@ -9,22 +12,31 @@ import { BoundedMap } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Sender } from './authenticate.ts'
 
-/** For each table. Beyond it, the client that has been silent longest is forgotten. */
+/**
+ * Maximum number of entries in each of the two tables. When a table is full, the caller that has been inactive longest
+ * is evicted.
+ */
 const MAX_CLIENTS = 20_000
 
 export interface RateLimitInit {
-  /** Requests in a second. 0: no limit. */
+  /** Allowed requests per second. 0 means no limit. */
   readonly rateLimit: number
-  /** Requests at once. 0: as many as `rateLimit`. */
+  /** Number of requests allowed in a burst. 0 means the same number as `rateLimit`. */
   readonly rateLimitBurst: number
 }
 
 export class RateLimit {
   readonly #perSecond: number
   readonly #burst: number
-  /** Times are counted in requests, of which `perSecond` pass in a second. The least recently used entry is first. */
+  /**
+   * For each address, the time at which its bucket is full again. Times are in units of `1 / perSecond` seconds, so
+   * each request adds 1. The least recently used entry comes first.
+   */
   readonly #addresses: Map<string, number>
-  /** Apart from the addresses, so that strangers cannot push these out. */
+  /**
+   * The buckets of owners, access tokens and users. They have a table of their own, so that anonymous callers with many
+   * addresses cannot evict them.
+   */
   readonly #accounts: Map<string, number>
 
   constructor({ rateLimit, rateLimitBurst }: RateLimitInit, maxClients = MAX_CLIENTS) {
@@ -35,11 +47,11 @@ export class RateLimit {
   }
 
   /**
-   * Counts a request, unless it is refused.
+   * Checks a request against the rate limit, and counts it if it is allowed.
    *
    * @param sender - undefined if the credentials are wrong or were not checked
-   * @param nowMs - any clock that does not go back
-   * @returns the answer if the request is refused
+   * @param nowMs - the current time on a monotonic clock
+   * @returns the error to send if the request is refused, otherwise undefined
    */
   take(
     address: string,
@@ -52,7 +64,8 @@ export class RateLimit {
     if (sender?.tokenId !== undefined) return this.#take(this.#accounts, `token ${sender.tokenId}`, now)
     const network = `address ${networkOf(address)}`
     if (sender?.user === undefined) return this.#take(this.#addresses, network, now)
-    // Passwords can be guessed. If the right one passed while wrong ones are refused, the limit would not slow that down.
+    // Refuse even a correct password while the address is over its limit. Otherwise the limit would not slow down
+    // password guessing.
     return this.#refusal(this.#addresses, network, now) ?? this.#take(this.#accounts, `user ${sender.user}`, now)
   }
 
@@ -71,7 +84,10 @@ export class RateLimit {
   }
 }
 
-/** One machine may use all addresses of an IPv6 network of 64 bits. */
+/**
+ * Returns the key under which an address is limited. IPv6 addresses are grouped by their /64 network, because one
+ * machine may use all addresses in it.
+ */
 function networkOf(address: string): string {
   if (isIP(address) !== 6) return address || 'unix'
   const [head = [], tail = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''))

@@ -1,6 +1,12 @@
 /**
- * Limits the memory and the work of all requests that read content, on all listeners together. Anybody who can read may ask for a DAG that was made for
- * an attack, or may never read the answer. Each request reports what it holds and does to its `ReadShare`.
+ * Limits the memory and the processor time that requests for content use, across all listeners. Anybody with read
+ * access can request a maliciously constructed DAG, or never read the response.
+ *
+ * Each request reports its memory and its work to its own `ReadShare`. When memory exceeds the budget, the requests
+ * that waste the most are *dropped*, which means aborted.
+ *
+ * Work is measured in bytes, and adds to a request's *debt*. Each byte of the response that is sent pays off one byte
+ * of debt. A request with a large debt is *costly*, and its work runs at a lower priority in the `SlowLane`.
  *
  * @see docs/decisions/0065-one-budget-for-readers.md
  */
@@ -14,37 +20,61 @@ import { SlowLane } from './slow-lane.ts'
 
 const MIB = 1024 * 1024
 const DEFAULT_BYTES = 80 * MIB
-/** The part of the budget that stays in use after requests were dropped. So they are not sorted again for each block. */
+/**
+ * When the budget is exceeded, requests are dropped until only this fraction of it is in use. The headroom avoids
+ * having to rank all requests again for every block.
+ */
 const KEPT_PART = 7 / 8
-/** A request that holds no more than this is dropped last, unless it has stalled. A block of the usual size fits. */
+/**
+ * A request that uses at most this much memory is among the last to be dropped, unless it has stalled. One block of the
+ * usual size fits in this amount.
+ */
 const SMALL_BYTES = 300 * 1024
-/** The same for a client that has taken more than the buffers of the system can hold. */
+/**
+ * A request that has sent more than this is also among the last to be dropped, unless it has stalled. The kernel's
+ * buffers cannot absorb this much, so the caller must really be reading.
+ */
 const PROVEN_BYTES = 8 * MIB
 const STALLED_MS = 2000
-/** A large request that has not begun is refused, unless another one has waited for its client for this long. */
+/**
+ * A response that has waited less than this for its caller is considered to be keeping up. Rather than drop such a
+ * response, the budget refuses a large request whose response has not begun.
+ */
 const GRACE_MS = 50
-/** The requests for one root are a crowd if they hold this part of the budget. Their waste counts `CROWD_FACTOR` times, so that other content is still sent. */
+/**
+ * The requests for one root form a *crowd* if together they use more than this fraction of the budget. When requests
+ * are ranked for dropping, their waste is multiplied by `CROWD_FACTOR`, so that other content is still served.
+ */
 const CROWD_PART = 1 / 4
 const CROWD_FACTOR = 10
 const SWEEP_INTERVAL_MS = 1000
 
-/** Work is counted in bytes, and each byte of the answer pays for one. A request with more debt is costly. A quarter of it suffices in a shortage. */
+/**
+ * A request with more debt than this is costly. While the budget is short (see `isShort`), the threshold is a quarter
+ * of this value.
+ */
 const COSTLY_DEBT = 256 * 1024
-/** Limit of the work between two bytes of an answer: 65,536 small blocks, or 64 MiB of links. */
+/**
+ * Maximum work that a request may do without sending any byte of its response. This corresponds to 65,536 small blocks,
+ * or 64 MiB of links.
+ */
 const MAX_SILENT_WORK = 256 * MIB
 const MAX_COSTLY_REQUESTS = 256
-/** With more waiting pieces of costly work, the processor is short. */
+/** The processor is considered overloaded if more than this many pieces of work are waiting in the slow lane. */
 const BUSY_PIECES = 64
-/** While the processor is short, a costly request is refused if its answer has not begun after this time. */
+/** While the slow lane is busy, a costly request is refused if its response has not begun within this time. */
 const MAX_COSTLY_WAIT_MS = 3000
-/** A costly piece lets later ones pass for a millisecond for each KiB of debt, up to this time. */
+/**
+ * Upper limit of a request's priority penalty in the slow lane. The penalty is 1 ms for each KiB of debt. For example,
+ * with 1 MiB of debt, work that arrives up to about a second later may run first.
+ */
 const MAX_DELAY_MS = 4000
-/** In a shortage, so many new requests begin in each round of the running ones. */
+/** While the budget is short, this many new requests may start each time the running requests have all had a turn. */
 const NEW_PER_ROUND = 4
-/** With more requests that hold memory, garbage is limited as in a shortage. */
+/** If more than this many requests are using memory, garbage is collected early even if the budget is not short. */
 const MANY_SHARES = 128
 
-/** Where an answer goes: a socket, or a stream of HTTP/2. */
+/** The channel on which a response is sent: a socket, or an HTTP/2 stream. */
 export interface AnswerChannel {
   readonly bytesWritten: number
   readonly writableLength: number
@@ -53,15 +83,18 @@ export interface AnswerChannel {
 }
 
 export class ReadBudget {
-  /** Limit of the memory of all shares. */
+  /** Memory limit for all shares together. */
   maxBytes: number
-  /** `usedBytes` is the sum of their `heldBytes`. */
+  /** The shares that currently use memory. `usedBytes` is the sum of their `heldBytes`. */
   readonly #shares = new Set<ReadShare>()
-  /** The shares with work in `#lane`, and the number of their pieces. */
+  /** For each share with work waiting in `#lane`, the number of waiting pieces of work. */
   readonly #costly = new Map<ReadShare, number>()
   readonly #lane = new SlowLane<ReadShare>()
   readonly #entrance = new Semaphore(NEW_PER_ROUND)
-  /** For each root with requests at the entrance, when the last of them has passed it. */
+  /**
+   * The queues of `enter`. For each root, the promise resolves when the last queued request for that root has been let
+   * in.
+   */
   readonly #lines = new Map<string, Promise<void>>()
   #usedBytes = 0
   #sweeper: NodeJS.Timeout | undefined
@@ -78,15 +111,18 @@ export class ReadBudget {
     return this.#usedBytes > this.maxBytes / 2 || this.#lane.length > BUSY_PIECES
   }
 
-  /** The share of one answer. It ends with the answer. */
+  /** Creates the share for one request. The share is closed when the response closes. */
   open(response: ServerResponse): ReadShare {
     const isStream = response.req.httpVersionMajor === 2
     return new ReadShare(this, isStream ? (response as ServerResponse & AnswerChannel) : response.req.socket, response)
   }
 
   /**
-   * Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs.
-   * Requests for different roots take turns, so a crowd delays only itself.
+   * Makes a new request wait before its first read. Await this if the budget is short. The request uses no memory for
+   * blocks yet, and the delay gives the running requests time to send their blocks.
+   *
+   * Requests for the same root are let in one after another, so a flood of requests for one root does not delay other
+   * roots.
    */
   async enter({ root }: ReadShare, signal: AbortSignal): Promise<void> {
     const pass = async (): Promise<void> => {
@@ -102,7 +138,10 @@ export class ReadBudget {
     signal.throwIfAborted()
   }
 
-  /** Called by a share whose `heldBytes` have changed by this much. */
+  /**
+   * Records that the `heldBytes` of a share have changed by `bytes`, and drops requests if the budget is exceeded.
+   * Called by the share.
+   */
   change(share: ReadShare, bytes: number): void {
     this.#usedBytes += bytes
     if (share.heldBytes === 0) this.#shares.delete(share)
@@ -113,7 +152,7 @@ export class ReadBudget {
     if (bytes > 0 && (this.isShort || this.#shares.size > MANY_SHARES)) limitGarbage()
   }
 
-  /** Resolves when it is the turn of a piece of costly work, or when the share has ended. */
+  /** Queues a piece of costly work in the slow lane. Resolves when the work may run, or when the share is closed. */
   async waitInLane(share: ReadShare): Promise<void> {
     const turn = this.#lane.next(share, delayOf(share))
     this.#costly.set(share, (this.#costly.get(share) ?? 0) + 1)
@@ -128,7 +167,7 @@ export class ReadBudget {
     else this.#costly.delete(share)
   }
 
-  /** Called by a share that has ended. */
+  /** Removes the waiting work of a closed share from the slow lane. */
   leaveLane(share: ReadShare): void {
     if (this.#costly.delete(share)) this.#lane.release(share)
   }
@@ -140,7 +179,8 @@ export class ReadBudget {
     const isCrowd = ({ root, heldBytes }: ReadShare): boolean =>
       byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
     const ranked = Array.from(this.#shares, (share) => {
-      // A costly request keeps its memory for long, although its client reads.
+      // Treat the slow lane's penalty as waiting time. A costly request keeps its memory for a long time even if its
+      // caller reads promptly.
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
       const isSpared =
         share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
@@ -148,7 +188,8 @@ export class ReadBudget {
       return { share, waitedMs, isSpared, waste }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)
     const reason = `its memory for readers is in use (cluster.read_memory is ${this.maxBytes} bytes)`
-    // A request that cannot fit must not push the others out.
+    // Drop a request that exceeds the whole budget by itself first, so that it does not cause other requests to be
+    // dropped.
     if (asking.heldBytes > this.maxBytes) asking.drop(reason)
     const mayRefuse = !asking.hasBegun && asking.heldBytes > SMALL_BYTES
     for (const { share, waitedMs, isSpared } of ranked) {
@@ -173,14 +214,23 @@ const delayOf = ({ debt }: ReadShare): number => Math.min(debt / 1024, MAX_DELAY
 
 const TOO_MUCH_WORK = 'it has too many requests that need much work'
 
-/** What one request, or one connection with unread requests, uses of the budget. */
+/**
+ * Tracks the memory and work of one request. A connection also gets a share for buffered data that belongs to no
+ * running request, such as pipelined requests that are not parsed yet.
+ */
 export class ReadShare implements Allowance {
-  /** Aborts with `rate-limited` when the share is dropped. Its owner may abort it for other reasons. */
+  /**
+   * Aborts with the error `rate-limited` when the share is dropped. The code that opened the share may also abort it
+   * for other reasons.
+   */
   readonly controller = new AbortController()
   readonly #budget: ReadBudget
   readonly #socket: AnswerChannel
   readonly #response: ServerResponse | undefined
-  /** Undefined until the share is used. An answer from memory never uses it. */
+  /**
+   * How many bytes had been written to the connection when this share was first used. Undefined until then. A response
+   * that is served from a cache never uses its share.
+   */
   #sentBefore: number | undefined
   readonly #waiting: (() => void)[] = []
   #keptBytes = 0
@@ -189,13 +239,16 @@ export class ReadShare implements Allowance {
   #isClosed = false
   #progressMs = 0
   #observedMs = 0
-  /** What the request reads. Its owner sets it. */
+  /** The root of the content that the request reads. The code that opened the share sets it. */
   root = ''
-  /** The memory that counts for the budget: `max(keptBytes, blockBytes)`, because the last block is usually one of those that are kept. */
+  /**
+   * The memory that is charged to the budget. It is the larger of `keptBytes` (reported through `hold`) and
+   * `blockBytes` (the last block read). They are not added, because the last block is usually included in `keptBytes`.
+   */
   heldBytes = 0
-  /** The bytes of the answer that the system has taken. */
+  /** Number of response bytes that have been handed to the operating system. */
   sentBytes = 0
-  /** The work for which the answer has not paid. */
+  /** Work, in bytes, that has not been paid off by sending response bytes. */
   debt = 0
   workBeganMs: number | undefined
 
@@ -205,7 +258,11 @@ export class ReadShare implements Allowance {
     this.#response = response
   }
 
-  /** @returns the bytes that the connection had sent before */
+  /**
+   * Starts tracking the connection when the share is first used.
+   *
+   * @returns the number of bytes that had already been written to the connection
+   */
   #start(): number {
     this.#sentBefore = this.#socket.bytesWritten
     this.#progressMs = this.#observedMs = performance.now()
@@ -222,7 +279,7 @@ export class ReadShare implements Allowance {
     return this.#response !== undefined
   }
 
-  /** Whether it is too late for an answer with an error. */
+  /** Whether the response headers have been sent, so that it is too late for an error response. */
   get hasBegun(): boolean {
     return this.#response?.headersSent ?? true
   }
@@ -254,7 +311,10 @@ export class ReadShare implements Allowance {
     if (this.#isClosed) throw new DOMException('the answer has ended', 'AbortError')
   }
 
-  /** Also resolves when the share ends, because the caller keeps its block while it waits. */
+  /**
+   * Waits for this request's next turn on the event loop. It resolves early if the share is closed, so that the waiting
+   * code releases its block without delay.
+   */
   #nextTurn(): Promise<void> | undefined {
     if (threadTurns.tryNext()) return undefined
     return new Promise((resolve) => {
@@ -263,7 +323,12 @@ export class ReadShare implements Allowance {
     })
   }
 
-  /** Looks at the connection. @returns for how long the answer has waited for its client. The time in the queues of the peer does not count */
+  /**
+   * Updates `sentBytes` and `debt` from the state of the connection.
+   *
+   * @returns how long the response has been waiting for the caller to read it. Time spent in this peer's own queues is
+   *   not included
+   */
   waitedMs(nowMs: number): number {
     const { bytesWritten, writableLength } = this.#socket
     const newBytes = bytesWritten - writableLength - (this.#sentBefore ?? this.#start()) - this.sentBytes
@@ -271,7 +336,8 @@ export class ReadShare implements Allowance {
       this.sentBytes += newBytes
       this.debt = Math.max(0, this.debt - newBytes)
       this.#silentWork = 0
-      // The connection may have been blocked since the last look.
+      // The exact time of the progress is unknown. Assume that it happened right after the previous check, because the
+      // connection may have been blocked ever since.
       this.#progressMs = this.#observedMs
     }
     if (writableLength === 0) this.#progressMs = nowMs
@@ -279,7 +345,7 @@ export class ReadShare implements Allowance {
     return nowMs - this.#progressMs
   }
 
-  /** Ends the request: with status 429, or by breaking the connection if the answer has begun. */
+  /** Aborts the request. The caller gets status 429, or a broken connection if the response has already begun. */
   drop(reason: string): void {
     if (this.#isClosed) return
     this.close()
@@ -296,16 +362,19 @@ export class ReadShare implements Allowance {
   }
 }
 
-/** A reset also frees the buffers of the system, and tells a client of HTTP/1.0 that the answer is not complete. */
+/**
+ * Breaks a connection, with a TCP reset if possible. Unlike a normal close, a reset frees the kernel's buffers and
+ * tells an HTTP/1.0 caller that the response is incomplete.
+ */
 export function breakOff(socket: AnswerChannel): void {
   try {
     if (socket.resetAndDestroy === undefined) socket.destroy()
     else socket.resetAndDestroy()
   } catch {
-    // Only plain TCP has a reset.
+    // Only a plain TCP socket can be reset.
     socket.destroy()
   }
 }
 
-/** The budget of this process, which runs one peer. */
+/** The read budget of this process. A single instance is enough, because a process runs one peer. */
 export const readBudget = new ReadBudget()

@@ -1,6 +1,9 @@
 /**
- * Limits the memory of uploads and API answers, on all listeners together. Each owner has an account, which may use as much as is still free, so one
- * owner gets half of the budget and the others are still served. Requests for content have a budget of their own (`read-budget.ts`).
+ * Limits the memory that uploads and API responses use, across all listeners. Requests for content have a separate
+ * budget (`read-budget.ts`).
+ *
+ * Each owner has an account, and all operators share one account. An owner's account may use as much memory as would
+ * then still be free. A single owner can therefore use half of the budget, and memory always remains for other owners.
  *
  * @see docs/decisions/0074-bound-what-an-owner-can-cause.md
  */
@@ -13,26 +16,48 @@ import { memoryBySignal, type RequestMemory, type Reservation } from '@quorate/p
 import { limitGarbageInSteps } from './garbage-limit.ts'
 
 const MIB = 1024 * 1024
-/** What any request of an owner counts: its buffers, and a page of a list. */
+/**
+ * The fixed amount that is charged for every request of an owner. It covers the request's buffers and one page of a
+ * list.
+ */
 const REQUEST_BYTES = MIB / 2
-/** An account may always have this much, so that an owner can upload and list while many others are at their limits. */
+/**
+ * An account may use this much even if less than that is free. This lets an owner upload and list pins while many other
+ * owners are at their limits.
+ */
 const SMALL_BYTES = 12 * MIB
-/** How far the small accounts may take the total past the budget. The first reservations of each account may take it as far again. */
+/**
+ * The fraction by which accounts within `SMALL_BYTES` may push the total over the budget. An account's first
+ * reservation of each kind may exceed the budget by twice this fraction.
+ */
 const SMALL_PART = 1 / 8
-/** Requests that wait for memory leave this part of an account to those that cannot wait. */
+/**
+ * The fraction of an account's limit that reservations may not use. Reservations can wait, so this memory is kept for
+ * allocations that would have to fail instead.
+ */
 const WAITERS_LEAVE = 1 / 4
-/** An answer that the client has not taken is also in memory as objects and as text. */
+/**
+ * Unsent response bytes are charged this many times, because the same data is also in memory as objects and as strings.
+ */
 const UNSENT_FACTOR = 4
-/** So that one owner cannot take all connections of a listener. */
+/**
+ * Maximum number of concurrent requests of one owner, so that one owner cannot occupy all connections of a listener.
+ */
 const MAX_REQUESTS = 128
 const LOOK_MS = 50
-/** While timers run this late, the large requests of owners pause. A leader whose timers are much later gives up its role. */
+/**
+ * While timers fire at least this late, the peer is overloaded and the large requests of owners are paused. With much
+ * longer delays, a leader would step down.
+ */
 const LATE_MS = 50
 const PAUSE_MS = { pausing: 300, working: 30 } as const
-/** What a request holds is counted in steps of this size. */
+/** A request's memory is charged to the budget only after this much has accumulated. */
 const STEP_BYTES = 64 * 1024
 
-/** The size of each reservation. Most of the memory for a list is garbage that V8 has not collected yet. */
+/**
+ * The amount of memory for each kind of reservation. Most of the amount for a list covers garbage that V8 has not
+ * collected yet.
+ */
 const RESERVED_BYTES: Readonly<Record<Reservation, number>> = {
   upload: MIB,
   fastUpload: 10 * MIB,
@@ -41,7 +66,7 @@ const RESERVED_BYTES: Readonly<Record<Reservation, number>> = {
 }
 
 interface Account {
-  /** For messages. Empty for the operators. */
+  /** The name of the account in error messages. Empty for the operators' account. */
   readonly name: string
   readonly shares: Set<RequestShare>
   bytes: number
@@ -57,14 +82,15 @@ export class RequestBudget {
   #bytes = 0
   #timer: NodeJS.Timeout | undefined
   #lookedAtMs = 0
-  /** How late the timer has run recently, on average. */
+  /** Moving average of how late the periodic timer fires. It measures the load on the event loop. */
   lateMs = 0
 
   /**
-   * Counts a request until its answer ends.
+   * Starts to track a request, until its response closes.
    *
-   * @param name - of its account, such as `the owner blog`. Undefined for the operators, whose requests count only for what they hold
-   * @throws {ApiError} `rate-limited`
+   * @param name - the name of the account to charge, such as `the owner blog`. Undefined for the operators, whose
+   *   requests are not charged the fixed `REQUEST_BYTES`
+   * @throws {ApiError} `rate-limited` if the account has too many requests or no memory left
    */
   begin(name: string | undefined, response: ServerResponse): void {
     if (response.destroyed || shares.has(response.req)) return
@@ -93,7 +119,9 @@ export class RequestBudget {
     return this.#accounts.get(name) ?? { name, shares: new Set(), bytes: 0 }
   }
 
-  /** For `RequestShare`. */
+  /**
+   * Adds `bytes`, which may be negative, to the memory of a request and of its account. Public only for `RequestShare`.
+   */
   count(share: RequestShare, bytes: number): void {
     if (!share.account.shares.has(share)) return
     share.bytes += bytes
@@ -101,12 +129,18 @@ export class RequestBudget {
     if (share.account !== this.#operators) this.#bytes += bytes
   }
 
-  /** For `RequestShare`. The largest request of the operators may always grow, so that a folder of a million files needs no setting. */
+  /**
+   * Whether a request may use `bytes` more memory. The largest request of the operators may always grow, so that a
+   * folder with a million files can be uploaded without changing a setting. Public only for `RequestShare`.
+   *
+   * @param waitsFor - the kind of reservation, if the memory is for a reservation
+   */
   allows(share: RequestShare, bytes: number, waitsFor?: Reservation): boolean {
     const { account } = share
     if (account !== this.#operators) {
       if (waitsFor === undefined) return this.#fits(account, bytes)
-      // Otherwise requests that all wait could keep each other waiting.
+      // An account's first reservation of each kind may exceed the account's limit. Otherwise its requests could all
+      // wait for each other forever.
       const isFirst = account.shares.values().every((other) => !other.reserved.has(waitsFor))
       const hasRoom = this.#bytes + bytes <= (1 + 2 * SMALL_PART) * this.maxBytes
       return (isFirst && hasRoom) || this.#fits(account, bytes, 1 - WAITERS_LEAVE)
@@ -125,12 +159,15 @@ export class RequestBudget {
     const nowMs = performance.now()
     this.lateMs = (this.lateMs + nowMs - this.#lookedAtMs - LOOK_MS) / 2
     this.#lookedAtMs = nowMs
-    // Early collections take time, so they begin only when the process has become large.
+    // Extra garbage collections cost time, so they are triggered only when the process has become large.
     if (this.#bytes > this.maxBytes / 16 && process.memoryUsage.rss() > 1.5 * this.maxBytes) limitGarbageInSteps()
     this.#dropUnread()
   }
 
-  /** An answer is made before its size is known. So the largest unread ones are dropped while an account is too large. */
+  /**
+   * Charges for unsent response data, and aborts the largest unread responses of any account that is over its limit.
+   * This cannot be checked in advance, because the size of a response is known only after it has been built.
+   */
   #dropUnread(): void {
     const accounts = [...this.#accounts.values()]
     if (accounts.length === 0) this.#timer = void clearInterval(this.#timer)
@@ -161,7 +198,7 @@ const refusalOf = ({ name, bytes }: Account): ApiError =>
     RETRY
   )
 
-/** What one request holds in memory. */
+/** Tracks the memory of one request. */
 export class RequestShare implements RequestMemory {
   readonly #budget: RequestBudget
   readonly account: Account
@@ -169,7 +206,7 @@ export class RequestShare implements RequestMemory {
   bytes = 0
   unsentBytes = 0
   readonly reserved: Set<Reservation> = new Set()
-  /** Less than `STEP_BYTES`. */
+  /** Memory that has not been charged to the budget yet. Always less than `STEP_BYTES`. */
   #uncounted = 0
   #worksUntilMs = 0
 
@@ -212,7 +249,10 @@ export class RequestShare implements RequestMemory {
     return this.account.shares.values().some(({ reserved }) => reserved.has(kind))
   }
 
-  /** Returns undefined if the memory is free. */
+  /**
+   * Charges `bytes` to the budget, waiting until that much is available. Returns undefined instead of a promise if no
+   * wait is needed.
+   */
   #wait(bytes: number, signal: AbortSignal, kind?: Reservation): Promise<void> | undefined {
     const take = (): boolean => {
       if (!this.#budget.allows(this, bytes, kind)) return false
@@ -233,7 +273,12 @@ export class RequestShare implements RequestMemory {
 
 export const requestBudget: RequestBudget = new RequestBudget()
 
-/** Lets the operations of a request find its share by their signal. @returns undefined if the request is not counted */
+/**
+ * Associates a request's share with its abort signal in `memoryBySignal`. Operations that receive only the signal can
+ * then charge their memory to the request.
+ *
+ * @returns the share, or undefined if the budget does not track this request
+ */
 export function linkShare(request: IncomingMessage, signal: AbortSignal): RequestShare | undefined {
   const share = shares.get(request)
   if (share !== undefined) memoryBySignal.set(signal, share)

@@ -1,31 +1,43 @@
 /**
- * Limits the bytes of answers that wait in the buffers of the system. Linux keeps up to 4 MB for each client that does not read. That counts for the
- * memory limit of a container, and if it is too much for the machine, all TCP connections stall, also those of consensus. Node cannot limit or see these
- * buffers, so this reads `/proc`, and does nothing on other systems. Called by `connections.ts`.
+ * Limits the response data that waits in the kernel's send buffers. Used by `connections.ts`.
+ *
+ * Linux buffers up to 4 MB for each caller that does not read. That memory counts towards a container's memory limit.
+ * If the machine runs out of buffer memory, all TCP connections stall, including those used for consensus. Node can
+ * neither limit nor inspect these buffers, so this module reads `/proc`. It does nothing on other operating systems.
  */
 
 import { readFile } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 import { breakOff } from './read-budget.ts'
 
-/** A client is slow if it would need longer than this for what waits. */
+/** A caller is slow if, at its current speed, it would need longer than this to read the data that is queued for it. */
 const SLOW_MS = 5000
-/** Local port, remote port, and the bytes that are not acknowledged, of an established connection. */
+/**
+ * Matches an established connection in `/proc/net/tcp`. The groups are the local port, the remote port and the number
+ * of unacknowledged bytes.
+ */
 const LINE = /^ *\d+: \w+:(\w{4}) \w+:(\w{4}) 01 (\w{8}):/gm
 
 export class SendQueues {
-  /** The bytes that each client had acknowledged at the last look. */
+  /**
+   * For each socket, the number of bytes that the caller had acknowledged at the previous check, and the time of that
+   * check.
+   */
   readonly #taken = new WeakMap<Socket, { readonly bytes: number; readonly atMs: number }>()
   #isLooking = false
 
-  /** Breaks the connections of the slowest clients, until no more than `maxBytes` wait for slow ones. Never rejects. */
+  /**
+   * Resets the connections of the slowest callers, until at most `maxBytes` remain queued for slow callers. Never
+   * rejects.
+   */
   async limit(sockets: readonly Socket[], maxBytes: number): Promise<void> {
     if (this.#isLooking) return
     this.#isLooking = true
     const files = ['tcp', 'tcp6'].map((name) => readFile(`/proc/net/${name}`, 'latin1').catch(() => ''))
     const queued = new Map<string, number>()
     for (const [, local, remote, bytes] of (await Promise.all(files)).join('').matchAll(LINE)) {
-      // Of two clients with the same port, one could otherwise be broken for the other.
+      // Two callers can have the same port number. Use the smaller queue then, so that no caller is disconnected
+      // because of another caller's queue.
       const key = `${Number.parseInt(local!, 16)} ${Number.parseInt(remote!, 16)}`
       queued.set(key, Math.min(queued.get(key) ?? Number.POSITIVE_INFINITY, Number.parseInt(bytes!, 16)))
     }

@@ -1,12 +1,15 @@
 /**
- * Runs costly pieces of work apart from the others, so that ordinary requests do not wait behind them. Decoding one block can take 100 ms, and cannot
- * be interrupted. Used by `read-budget.ts`.
+ * A low-priority queue for expensive pieces of work, so that ordinary requests do not have to wait behind them. For
+ * example, decoding one block can take 100 ms and cannot be interrupted. Used by `read-budget.ts`.
  */
 
 const PIECES_PER_TURN = 8
-/** No more pieces begin after this time in a turn of the event loop. */
+/** Once the lane has used this much time in one turn of the event loop, it starts no more work in that turn. */
 const TURN_MS = 5
-/** After a longer turn the lane pauses even if it is empty, because the next piece may be that of a connection that is not accepted yet. */
+/**
+ * After a turn that took longer than this, the lane pauses even if its queue is empty. More expensive work may be about
+ * to arrive on a connection that has not been accepted yet.
+ */
 const LONG_TURN_MS = 20
 /** The lane is busy if a piece has waited for this long. */
 const BUSY_MS = 250
@@ -19,7 +22,10 @@ interface Piece<Owner> {
 }
 
 export class SlowLane<Owner> {
-  /** By `dueMs`, the latest first. The callers limit its length. */
+  /**
+   * The queued work, sorted by `dueMs` in descending order, so that the last piece runs next. The code that uses the
+   * lane must limit the length of the queue.
+   */
   #waiting: Piece<Owner>[] = []
   #isRunning = false
 
@@ -32,7 +38,12 @@ export class SlowLane<Owner> {
     return this.#waiting.some(({ sinceMs }) => nowMs - sinceMs > BUSY_MS)
   }
 
-  /** Await this before a piece of work. @param delayMs - pieces that come within this time may pass it. It does not wait if there are none */
+  /**
+   * Queues a piece of work. Await the result before doing the work.
+   *
+   * @param delayMs - a priority penalty: work that is queued up to this much later may run first. The penalty causes no
+   *   wait if nothing else is queued
+   */
   next(owner: Owner, delayMs: number): Promise<void> {
     return new Promise((begin) => {
       const sinceMs = performance.now()
@@ -43,13 +54,19 @@ export class SlowLane<Owner> {
     })
   }
 
-  /** Resolves the calls of an owner that will not do their work. */
+  /**
+   * Removes all queued work of `owner` and resolves its promises immediately. Call this when the work has been
+   * cancelled.
+   */
   release(owner: Owner): void {
     for (const piece of this.#waiting) if (piece.owner === owner) piece.begin()
     this.#waiting = this.#waiting.filter((piece) => piece.owner !== owner)
   }
 
-  /** Node does a whole piece before the next immediate, which then knows how long the turn has taken. */
+  /**
+   * Runs the next batch of work. Each piece starts in its own `setImmediate` callback. Node finishes a piece before it
+   * runs the next callback, so each callback can measure how long the batch has taken so far.
+   */
   #run(): void {
     this.#isRunning = this.#waiting.length > 0
     if (!this.#isRunning) return
@@ -61,7 +78,7 @@ export class SlowLane<Owner> {
       })
     setImmediate(() => {
       const tookMs = performance.now() - beganMs!
-      // Everything else gets at least half of the time.
+      // After a long batch, pause for the same time, so that other work gets at least half of the processor.
       if (tookMs > (this.#waiting.length > 0 ? TURN_MS : LONG_TURN_MS)) setTimeout(() => this.#run(), tookMs)
       else this.#run()
     })

@@ -1,6 +1,7 @@
 /**
- * The listeners of a process open once, before the peer has joined its cluster. Each endpoint therefore says what a request needs, and the request
- * waits here briefly for that part to start. `agent/listeners/start-progress.ts` implements the gate.
+ * Delays requests while the peer is starting. The HTTP listeners open once, before the peer has joined its cluster.
+ * Each endpoint therefore states which start phase a request needs, and the request waits briefly for that phase.
+ * `service/src/agent/listeners/start-progress.ts` implements the gate.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -10,32 +11,46 @@ import { abortWithToken } from './authenticate.ts'
 import { linkShare } from './request-budget.ts'
 
 /**
- * What must have started before a request can be answered.
+ * What must be ready before a request can be answered. The *role* is the part of the node that acts as a server or as a
+ * client of the cluster.
  *
- * - `network`: the node knows the nodes around it.
- * - `identity`: the role runs, or the node knows what it waits for.
- * - `catalog`: the same, but the request also waits briefly for the pinset, because the leader is known then.
- * - `role`: the server or client runs, with its IPFS node.
- * - `content`: it also has the list of denied content.
- * - `pinset`: the peer also has the pins of its cluster. They may be stale.
+ * - `network`: the node knows the other nodes around it.
+ * - `identity`: the role is running, or the node can say what it is waiting for.
+ * - `catalog`: like `identity`, but the request also waits briefly for the pinset, because by then the leader is known.
+ * - `role`: the role and its IPFS node are running.
+ * - `content`: the role is running, and the peer has the list of denied content.
+ * - `pinset`: in addition, the peer has the pinset of its cluster, which may be stale.
  */
 export type StartPhase = 'network' | 'identity' | 'catalog' | 'role' | 'content' | 'pinset'
 
 export interface StartGate {
-  /** @returns undefined if the request can be answered now. The promise rejects with `not-ready` and the reason if the need is not met soon */
+  /**
+   * Checks whether the start phase that a request needs has been reached.
+   *
+   * @returns undefined if it has, and otherwise a promise that resolves when it is reached. If that does not happen
+   *   soon, the promise rejects with a `not-ready` error that gives the reason
+   */
   admit(need: StartPhase, request: IncomingMessage): Promise<void> | undefined
-  /** Aborts when the current role ends while the listeners stay open. */
+  /**
+   * Returns a signal that aborts when the node's current role (server or client) ends while the listeners stay open.
+   */
   interrupted(): AbortSignal
-  /** Whether the pinset may lack changes, because no leader confirms it. */
+  /** Whether this peer's pinset may be out of date, because no leader confirms that it is current. */
   isStale(): boolean
 }
 
 export interface Gated {
-  /** Without it, all parts run as long as the listener does. */
+  /**
+   * The start gate. If it is omitted, all parts of the peer are assumed to be running for as long as the listener is.
+   */
   readonly start?: StartGate | undefined
 }
 
-/** @param needOf - undefined: the request needs nothing */
+/**
+ * Adds a hook that delays each request until the start phase that it needs has been reached.
+ *
+ * @param needOf - returns the phase that a request needs, or undefined if the request never has to wait
+ */
 export function holdDuringStart(
   app: FastifyInstance,
   { start }: Gated,
@@ -50,7 +65,10 @@ export function holdDuringStart(
   })
 }
 
-/** Aborts when the client disconnects, the listener stops, the role ends, or the token of a write ends. */
+/**
+ * Creates the abort signal for a request. It aborts when the caller disconnects, the listener stops, or the node's role
+ * (server or client) ends. For a write request, it also aborts when the access token is revoked or expires.
+ */
 export function requestSignal(reply: FastifyReply, stopping: AbortSignal, { start }: Gated): AbortSignal {
   const gone = new AbortController()
   reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
@@ -60,7 +78,10 @@ export function requestSignal(reply: FastifyReply, stopping: AbortSignal, { star
   return signal
 }
 
-/** For an answer that is read from the pinset. */
+/**
+ * Adds a header to the response if the pinset may be out of date. Call this for responses that are read from the
+ * pinset.
+ */
 export function markIfStale(reply: FastifyReply, { start }: Gated): void {
   if (start?.isStale() === true) reply.header(staleHeader, 'true')
 }

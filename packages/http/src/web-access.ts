@@ -1,8 +1,10 @@
 /**
- * Decides which web pages may use an HTTP endpoint. Browsers let any page send requests to this machine and to the local network, so without this check
- * a malicious page that an operator opens could pin, unpin and add members. Pure functions, called by `http-listener.ts` for each request.
+ * Decides which web pages may use an HTTP endpoint. Browsers let any page send requests to the local machine and the
+ * local network. Without these checks, a malicious page that an operator opens could pin, unpin and add members.
+ * `http-listener.ts` calls these pure functions for each request.
  *
- * Other clients send no `Origin`, and may use the address or a local name of the peer. `cors.ts` creates the headers that let a page read the answer.
+ * Callers other than browsers send no `Origin` header. They pass the checks if they use the peer's IP address or a
+ * local host name. `cors.ts` creates the headers that let an allowed page read the response.
  */
 
 import { isIP } from 'node:net'
@@ -21,26 +23,37 @@ export interface WebAccessPolicy extends Pick<CorsPolicy, 'corsAllowedOrigins'> 
 export interface WebRequest {
   readonly method: string
   readonly host: string | undefined
-  /** Whether a trusted proxy reports that the client uses HTTPS. */
+  /** Whether a trusted proxy reports that the caller uses HTTPS. */
   readonly isHttps?: boolean | undefined
   readonly origin: string | undefined
-  /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`. Browsers also send them with requests without an `Origin`, for example for images. */
+  /**
+   * The headers `Sec-Fetch-Site` and `Sec-Fetch-Dest`. Browsers send them even in requests that have no `Origin`, such
+   * as requests for images.
+   */
   readonly fetchSite: string | undefined
   readonly fetchDest: string | undefined
 }
 
 /**
- * Domains without public names: those of RFC 6761, RFC 6762 and RFC 8375, `internal`, which ICANN has reserved for private use, those that routers and
- * companies commonly use, and `svc` of Kubernetes. `NAME.NAMESPACE` of Kubernetes is missing, because a namespace may be called `dev` or `app`.
+ * Domain suffixes under which nobody can register a public name:
+ *
+ * - the special-use domains of RFC 6761, RFC 6762 and RFC 8375
+ * - `internal`, which ICANN has reserved for private use
+ * - suffixes that routers and companies commonly use
+ * - `svc` of Kubernetes
+ *
+ * The short Kubernetes form `NAME.NAMESPACE` is not accepted, because a namespace may have the name of a public
+ * top-level domain, such as `dev` or `app`.
  */
 const LOCAL_DOMAINS = '.localhost .local .internal .home.arpa .localdomain .lan .home .corp .svc'.split(' ')
 
 /**
- * Rejects host names that an attacker may own, to prevent DNS rebinding: `attacker.example` serves a page and then changes its DNS entry to 127.0.0.1, so
- * that the page and this endpoint have the same origin for the browser. The attack needs a public DNS name, so addresses and local names are safe.
+ * Rejects host names that an attacker might control, to prevent DNS rebinding. In that attack, `attacker.example`
+ * serves a page and then changes its DNS record to 127.0.0.1. The browser then treats the page and this endpoint as the
+ * same origin. The attack needs a public DNS name, so IP addresses and local names are safe.
  *
- * The check is not needed with HTTPS, because the certificate does not match the name. It is also not needed with basic authentication, because
- * browsers send a password only to the host for which it was entered.
+ * The check is not needed with HTTPS, because the certificate would not match the attacker's name. It is also not
+ * needed with basic authentication, because browsers send a password only to the host for which it was entered.
  *
  * @returns the reason if the request is rejected, otherwise undefined
  */
@@ -57,12 +70,13 @@ export function hostRefusal(policy: Omit<WebAccessPolicy, 'corsAllowedOrigins'>,
   return `this peer does not know the host name ${shown(name)}: add it to ${policy.section}.allowed_hosts, or call the peer by its address`
 }
 
-/** Both are in lower case. */
+/** Whether an entry of `allowed_hosts` matches a host name. Both arguments must be in lower case. */
 export const isAllowedBy = (entry: string, name: string): boolean =>
   entry === '*' || entry === name || (entry.startsWith('*.') && name.endsWith(entry.slice(1)))
 
 /**
- * Rejects requests from web pages of other origins. Origins in `cors_allowed_origins` are allowed, but those that match only by a `*` may only read.
+ * Rejects requests from web pages of other origins, unless the origin is in `cors_allowed_origins`. An origin that
+ * matches only an entry with a `*` may read but not write.
  *
  * @returns the reason if the request is rejected, otherwise undefined
  */
@@ -71,12 +85,13 @@ export function originRefusal(policy: WebAccessPolicy, request: WebRequest): str
   const reads = method === 'GET' || method === 'HEAD' || method === 'OPTIONS'
   const setting = `${policy.section}.cors_allowed_origins`
   if (origin === undefined) {
-    // A link that the user follows is allowed. Embedded images and frames load without the user's choice.
+    // Allow a link that the user follows from another site. Refuse embedded images and frames, because they load
+    // without any action by the user.
     const isEmbedded = (fetchSite === 'cross-site' || fetchSite === 'same-site') && fetchDest !== 'document'
     if (!isEmbedded || (reads && policy.corsAllowedOrigins.includes('*'))) return undefined
     return `web pages of other origins may not use this API, see ${setting}`
   }
-  // The page comes from this endpoint, possibly through a proxy.
+  // Allow a page that this endpoint itself has served, possibly through a proxy.
   const page = URL.parse(origin)
   const scheme = request.isHttps === true ? 'https:' : page?.protocol
   if (

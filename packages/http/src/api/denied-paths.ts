@@ -1,4 +1,7 @@
-/** Applies the rules of denylist files for paths and names. Denied blocks are refused where they are read. */
+/**
+ * Refuses content paths and IPNS names that match a rule in a denylist file. Denied blocks are not checked here: the
+ * code that reads a block refuses it.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { ApiError, parseContentPath } from '@quorate/client/api'
@@ -8,35 +11,48 @@ import { type CurrentDenyList, forwardTo, type Names, type ResolveOptions } from
 import { codeOf } from '../error-response.ts'
 
 export interface DeniedPathsComponents {
-  /** @default nothing is denied */
+  /** The current deny list. If it is omitted, nothing is denied. */
   readonly denyList?: Pick<CurrentDenyList, 'get'> | undefined
   readonly names?: Pick<Names, 'resolve'> | undefined
 }
 
-/** @param below - further segments @throws {ApiError} `content-denied` */
+/**
+ * Throws if a denylist file denies the path.
+ *
+ * @param below - path segments that are appended to `start` before the check
+ * @throws {ApiError} `content-denied`
+ */
 export function refusePath(list: DenyList | undefined, start: NamedPath, below: readonly string[] = []): void {
   if (list?.hasFileRules !== true) return
   const path = { ...start, segments: [...start.segments, ...below] }
-  // Some requests may name a denied block, such as those that change its pin.
+  // A bare CID is not checked here, because some requests may name a denied block, for example to change its pin.
   if ((path.namespace !== 'ipns' && path.segments.length === 0) || list.path(path) === 'allowed') return
   const shown = JSON.stringify(['', path.namespace, path.root, ...path.segments].join('/').slice(0, 300))
   throw new ApiError('content-denied', `the path ${shown} is denied by the operators of this cluster`)
 }
 
-/** A connector that also gives the denied root of a path that a rule allows. */
+/**
+ * Wraps a connector so that every block read states which path is being requested. If a denylist rule explicitly allows
+ * that path, its root block can then be read even though the root itself is denied.
+ */
 export const readingAlong = <T extends Pick<IpfsConnector, 'getBlock'>>(connector: T, along: NamedPath): T =>
   forwardTo<Pick<IpfsConnector, 'getBlock'>>(() => connector, {
     getBlock: (cid, options) => connector.getBlock(cid, { ...options, along })
   }) as T
 
-/** Refuses a name without looking it up. @throws {ApiError} `content-denied` */
+/**
+ * Throws if a denylist file denies the IPNS name. Does not resolve the name.
+ *
+ * @throws {ApiError} `content-denied`
+ */
 export const refuseName = (list: DenyList | undefined, name: string): void =>
   refusePath(list, { namespace: 'ipns', root: name, segments: [] })
 
 /**
- * Refuses a path, and each path that its name leads to. The caller reports a path that is invalid or leads nowhere.
+ * Throws if a denylist file denies the path. For an `/ipns/` path, it also checks every intermediate name and the final
+ * `/ipfs/` path. A path that is invalid or does not resolve passes this check, and the calling code must report it.
  *
- * @throws {ApiError} `content-denied`, or why the name could not be looked up
+ * @throws {ApiError} `content-denied`, or the error of a failed name lookup
  */
 export async function refuseWithTargets(
   { denyList, names }: DeniedPathsComponents,
@@ -53,7 +69,7 @@ export async function refuseWithTargets(
     const { root, segments } = await names.resolve(path.root, { ...options, isFresh: true, onName })
     refusePath(list, { namespace: 'ipfs', root, segments }, path.segments)
   } catch (error) {
-    // Kubo may know a name that this peer does not.
+    // A name that this peer cannot resolve is let through, because Kubo may be able to resolve it.
     if (codeOf(error) !== 'content-not-found' && codeOf(error) !== 'bad-request') throw error
   }
 }

@@ -1,15 +1,17 @@
 /**
- * Splits a multipart body (RFC 2046, section 5.1) into its parts. It is synchronous and does not copy the content, because an upload may have a million
- * small parts. Called by `upload.ts`.
+ * Splits a multipart body (RFC 2046, section 5.1) into its parts, for `upload.ts`. The parser is synchronous and does
+ * not copy the content, because an upload may have a million small parts.
  *
- * It accepts what Kubo accepts from the clients of IPFS: any type of `Content-Disposition` (the Java client sends `file`), and single line breaks in
- * a header (Kubo's client sends each path as the header `Abspath`, unescaped).
+ * It tolerates the same deviations from the standard as Kubo does:
+ *
+ * - `Content-Disposition` may have any type. The Java client of IPFS sends `file`.
+ * - A header value may contain a lone CR or LF. Kubo's client sends each path unescaped in the `Abspath` header.
  */
 
 import { nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 
 const MAX_HEADER_BYTES = 80 * 1024
-/** RFC 2046 allows 70 characters. */
+/** Maximum length of the boundary. It is more generous than RFC 2046, which allows 70 characters. */
 const MAX_BOUNDARY_CHARACTERS = 256
 const CR = 0x0d
 const DASH = 0x2d
@@ -17,28 +19,40 @@ const END_OF_HEADERS = Buffer.from('\r\n\r\n')
 const NOTHING: Buffer = Buffer.alloc(0)
 
 const AFTER_DELIMITER = /^(?:--|\r\n|[ \t])/
-/** A name, and a value with or without quotes. */
+/** Matches one header parameter, `; name=value`. The value may be quoted. */
 const PARAMETER = /;[ \t]*([^\s;="]+)[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"?|([^;]*))/gs
 const DISPOSITION = /\r\ncontent-disposition:(.*?)\r\n/is
 const MEDIA_TYPE = /\r\ncontent-type:[ \t]*([^\s;]*)/i
 
+/** What the headers of one part say about it. */
 export interface PartHead {
-  /** Empty if the part has none. */
+  /** The file name in `Content-Disposition`. Empty if the part has none. */
   readonly filename: string
-  /** In lower case and without parameters. Empty if the part has none. */
+  /** The content type, in lower case and without parameters. Empty if the part has none. */
   readonly mediaType: string
-  /** The text after `?` in the name of the form field, where Kubo's clients send the mode and the time. */
+  /**
+   * The text after `?` in the name of the form field. Kubo's clients send the file mode and modification time there.
+   */
   readonly query?: string
 }
 
 export class MultipartParser {
   readonly #delimiter: Buffer
-  /** Bytes that were not parsed yet. The first delimiter needs no line break before it, so one is supplied. */
+  /**
+   * Bytes that have not been parsed yet. A delimiter starts with a line break, except for the first one in a body. The
+   * initial value supplies that line break, so that the first delimiter is no special case.
+   */
   #bytes: Buffer = Buffer.from('\r\n')
-  /** `content` includes the text before the first part. `head` begins after a delimiter. */
+  /**
+   * What the parser is reading: the `content` of a part (or the text before the first part), or the headers that follow
+   * a delimiter (`head`). The state is `end` after the final delimiter.
+   */
   #state: 'content' | 'head' | 'end' = 'content'
 
-  /** @param contentType - the header of the request @throws {Error} if it has no boundary */
+  /**
+   * @param contentType - the `Content-Type` header of the request
+   * @throws {Error} if the boundary is missing or too long
+   */
   constructor(contentType: string) {
     const boundary = parameterOf(contentType, 'boundary') ?? ''
     if (boundary === '') throw new Error('Multipart: Boundary not found')
@@ -57,12 +71,15 @@ export class MultipartParser {
     return this.#state === 'end'
   }
 
-  /** Call this only when `head` or `content` needs more bytes. The chunk must not be changed afterwards. */
+  /**
+   * Adds the next chunk of the body. Call this only when `head` or `content` needs more bytes. The chunk is not copied,
+   * so it must not be modified afterwards.
+   */
   push(chunk: Buffer): void {
     if (this.#state !== 'end') this.#bytes = this.#bytes.length === 0 ? chunk : Buffer.concat([this.#bytes, chunk])
   }
 
-  /** Returns the content of the current part that has arrived, which may be empty. */
+  /** Consumes and returns as much of the current part's content as has arrived. The result may be empty. */
   content(): Buffer {
     if (this.#state !== 'content') return NOTHING
     const bytes = this.#bytes
@@ -71,13 +88,13 @@ export class MultipartParser {
     for (; at !== -1; at = bytes.indexOf(delimiter, at + 1)) {
       const after = at + delimiter.length
       if (after + 2 > bytes.length) break
-      // A longer word that begins with the boundary is content.
+      // Text that merely starts with the boundary and then continues is content, not a delimiter.
       if (!AFTER_DELIMITER.test(String.fromCharCode(bytes[after]!, bytes[after + 1]!))) continue
       this.#state = bytes[after] === DASH ? 'end' : 'head'
       this.#bytes = bytes.subarray(after)
       return bytes.subarray(0, at)
     }
-    // A delimiter may begin at the end.
+    // The buffer may end with the first bytes of a delimiter. Keep those bytes until the next chunk arrives.
     if (at === -1) at = bytes.indexOf(CR, Math.max(0, bytes.length - delimiter.length))
     while (at !== -1 && !isPrefix(bytes.subarray(at), delimiter)) at = bytes.indexOf(CR, at + 1)
     this.#bytes = at === -1 ? NOTHING : bytes.subarray(at)
@@ -85,8 +102,9 @@ export class MultipartParser {
   }
 
   /**
-   * Skips the rest of the current part, and begins the next one. Returns undefined if more bytes are needed or the body is complete.
+   * Skips the rest of the current part and parses the headers of the next part.
    *
+   * @returns undefined if more bytes are needed, or if there are no more parts
    * @throws {Error} if the headers are too long
    */
   head(): PartHead | undefined {
@@ -96,7 +114,7 @@ export class MultipartParser {
     if ((end === -1 ? this.#bytes.length : end) > MAX_HEADER_BYTES)
       throw new Error(`the headers of a part have more than ${MAX_HEADER_BYTES} bytes`)
     if (end === -1) return undefined
-    // An empty part may share the line break before its delimiter with the headers.
+    // In an empty part, a single line break may both end the headers and start the next delimiter.
     const [start, opening] = [end + END_OF_HEADERS.length, this.#delimiter.subarray(2)]
     const first = this.#bytes.subarray(start, start + opening.length + 2)
     const mayBeEmpty = first.length === 0 || (first[0] === DASH && isPrefix(first, opening))
@@ -120,17 +138,22 @@ export class MultipartParser {
   }
 }
 
-/** Whether the shorter one is the beginning of the other. */
+/** Whether the shorter of the two buffers is a prefix of the longer one. */
 const isPrefix = (a: Buffer, b: Buffer): boolean => a.subarray(0, b.length).equals(b.subarray(0, a.length))
 
-/** The form `name*=charset'language'value` of RFC 8187 has priority. @param name - in lower case */
+/**
+ * Returns the value of a header parameter. The extended form `name*=charset'language'value` (RFC 8187) takes precedence
+ * over the plain form.
+ *
+ * @param name - the parameter name, in lower case
+ */
 function parameterOf(header: string, name: string): string | undefined {
   let value: string | undefined
   PARAMETER.lastIndex = 0
   for (let match = PARAMETER.exec(header); match !== null; match = PARAMETER.exec(header)) {
     const key = match[1]!.toLowerCase()
     if (!key.startsWith(name)) continue
-    // Other backslashes stay, because some clients send Windows paths unescaped.
+    // Unescape only quotes and double backslashes, because some clients send Windows paths without escaping them.
     const text = match[2]?.replace(/\\(["\\])/g, '$1') ?? match[3]!.trim()
     if (key === `${name}*`) return decodeExtended(text)
     if (key === name) value = text

@@ -1,19 +1,24 @@
-/** What the REST API and the IPFS proxy check before they publish a name. */
+/** Permission checks that the REST API and the IPFS proxy make before they publish an IPNS name. */
 
 import { type AbortOptions, errorCode } from '@quorate/base'
 import { ApiError, formatDuration, type RecordTimes } from '@quorate/client/api'
 import { idIn, LONGEST_MS, type OwnNames, withoutOwner } from '@quorate/ports'
 import type { Sender } from '../authenticate.ts'
 
-/** Whether a token that is limited to some names has this one. True for all other senders. */
+/**
+ * Whether the sender may use the name with this label. False only if the sender's token is limited to a list of names
+ * that does not include the label.
+ */
 export const mayUseName = (sender: Sender | undefined, label: string): boolean => sender?.names?.includes(label) ?? true
 
 /**
- * Checks a name, in any spelling, against the limit of the sender's token.
+ * Checks that the sender's token may use an IPNS name.
  *
- * @param names - as the sender sees them
- * @returns how to ask for the name from here on. For a limited token that is the label, because the right ends when the name is renamed
- * @throws {ApiError} `forbidden`, whether or not the name exists
+ * @param names - the names as the sender sees them
+ * @param which - the label of the name, or the IPNS name in any of its encodings
+ * @returns the identifier to use for the rest of the request. For a token that is limited to certain names this is the
+ *   label, because the permission belongs to the label and ends if the name is renamed
+ * @throws {ApiError} `forbidden` if the token may not use the name, whether or not the name exists
  */
 export async function allowedName(
   names: Pick<OwnNames, 'get'>,
@@ -30,7 +35,13 @@ export async function allowedName(
   throw new ApiError('forbidden', `${sender.name} may only publish and roll back ${sender.names.join(', ')}`)
 }
 
-/** @returns the option of the publication that also limits the times of the last record @throws {ApiError} `role-missing` */
+/**
+ * Checks that a sender who is not an admin requests no longer TTL or lifetime for an IPNS record than `LONGEST_MS`.
+ *
+ * @returns options to pass on when publishing. `isLimited` applies the same limits to a TTL or lifetime that is
+ *   inherited from the previous record
+ * @throws {ApiError} `role-missing` if a limit is exceeded
+ */
 export function checkRecordTimes(
   sender: Sender | undefined,
   { ttlMs = 0, lifetimeMs = 0 }: RecordTimes = {}
@@ -50,7 +61,7 @@ export function checkRecordTimes(
   return { isLimited: true }
 }
 
-/** Refuses a request for the keys of names if it comes from another datacenter. */
+/** Refuses a request for the private keys of IPNS names if it comes from another datacenter. */
 export function refuseKeysToDatacenter(sender: Sender | undefined): void {
   if (sender?.datacenter !== undefined)
     throw new ApiError('forbidden', 'keys are not sent to another datacenter. Ask a peer of the one that has them')

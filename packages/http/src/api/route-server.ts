@@ -1,6 +1,7 @@
 /**
- * Connects the typed routes of `client/src/api/routes.ts` to fastify: reads and validates the parameters, calls the handler, and writes the answer. The
- * handlers are in `routes/`, and `rest-api.ts` registers them.
+ * Connects the typed routes of `client/src/api/routes.ts` to Fastify. For each request it reads and validates the
+ * parameters, calls the handler and writes the response. The handlers are in `service/src/api/rest/routes/` and in the
+ * features of the service.
  */
 
 import type { ServerResponse } from 'node:http'
@@ -30,9 +31,12 @@ export interface Call<Params, Query, Body> {
   readonly body: Body
   /** Undefined if the route needs no credentials. */
   readonly sender: Sender | undefined
-  /** The name of the sender, or else its address. */
+  /** Who made the request: the name of the sender, or the sender's address if there is no name. */
   readonly by: string
-  /** Aborts when the client disconnects, the peer stops, or the token of a write ends. */
+  /**
+   * Aborts when the caller disconnects or the peer stops. For a write request, it also aborts when the access token is
+   * revoked or expires.
+   */
   readonly signal: AbortSignal
   setHeader(name: string, value: string): void
 }
@@ -47,29 +51,39 @@ interface RouteConfig {
 }
 const configOf = (request: FastifyRequest): RouteConfig => request.routeOptions.config as RouteConfig
 
-/** The role that the route of a request needs. For unknown paths and methods the lowest one. */
+/** The access role that the route of a request requires. Unknown paths and methods require `read`, the lowest role. */
 export const roleOfRoute = (request: FastifyRequest): AccessRole | 'none' => configOf(request).role ?? 'read'
 export const ruleOfRoute = (request: FastifyRequest): LimitRule | undefined => configOf(request).rule
 export const readsJson = (request: FastifyRequest): boolean => configOf(request).readsJson === true
 
 type AnyRoute<A> = Route<unknown, unknown, unknown, A>
 
+/**
+ * Registers route handlers with Fastify. There is one method for each kind of response: a JSON `object`, `none`, a
+ * `stream` of items, `pages` of items, or `raw` bytes.
+ */
 export class RouteServer {
   readonly app: FastifyInstance
   readonly #stopping: AbortSignal
-  /** Ends each of the running requests. One listener for all, because adding one for each takes longer. */
+  /**
+   * The abort controllers of the running requests. A single abort listener aborts all of them, because adding a
+   * listener for each request would be slower.
+   */
   readonly #running = new Set<AbortController>()
   readonly #start: StartGate | undefined
-  /** The signal of the role that the running requests use. */
+  /**
+   * The signal that aborts when the node's current role (server or client) ends. It is remembered so that each such
+   * signal gets only one listener.
+   */
   #role: AbortSignal | undefined
   readonly #emptyQueries = new Map<unknown, unknown>()
   readonly #onFailure: (request: FastifyRequest, error: unknown) => void
   readonly #methodsOf = new Map<string, Set<string>>()
 
   /**
-   * @param stopping - aborts when the server stops
-   * @param onFailure - called for each failed request that was answered here and not by fastify's error handler
-   * @param start - if given, running requests end with the role of the node
+   * @param stopping - aborts when the HTTP server stops
+   * @param onFailure - called for each failed request that this class answers itself, without Fastify's error handler
+   * @param start - if given, running requests are aborted when the node's current role (server or client) ends
    */
   constructor(
     app: FastifyInstance,
@@ -96,7 +110,8 @@ export class RouteServer {
       try {
         const body = encodeLine(route.answer.codec, await handler(call))
         reply.headers({ 'Content-Type': 'application/json', 'Content-Length': String(Buffer.byteLength(body)) })
-        // Node sends the head and a text in one part. Fastify would add a charset to the type.
+        // Bypass Fastify, which would add a charset to the content type. Node sends the headers and a string body in a
+        // single write.
         reply.hijack()
         reply.raw.writeHead(200, headersOf(reply))
         reply.raw.end(body)
@@ -126,7 +141,7 @@ export class RouteServer {
     this.#lines(route, (call) => linesOfItems(route.answer.codec, handler(call)))
   }
 
-  /** For long lists, whose handler yields many items at a time. */
+  /** Like `stream`, but for long lists: the handler yields many items at a time. */
   pages<P, Q, B, T>(
     route: Route<P, Q, B, StreamAnswer<T>>,
     handler: (call: Call<P, Q, B>) => AsyncIterable<readonly T[]>
@@ -144,7 +159,7 @@ export class RouteServer {
     })
   }
 
-  /** For answers in a special format. The handler writes them to `reply.raw`. */
+  /** Registers a route whose response has a special format. The handler writes the response to `reply.raw` itself. */
   raw<P, Q, B, A>(
     route: Route<P, Q, B, A>,
     handler: (call: Call<P, Q, B>, request: FastifyRequest, reply: FastifyReply) => Promise<void>
@@ -162,12 +177,15 @@ export class RouteServer {
     })
   }
 
-  /** Reports an error that the handler of a raw route has answered itself. */
+  /** Reports an error for which the handler of a raw route has already sent a response. */
   report(request: FastifyRequest, error: unknown): void {
     this.#onFailure(request, error)
   }
 
-  /** Adds an answer with status 405 for all other methods of each path. Call it once, after all routes are registered. */
+  /**
+   * Makes each registered path respond with status 405 to the methods that it does not support. Call this once, after
+   * all routes are registered.
+   */
   refuseOtherMethods(): void {
     for (const [path, methods] of this.#methodsOf) {
       const allowed = [...methods].join(', ')
@@ -182,7 +200,10 @@ export class RouteServer {
     }
   }
 
-  /** Sends an error response if the answer has not started. Otherwise closes the connection, so that the client notices the error. */
+  /**
+   * Sends an error response. If a response has already started, closes the connection instead, so that the caller
+   * notices the failure.
+   */
   #fail(request: FastifyRequest, reply: FastifyReply, error: unknown): void {
     this.#onFailure(request, error)
     const response: ServerResponse = reply.raw
@@ -191,7 +212,7 @@ export class RouteServer {
       return
     }
     const { status, headers, body } = errorResponse(error)
-    // Replaces headers that the handler has set for its answer.
+    // The error's headers override those that the handler set for a successful response.
     reply.headers(headers)
     response.writeHead(status, headersOf(reply))
     response.end(body)
@@ -215,7 +236,7 @@ export class RouteServer {
     })
   }
 
-  /** Most requests have no query, so what a route makes of that is read once. */
+  /** Parses the query string. Most requests have none, so the result for an empty query is cached for each route. */
   #queryOf<P, Q, B, A>(route: Route<P, Q, B, A>, url: string): Q {
     const question = url.indexOf('?')
     if (question !== -1) return readOnClusterTime(new URLSearchParams(url.slice(question + 1)), route.query.read)
@@ -225,7 +246,10 @@ export class RouteServer {
     return query
   }
 
-  /** Reads all parameters before the handler runs, so that an invalid one has no side effects. */
+  /**
+   * Builds the `Call` for a handler. All parameters are validated before the handler runs, so that a request with an
+   * invalid parameter has no side effects. `done` must be called when the handler has finished.
+   */
   #begin<P, Q, B, A>(
     route: Route<P, Q, B, A>,
     request: FastifyRequest,
@@ -239,7 +263,7 @@ export class RouteServer {
     const response = reply.raw
     abortWithToken(request.raw, response, gone)
     linkShare(request.raw, gone.signal)
-    // Some handlers take no signal.
+    // Check the signal here, because some handlers never look at it.
     gone.signal.throwIfAborted()
     const onClose = (): void => gone.abort(new DOMException('the client went away', 'AbortError'))
     response.on('close', onClose)
@@ -275,7 +299,9 @@ function readBody<B>(decode: () => B): B {
   }
 }
 
-/** The headers that are already set, for an answer that bypasses fastify. */
+/**
+ * Returns the headers that have been set on the reply so far. A response that bypasses Fastify must send them itself.
+ */
 export function headersOf(reply: FastifyReply): Record<string, string | string[]> {
   return reply.getHeaders() as Record<string, string | string[]>
 }

@@ -1,6 +1,9 @@
 /**
- * Sends lists in the format of IPFS Cluster: one JSON document in each line, and the trailers `X-Stream-Error` and `X-Quorate-Error` for an error after the first item. Lines
- * that are ready at the same time are sent in one write. A slow reader pauses the source.
+ * Streams response bodies. Lists use the format of IPFS Cluster, with one JSON document per line. An error that occurs
+ * after the first item is reported in the trailers `X-Stream-Error` and `X-Quorate-Error`.
+ *
+ * Lines that are ready at the same time are sent in one write. If the caller reads slowly, the producer of the lines is
+ * paused.
  */
 
 import { once } from 'node:events'
@@ -14,19 +17,30 @@ import { mayBeForwarded } from '../forwarded.ts'
 
 const CHUNK_BYTES = 32 * 1024
 
-/** Limit of an answer that `heldBack` keeps in memory. */
+/** Maximum size of a response that `heldBack` buffers in memory. */
 const MAX_HELD_CHARACTERS = 32 * 1024 * 1024
 
-/** HTTP/1.0 has no trailers, and proxies such as nginx drop them. A list that has failed would then look complete. */
+/**
+ * Whether trailers will reach the caller. HTTP/1.0 has no trailers, and proxies such as nginx drop them. If an error
+ * were reported in a lost trailer, the failed list would look complete.
+ */
 const takesTrailers = ({ useChunkedEncodingByDefault, req }: ServerResponse): boolean =>
   useChunkedEncodingByDefault && (!mayBeForwarded(req) || /\btrailers\b/i.test(String(req.headers.te)))
 
-/** Whether the answer must wait for the end of the upload. Most proxies stop sending a request when its answer begins. */
+/**
+ * Whether the response must be delayed until the whole request body has been read. This is necessary behind a proxy,
+ * because most proxies stop forwarding the request body once the response begins.
+ */
 export const mustHoldBack = (request: IncomingMessage): boolean =>
   (request.httpVersion === '1.0' || mayBeForwarded(request)) &&
   (Number(request.headers['content-length']) > 0 || 'transfer-encoding' in request.headers)
 
-/** Yields the lines when the last one is known, so that an error also gets its own status. @throws {ApiError} if they are too many */
+/**
+ * Buffers all lines and yields them only after the last one has been produced. An error therefore occurs before the
+ * response starts, and can be sent with its own HTTP status.
+ *
+ * @throws {ApiError} `too-large` if the lines exceed `MAX_HELD_CHARACTERS`
+ */
 async function* heldBack(lines: AsyncIterable<string>, signal: AbortSignal): AsyncGenerator<string> {
   const held: string[] = []
   let characters = 0
@@ -43,11 +57,16 @@ async function* heldBack(lines: AsyncIterable<string>, signal: AbortSignal): Asy
   yield* held
 }
 
-/** The header that announces the trailer, if the client supports it. */
+/**
+ * Returns the `Trailer` header that announces the error trailer, or no header if trailers would not reach the caller.
+ */
 export const trailerHeader = (response: ServerResponse): Record<string, string> =>
   takesTrailers(response) ? { Trailer: streamErrorTrailer } : {}
 
-/** Combines lines into larger writes, and waits for slow readers. The owner must call `end`. */
+/**
+ * Combines lines into larger writes, and waits if the caller reads slowly. The code that creates a writer must call
+ * `end`.
+ */
 export class LineWriter {
   readonly #response: ServerResponse
   readonly #signal: AbortSignal
@@ -59,7 +78,11 @@ export class LineWriter {
     this.#signal = signal
   }
 
-  /** @throws the reason of the signal, so that a source that ignores the signal also ends */
+  /**
+   * Adds a line to the response.
+   *
+   * @throws the abort reason once the signal has aborted. This also stops a producer that ignores the signal
+   */
   async write(line: string): Promise<void> {
     this.#signal.throwIfAborted()
     this.#waiting += line
@@ -69,7 +92,12 @@ export class LineWriter {
     if (this.#response.writableNeedDrain) await once(this.#response, 'drain', { signal: this.#signal })
   }
 
-  /** @param failed - the error that ended the stream early, if any */
+  /**
+   * Finishes the response. A failure is reported in the trailers, or by breaking the connection if trailers would not
+   * reach the caller.
+   *
+   * @param failed - the error that ended the stream early, if any
+   */
   end(failed?: { readonly error: unknown }): void {
     this.#flush()
     if (takesTrailers(this.#response)) {
@@ -95,9 +123,10 @@ export class LineWriter {
 }
 
 /**
- * Sends bytes, such as the content of a file. The answer starts after the first ones, so that an earlier error gets its own status.
+ * Streams bytes, such as the content of a file. The response starts only when the first chunk is available, so that an
+ * error before that can be sent with its own HTTP status.
  *
- * @param start - writes the head of the answer
+ * @param start - writes the status and the headers
  */
 export async function answerBytes(
   response: ServerResponse,
@@ -123,16 +152,19 @@ export async function answerBytes(
   }
 }
 
-/** Without chunks, as in HTTP/1.0, a connection that is closed in order looks like the end of the content. */
+/**
+ * Signals a failure with a TCP reset. Without chunked encoding, as in HTTP/1.0, the caller would take a normal close
+ * for the end of the content.
+ */
 function reset({ socket }: ServerResponse): void {
   try {
     socket?.resetAndDestroy()
   } catch {
-    // Only plain TCP has a reset. The caller destroys other connections.
+    // Only a plain TCP socket can be reset. The calling function destroys other kinds of connection.
   }
 }
 
-/** The lines of a list, one at a time. */
+/** Encodes each item of a list as one line of JSON, and regularly lets other work run on the event loop. */
 export async function* linesOfItems<T>(codec: Codec<T>, items: AsyncIterable<T>): AsyncGenerator<string> {
   let characters = 0
   for await (const item of items) {
@@ -145,7 +177,9 @@ export async function* linesOfItems<T>(codec: Codec<T>, items: AsyncIterable<T>)
   }
 }
 
-/** The lines of a list whose items come in pages, as many at a time as are sent in one write. */
+/**
+ * Encodes pages of items as lines of JSON. Each yielded string contains as many lines of a page as fit in one write.
+ */
 export async function* linesOfPages<T>(codec: Codec<T>, pages: AsyncIterable<readonly T[]>): AsyncGenerator<string> {
   for await (const page of pages) {
     let text = ''
@@ -160,11 +194,12 @@ export async function* linesOfPages<T>(codec: Codec<T>, pages: AsyncIterable<rea
 }
 
 /**
- * Sends lines that are encoded already, one or more at a time. The answer starts after the first ones, so that an earlier error gets its own status.
- * An empty list is answered with status 200 and an empty body.
+ * Streams a list that is already encoded. Each string in `texts` contains one or more lines. The response starts only
+ * when the first string is available, so that an error before that can be sent with its own HTTP status. An empty list
+ * gets status 200 and an empty body.
  *
- * @returns the error that ended the list early, which was sent in the trailer
- * @throws errors of the source before its first lines. The caller must answer them
+ * @returns the error that ended the list early, if any. It has already been signalled to the HTTP caller
+ * @throws any error that `texts` throws before its first line. The calling code must send the error response
  */
 export async function answerLines(
   response: ServerResponse,

@@ -1,8 +1,10 @@
 /**
- * Reads the body of `/add`, a multipart form with files, directories and symbolic links. The parts are streamed one at a time and never completely in
- * memory. The format is that of `ipfs-cluster-ctl` and Kubo's clients.
+ * Reads the body of an `/add` request: a multipart form with files, directories and symbolic links, as
+ * `ipfs-cluster-ctl` and Kubo's clients send it. The parts are streamed one after another, so a large file is never in
+ * memory as a whole.
  *
- * The request is paused while a few chunks wait for the parser. It is never destroyed, because the answer uses the same socket.
+ * The request stream is paused while too much data waits for the parser. It is never destroyed, because the response
+ * uses the same socket.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -15,28 +17,37 @@ import { confirmAdmitted, senderOf } from '../authenticate.ts'
 import { linkShare, type RequestShare } from '../request-budget.ts'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
 
-/** Limit of the path of a part. */
+/** Maximum length of the path of an uploaded file or directory. */
 const MAX_PATH_BYTES = 4096
 /** The request is paused while this many bytes, or this many chunks, wait for the parser. */
 const BUFFER_BYTES = 128 * 1024
 const BUFFER_CHUNKS = 256
-/** An upload up to this size fits into the memory that the budget counts for every request. */
+/**
+ * An upload up to this size needs no extra memory reservation. It fits in the fixed amount that `request-budget.ts`
+ * charges for a request.
+ */
 const SMALL_BYTES = 256 * 1024
-/** An upload is fast if this much arrives within a second. */
+/** An upload is considered fast, and must reserve more memory, if more than this arrives within one second. */
 const FAST_BYTES = 2 * 1024 * 1024
-/** What the importer keeps of a file and of a directory until the upload ends, besides its name. */
+/**
+ * Estimated memory that the importer keeps for each file and each directory until the upload ends, not counting the
+ * name.
+ */
 const ENTRY_BYTES = { file: 280, directory: 480 } as const
 /** Kubo reports this mode for every symbolic link. */
 const SYMLINK_MODE = 0o1_000_000_777
 const INTEGER = /^[+-]?\d{1,15}$/
-/** What content throws that is read after the iteration has ended. */
+/** The error thrown when the content of an entry is read after the iteration over the upload has ended. */
 const CLOSED = new Error('the upload is closed')
 
 /** Whether a request has the content type that `readUpload` requires. */
 export const isMultipart = (request: IncomingMessage): boolean =>
   /^multipart\/form-data\s*;/i.test(request.headers['content-type'] ?? '')
 
-/** Decodes the file name of a part. Clients escape it like a query, and may append options after a `?`. */
+/**
+ * Decodes the file name of a part into a normalized relative path. Callers escape the name like a URL query value, and
+ * may append options after a `?`.
+ */
 function entryPath(filename: string): string {
   const options = filename.search(/\?(mode|mtime|mtime-nsecs)=/)
   const name = options === -1 ? filename : filename.slice(0, options)
@@ -44,9 +55,9 @@ function entryPath(filename: string): string {
   try {
     decoded = decodeURIComponent(name.replaceAll('+', ' '))
   } catch {
-    // As in Kubo, a name with an incomplete escape counts as not escaped.
+    // As in Kubo, a name that contains an incomplete percent escape is taken literally.
     decoded = /%(?![\da-f]{2})/i.test(name) ? name : unescapeName(name.replaceAll('+', ' '))
-    // A copy, because a part of a string keeps all headers in memory until the upload ends.
+    // Copy the name. A substring would keep all headers of the part in memory until the upload ends.
     decoded = nameOfBytes(bytesOfName(decoded))
   }
   if (Buffer.byteLength(decoded) > MAX_PATH_BYTES || decoded.includes('\0')) {
@@ -56,7 +67,10 @@ function entryPath(filename: string): string {
   return posix.normalize(`/${decoded}`).slice(1).replace(/\/$/, '')
 }
 
-/** As in Kubo, a value that cannot be read counts as absent, and a query without `mtime` stands for the time 0. */
+/**
+ * Parses the file mode and modification time of a part. As in Kubo, an invalid value is ignored, and a missing `mtime`
+ * means time 0.
+ */
 function entryStat(query: string): FileStat {
   const values = new URLSearchParams(query)
   const [mode, seconds, fraction] = [
@@ -77,18 +91,21 @@ function entryType(contentType: string): AddEntry['type'] {
 }
 
 /**
- * Yields the entries of the upload in their order. If the content of an entry is not read to its end, the rest is skipped. If the caller stops early, it
- * must resume the request to discard the rest of the body.
+ * Yields the entries of the upload in the order in which they were sent. Content of an entry that is left unread is
+ * skipped. Code that stops the iteration early must resume the request stream, to discard the rest of the body.
  *
- * @param signal - aborts the iteration and the current content
- * @throws {BadRequestError} immediately if the content type has no boundary, or during the iteration if the body is not a multipart form or is
- * incomplete
+ * @param signal - aborts the iteration and any read of an entry's content
+ * @throws {BadRequestError} immediately if the content type has no boundary, or during the iteration if the body is
+ *   incomplete or is not a multipart form
  */
 export function readUpload(request: IncomingMessage, signal: AbortSignal): AsyncGenerator<AddEntry> {
   const share = linkShare(request, signal)
   const upload = new Upload(request, createParser(request), signal, pacerOf(share, signal))
   let previous: readonly string[] = []
-  /** Counts the directories that the last path did not have, and the entry itself. */
+  /**
+   * Charges the request's memory budget for an entry, and for each parent directory that the previous entry did not
+   * have.
+   */
   const hold = ({ path, type }: AddEntry): Promise<unknown> | undefined => {
     const names = path.split('/')
     let bytes = 0
@@ -98,13 +115,17 @@ export function readUpload(request: IncomingMessage, signal: AbortSignal): Async
         bytes += ENTRY_BYTES[isLast && type !== 'directory' ? 'file' : 'directory']
     }
     previous = names
-    // A name is a part of the path, which it keeps in memory.
+    // Charge for the whole path, because a name is a substring of the path and keeps all of it in memory.
     return share?.hold(bytes + 2 * path.length, signal)
   }
   return entriesOf(upload, hold, () => confirmAdmitted(senderOf(request), signal))
 }
 
-/** Returns a function that gets the length of each piece of an upload, and waits for memory when the upload turns out to be large or fast. */
+/**
+ * Creates the function that throttles an upload. Call that function with the length of each chunk. It returns a promise
+ * if the upload must wait: either for a memory reservation, because the upload has turned out to be large or fast, or
+ * because the peer is overloaded.
+ */
 export function pacerOf(
   share: RequestShare | undefined,
   signal: AbortSignal
@@ -134,7 +155,7 @@ function createParser(request: IncomingMessage): MultipartParser {
   }
 }
 
-/** @param confirm - is awaited after the last entry, before the caller pins the upload */
+/** @param confirm - awaited after the last entry. If it rejects, the upload fails before it is pinned */
 async function* entriesOf(
   upload: Upload,
   hold: (entry: AddEntry) => Promise<unknown> | undefined,
@@ -154,7 +175,7 @@ async function* entriesOf(
   }
 }
 
-/** Passes the chunks of the request to the parser when it needs them. */
+/** Buffers the chunks of the request body and passes them to the parser on demand. */
 class Upload {
   readonly #request: IncomingMessage
   readonly #parser: MultipartParser
@@ -163,9 +184,9 @@ class Upload {
   readonly #chunks: Buffer[] = []
   #chunkBytes = 0
   #hasEnded = false
-  /** The number of the current part. */
+  /** Identifies the current part, so that a late read of an earlier part's content can be detected. */
   #part = 0
-  /** Nothing is read once it is set. */
+  /** Why reading has stopped. Once this is set, no more data is read. */
   #failure: { readonly error: unknown } | undefined
   #waiting: PromiseWithResolvers<void> | undefined
 
@@ -186,7 +207,7 @@ class Upload {
     request.on('data', this.#onData)
     request.on('end', this.#onEnd)
     request.on('error', this.#fail)
-    // This listener stays, because an error after the end of the upload would otherwise be uncaught.
+    // This listener is never removed. Without it, an error after the end of the upload would be an uncaught exception.
     request.on('error', () => undefined)
     request.on('close', this.#onClose)
     this.#signal.addEventListener('abort', this.#onAbort)
@@ -199,7 +220,10 @@ class Upload {
     return this.#parser.isComplete && this.#hasEnded && this.#failure === undefined
   }
 
-  /** Returns undefined if the next part has not arrived. As in Kubo, every part is a file, also without a file name: `curl -F file=text` sends none. */
+  /**
+   * Returns the next entry, or undefined if its headers have not arrived yet. As in Kubo, a part without a file name is
+   * still an entry. `curl -F file=text` sends such a part.
+   */
   nextEntry(): AddEntry | undefined {
     const part = ++this.#part
     let head: PartHead | undefined
@@ -218,7 +242,7 @@ class Upload {
     return this.#parser.isInPart ? { path, type, content, stat } : { path, type, content, stat, bytes: first }
   }
 
-  /** Gives the parser the next chunk, or waits for the end of the request after the last part. */
+  /** Waits for the next chunk and passes it to the parser. After the last part, it waits for the end of the request. */
   async read(): Promise<void> {
     while (this.#failure === undefined && this.#chunks.length === 0 && !this.#hasEnded) {
       this.#request.resume()
@@ -235,7 +259,7 @@ class Upload {
     if (this.#failure !== undefined) throw this.#failure.error
   }
 
-  /** Stops reading, and removes all listeners from the request. */
+  /** Stops reading the request. */
   close(): void {
     this.#stop(CLOSED)
   }
