@@ -1,5 +1,9 @@
 /**
- * Finds the content that an address names: by its CID, by an IPNS name, or by the DNSLink of its host. Called by `gateway.ts`.
+ * Resolves the URL of a gateway request to content. The URL can identify the content by a CID, by an IPNS name, or by
+ * the DNSLink record of its host. Called by `gateway.ts`.
+ *
+ * A host with a DNSLink record is called a *site*. Any other host acts as an ordinary path gateway and serves `/ipfs/…`
+ * and `/ipns/…`.
  *
  * @see https://specs.ipfs.tech/http-gateways/dnslink-gateway/
  */
@@ -15,11 +19,12 @@ import { quoted } from './errors.ts'
 import { checkedLabel, domainOf, type Host, keyOf, labelOfCid, labelOfName } from './hosts.ts'
 import { type Address, type ContentRequest, parseRoot, withoutDots } from './request.ts'
 
-/** How long a host without a DNSLink serves `/ipfs/…` before DNS is asked again. */
+/** How long a host is remembered as having no DNSLink record before DNS is queried again. */
 const RECHECK_MS = 60_000
 const MAX_HOSTS = 1024
 const SECTION = 'api.gateway'
 
+/** What a URL resolves to: content to serve, a redirect, or the IPNS key whose raw record was requested. */
 export type Target =
   | ContentRequest
   | { readonly redirect: string; readonly status: 301 | 302 }
@@ -33,7 +38,10 @@ export class AddressResolver {
   readonly #names: Pick<Names, 'resolve'>
   readonly #stopping: AbortSignal
   readonly #denyList: Pick<CurrentDenyList, 'get'> | undefined
-  /** For hosts without a DNSLink, when to ask again, by `performance.now()`. For the others, `site`. */
+  /**
+   * What is known about each host: `site` if it has a DNSLink record, and otherwise the time (by `performance.now()`)
+   * at which to query DNS again.
+   */
   readonly #known = new BoundedMap<string, number | 'site'>(MAX_HOSTS)
 
   constructor(names: Pick<Names, 'resolve'>, stopping: AbortSignal, denyList?: Pick<CurrentDenyList, 'get'>) {
@@ -42,7 +50,11 @@ export class AddressResolver {
     this.#stopping = stopping
   }
 
-  /** Returns a promise only if a name must be resolved. @throws {ApiError} if the address names nothing */
+  /**
+   * Resolves the URL of a request. The result is a promise only if a name has to be looked up.
+   *
+   * @throws {ApiError} if the URL is invalid or does not resolve to any content
+   */
   resolve(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Target | Promise<Target> {
     if (host.kind === 'domain' && !this.#isForPaths(host.name, address))
       return this.#byDnsLink(request, host, address, signal)
@@ -62,7 +74,8 @@ export class AddressResolver {
     if (/^(?:\/[^/]*)?\/[^/]*%2f/i.test(address.path))
       throw new BadRequestError(`invalid path ${quoted(address.path)}: its root contains an escaped slash`)
     const rest = (): string => address.path.split('/').slice(3).join('/') + address.search
-    // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
+    // Do not redirect to subdomains of `localhost` behind a proxy. A proxy on this machine may use that host name while
+    // the browser is on another machine.
     const hasSubdomains = host.kind === 'parent' || (host.kind === 'local' && !mayBeForwarded(request.raw))
     if (address.form === 'file' && hasSubdomains) {
       const label = namespace === 'ipfs' ? labelOfCid(parseRoot(id)) : labelOfName(id)
@@ -85,7 +98,7 @@ export class AddressResolver {
       if (address.form !== 'ipns-record')
         return ofName(name, await this.#resolve(name, names, signal), names, address, hasOwnHost)
     } catch (cause) {
-      // Only a record can say what a key names, so the lack of one does not prove that there is nothing.
+      // Respond with 502 instead of 404 for an IPNS key. Failing to find a record does not prove that the key has none.
       if (codeOf(cause) !== 'content-not-found' || keyOf(name) === undefined) throw cause
       throw new ApiError('content-not-found', (cause as Error).message, { status: 502, cause })
     }
@@ -93,7 +106,7 @@ export class AddressResolver {
     return { recordOf: name }
   }
 
-  /** A denied name is not looked up. */
+  /** Resolves a name, and checks each name on the way against the deny list before it is looked up. */
   async #resolve(name: string, below: readonly string[], signal: AbortSignal): Promise<Resolved> {
     const via: NamedPath[] = []
     const onName = (step: NamedPath): void => {
@@ -105,8 +118,12 @@ export class AddressResolver {
   }
 
   /**
-   * A site does not serve other content as pages, because they could read its data. Blocks, CAR files and records are harmless downloads.
-   * Requests to a host that is not a site do not wait for DNS, except for the first.
+   * Whether a request to this host should be served as on a path gateway, without waiting for a DNSLink lookup.
+   *
+   * A site must not serve other content under `/ipfs/…` as web pages, because such pages would share the site's origin
+   * and could read its data. Raw blocks, CAR files and IPNS records are harmless downloads, so every host serves them.
+   *
+   * For a host that is not a site, only the first request waits for DNS. Later checks run in the background.
    */
   #isForPaths(name: string, address: Address): boolean {
     if (!isContentPath(address)) return false
@@ -137,10 +154,12 @@ export class AddressResolver {
       const code = codeOf(error)
       if (code === 'content-denied') throw error
       const isAbsent = code === 'content-not-found' || code === 'bad-request'
-      // A gateway keeps working while DNS does not, but a site does not turn into a gateway.
+      // If DNS fails, a host keeps working as a path gateway. A host that is known to be a site must not turn into one,
+      // however.
       const mayBeSite = code === 'rate-limited' || (!isAbsent && this.#known.get(host.name) === 'site')
       if (mayBeSite || !isContentPath(address)) {
-        // The name is then that of the gateway, and a DNS record for it would not help.
+        // If an untrusted proxy's `X-Forwarded-Host` was ignored, the name that was looked up is the gateway's own.
+        // Report that, because adding a DNS record for this name would not help.
         const ignored = isAbsent ? ignoredHost(request.raw, SECTION) : undefined
         throw ignored === undefined ? error : new ApiError('content-not-found', ignored, { cause: error })
       }
@@ -155,7 +174,10 @@ export class AddressResolver {
 
 const isContentPath = ({ parts }: Address): boolean => parts[0] === 'ipfs' || parts[0] === 'ipns'
 
-/** Tells the usual mistakes with a site and its reverse proxy apart. */
+/**
+ * Explains why a request did not reach a site. It distinguishes the common mistakes in configuring a site and its
+ * reverse proxy.
+ */
 function whyNoSite({ raw, headers }: FastifyRequest, host: Host, address: Address): string {
   const paths = 'content is at /ipfs/<CID> and /ipns/<name>'
   if (isContentPath(address)) return `the path names nothing: ${paths}`
@@ -166,7 +188,8 @@ function whyNoSite({ raw, headers }: FastifyRequest, host: Host, address: Addres
   if (host.kind === 'parent') return `${noSite}, because it is in ${SECTION}.subdomain_hosts: ${paths}`
   if (name.includes('.') && !name.startsWith('[') && isIP(name) === 0)
     return `${noSite}, because it is not in ${SECTION}.allowed_hosts: ${paths}`
-  // With its default settings, nginx sends no header that reveals it.
+  // A proxy may be the cause even though none was detected. With its default settings, nginx adds no header that
+  // identifies it as a proxy.
   return `${noSite}: ${paths}. A reverse proxy in front of a site must pass on the Host header of the browser`
 }
 

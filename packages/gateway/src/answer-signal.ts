@@ -1,10 +1,16 @@
-/** The signal of one answer of the gateway. `AbortSignal.any` and a new exception for each request would cost as much as sending a small file. */
+/**
+ * Creates the abort signal for one gateway response. It avoids `AbortSignal.any` and reuses one exception object,
+ * because creating those for each request would cost as much as sending a small file.
+ */
 
 import type { ServerResponse } from 'node:http'
 
 const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 
-/** Aborts the controller when the answer closes before its end, or when one of the outer signals aborts. */
+/**
+ * Returns the signal of `controller`, and aborts it when one of the `outer` signals aborts, or when the response closes
+ * without having been sent successfully.
+ */
 export function answerSignal(
   response: ServerResponse,
   controller: AbortController,
@@ -17,7 +23,8 @@ export function answerSignal(
   }
   const close = (): void => {
     for (const signal of outer) signal.removeEventListener('abort', follow)
-    // The listener may have ended the answer with an error of its own, such as a timeout.
+    // Also abort after an error status. The listener may have ended the response itself, for example on a timeout,
+    // while the handler is still working.
     if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()

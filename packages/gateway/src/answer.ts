@@ -1,22 +1,31 @@
-/** Headers of the gateway's answers, and the parts of a file that a client asks for. Used by all forms. */
+/** Builds the response headers and parses the byte ranges that all response formats of the gateway share. */
 
 import type { IncomingMessage } from 'node:http'
 
-/** Content under `/ipfs` never changes. */
+/** `Cache-Control` for content that is addressed by a CID, which never changes. */
 export const FOREVER = 'public, max-age=29030400, immutable'
-/** The page of a directory may change with the version of this program. */
+/** `Cache-Control` for generated pages such as directory listings, which may change with a new release. */
 export const FOR_A_WEEK = 'public, max-age=604800, stale-while-revalidate=2678400'
 
-/** With these, a browser keeps to the media type of an answer, runs no script in it, and gives it an origin of its own. */
+/**
+ * Headers that make untrusted content harmless. The browser does not guess another media type, runs no scripts, and
+ * gives the response an isolated origin.
+ */
 export const INERT_HEADERS = {
   'x-content-type-options': 'nosniff',
   'content-security-policy': 'sandbox allow-downloads'
 } as const
 
-/** For what a name points to. */
+/**
+ * Returns `Cache-Control` for content that is addressed by an IPNS name or a domain. It may be cached for the TTL of
+ * the name.
+ */
 export const cacheFor = (ttlMs: number): string => `public, max-age=${Math.max(0, Math.floor(ttlMs / 1000))}`
 
-/** Whether the client has this version already. Weak and strong tags match. */
+/**
+ * Whether `If-None-Match` shows that the caller already has the version with this ETag. Weak and strong ETags are
+ * treated alike.
+ */
 export function isCached({ headers }: IncomingMessage, etag: string): boolean {
   const known = headers['if-none-match']
   if (known === undefined) return false
@@ -30,10 +39,11 @@ export interface Range {
 }
 
 /**
- * The part that the client asks for. Of several parts, it is the first.
+ * Parses the `Range` header. If it lists several ranges, only the first is used.
  *
- * @param modified - the value of `Last-Modified`, which `If-Range` may have instead of the tag
- * @returns undefined for the whole file; `unsatisfiable` if the part is behind the end
+ * @param modified - the value of `Last-Modified`. `If-Range` may contain this date instead of the ETag
+ * @returns the range to send, undefined to send the whole file, or `unsatisfiable` if the range starts beyond the end
+ *   of the file
  */
 export function rangeOf(
   { headers }: IncomingMessage,
@@ -43,7 +53,8 @@ export function rangeOf(
 ): Range | 'unsatisfiable' | undefined {
   const ifRange = headers['if-range']
   const match = /^bytes=(\d*)-(\d*)(?:$|\s*,)/.exec(headers.range ?? '')
-  // An empty file has no part, and players ask for `0-` without knowing the size.
+  // The range is also ignored for an empty file. Media players request `0-` without knowing the size, and should not
+  // get an error.
   if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag && ifRange !== modified))
     return undefined
   const [, first = '', last = ''] = match
@@ -59,9 +70,10 @@ export function rangeOf(
 }
 
 /**
- * The bytes of a file that `entity-bytes=<from>:<to>` asks for. Both ends are included, negative numbers count from the end, and `*` is the end.
+ * Parses the byte range in the parameter `entity-bytes=<from>:<to>`. Both ends are inclusive, negative numbers count
+ * from the end of the file, and `*` means the last byte.
  *
- * @returns undefined if the text is invalid. `length` is 0 if the file has none of these bytes
+ * @returns undefined if the text is invalid. `length` is 0 if the range lies outside the file
  */
 export function entityBytes(text: string, size: number): Range | undefined {
   const [, first, last] = /^(-?\d{1,15}):(-?\d{1,15}|\*)$/.exec(text) ?? []
@@ -72,7 +84,7 @@ export function entityBytes(text: string, size: number): Range | undefined {
   return { start, length: Math.max(0, end - start + 1) }
 }
 
-/** The name of a download, also for browsers that know only ASCII. */
+/** Builds a `Content-Disposition` header. It has the file name in UTF-8, and an ASCII fallback for older browsers. */
 export function contentDisposition(kind: 'inline' | 'attachment', name: string): string {
   const ascii = name.replace(/[^\x20-\x7e]|["\\]/g, '_')
   return `${kind}; filename="${ascii}"; filename*=UTF-8''${encodeURIComponent(name.toWellFormed()).replace(/['()*]/g, escapeCharacter)}`

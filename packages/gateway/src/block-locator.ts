@@ -1,7 +1,9 @@
 /**
- * Locates single blocks among the members for downloads that must not fetch anything: those whose root is not a pin,
- * such as an inner block of a file, and those of owners. Anybody can ask for any CID, so the CIDs of concurrent
- * requests are collected into rounds, and the rounds are paced.
+ * Reads single blocks from the members of the cluster, for downloads that must not fetch anything from the IPFS
+ * network. These are downloads by owners, and downloads whose root is not pinned, such as an inner block of a file.
+ *
+ * Anybody can request any CID, so the load on the members must be limited. The CIDs of concurrent requests are batched
+ * into *rounds*, and the rate of rounds is limited.
  *
  * The gateway, the REST API and Kubo's API each have their own locator, so that a flood of unknown CIDs on the public
  * gateway does not fill the queues of the other two.
@@ -14,17 +16,23 @@ import { markShared, matchesCid } from '@quorate/ipfs/dag'
 import type { BlockReader } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
-/** The block reader allows 16 reads for downloads at a time, which all locators share. */
+/**
+ * Maximum number of concurrent rounds for one locator. All locators share the block reader's limit of 16 concurrent
+ * reads for downloads.
+ */
 const MAX_ROUNDS = 4
 const CIDS_PER_ROUND = 32
 const MAX_WAITING = 1024
-/** The pause after a round with an unknown CID. A member thus gets at most 40 such rounds a second from one locator. */
+/**
+ * Pause after a round in which some block was not found. With `MAX_ROUNDS` rounds at a time, one locator sends a member
+ * at most 40 such rounds per second.
+ */
 const PAUSE_MS = 100
 
 /** A block for which one or more requests wait. */
 interface PendingBlock extends PromiseWithResolvers<Uint8Array | undefined> {
   readonly cid: CID
-  /** Whether several requests wait for it. None of them may then free the memory of the block. */
+  /** Set if several requests are waiting for this block. None of them may then free the block's buffer. */
   isShared?: true
 }
 
@@ -37,7 +45,7 @@ const timedOut = (cid: CID, cause: unknown): ApiError =>
 export class BlockLocator {
   readonly #blocks: BlockReader
   readonly #stopping: AbortSignal
-  /** By CID, the oldest first. */
+  /** The blocks that are waiting for a round, by CID, oldest first. */
   readonly #waiting = new Map<string, PendingBlock>()
   #roundCount = 0
 
@@ -47,11 +55,11 @@ export class BlockLocator {
   }
 
   /**
-   * Returns a block from any member, after checking it against its CID.
+   * Reads a block from any member that has it, and verifies it against its CID.
    *
    * @returns undefined if no member has the block
-   * @throws {ApiError} `rate-limited` if too many requests wait; `ipfs-timeout` if a member that may have the block
-   *   has not answered
+   * @throws {ApiError} `rate-limited` if too many requests are waiting; `ipfs-timeout` if a member that may have the
+   *   block has not responded
    */
   async get(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     signal.throwIfAborted()
@@ -78,7 +86,10 @@ export class BlockLocator {
     this.#roundCount--
   }
 
-  /** Settles every promise of a round, and removes the blocks that were found from it. */
+  /**
+   * Asks the members for the blocks of a round and settles all their promises. Afterwards, `round` contains only the
+   * blocks that were not found.
+   */
   async #ask(round: Map<string, PendingBlock>): Promise<void> {
     try {
       this.#stopping.throwIfAborted()
@@ -92,7 +103,8 @@ export class BlockLocator {
         round.delete(key)
       }
     } catch (error) {
-      // A member that only stores may not ask the others, so for it the blocks are missing.
+      // A storing member is not allowed to ask other members for blocks. Treat that refusal as "not found" instead of
+      // as an error.
       const isAnswer = !this.#stopping.aborted && codeOf(error) === 'forbidden'
       for (const { cid, reject } of isAnswer ? [] : round.values())
         reject(this.#stopping.reason ?? (codeOf(error) === 'ipfs-timeout' ? timedOut(cid, error) : error))

@@ -19,29 +19,48 @@ import {
 import type { CID } from 'multiformats/cid'
 import { loadUnixfs } from './walk.ts'
 
-/** Skipping so many links to blocks that were written takes about as long as reading a block. */
+/**
+ * Used to charge the read budget for duplicate links. Skipping this many links to blocks that were already written
+ * takes about as long as reading one block.
+ */
 const SKIPS_PER_BLOCK = 16
 const SKIPS_PER_TURN = 1024
-/** A larger block is not copied behind its CID. */
+/**
+ * A block up to this size is copied into one buffer together with its length and CID. A larger block is yielded
+ * separately, to avoid the copy.
+ */
 const MAX_COPIED_BYTES = 32 * 1024
 
+/** Selects the blocks to put in a CAR file. */
 export interface CarContent {
   readonly root: CID
-  /** The blocks through which the path leads to the root, with the shards of large directories. */
+  /**
+   * The blocks that were read to resolve the requested path to `root`, including the shards of large directories. They
+   * are written first.
+   */
   readonly above: readonly CID[]
-  /** Which links are followed. `shards`: those that lead to the other blocks of a sharded directory. */
+  /**
+   * Which links to follow from the root. `shards` follows only the links between the blocks of a sharded directory, and
+   * not the links to its entries.
+   */
   readonly links: 'all' | 'shards' | 'none'
-  /** Only the blocks that hold these bytes of the file. */
+  /** If set, only the blocks that contain this byte range of the file are written. */
   readonly bytes?: { readonly start: number; readonly length: number } | undefined
-  /** Whether a block is written each time that a link leads to it. @default false */
+  /** Whether a block is written again for every link that points to it. @default false */
   readonly hasDuplicates?: boolean
-  /** Whether inlined nodes are written as blocks too. Kubo's `dag export` does that, and its gateway does not. @default false */
+  /**
+   * Whether to also write blocks that are inlined in their CID. Kubo's `dag export` writes them, but its gateway does
+   * not.
+   *
+   * @default false
+   */
   readonly withInlined?: boolean
 }
 
 export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
   const { root, above, bytes: range, withInlined = false, hasDuplicates = false } = content
-  // If the first block cannot be read, there is no answer that could break off.
+  // Read the first block before yielding anything. If it is unavailable, the caller then gets a proper error instead of
+  // a truncated response.
   await blocks.read(above[0] ?? root)
   yield* section(new Uint8Array(), encodeCbor({ version: 1, roots: [root] }))
   const onPath = new NodeSet()
@@ -54,7 +73,10 @@ export async function* carFile(content: CarContent, blocks: ReadableBlocks): Asy
     if (isBlock(cid) && (hasDuplicates || onPath.size === 0 || !onPath.has(cid))) yield* section(cid.bytes, bytes)
 }
 
-/** Yields inlined nodes like all others, because they can link to blocks that are not inlined. */
+/**
+ * Yields the blocks of the DAG in depth-first order. Blocks that are inlined in their CID are traversed too, because
+ * they can link to ordinary blocks.
+ */
 async function* blocksBelow(
   { root, links, hasDuplicates }: CarContent,
   { read, allowance = unlimited }: ReadableBlocks
@@ -67,7 +89,8 @@ async function* blocksBelow(
       continue
     }
     const bytes = await read(cid)
-    // Decoding belongs to the turn of the read. A block that is malformed is still written.
+    // Decode the links before yielding, so that the work happens in the same event loop turn as the read. A malformed
+    // block is still written, and the error is thrown afterwards.
     let failure: { readonly error: unknown } | undefined
     try {
       if (links !== 'none') next.pushPacked(links === 'all' ? packedLinksOf(cid, bytes) : await shardsOf(bytes))
@@ -79,7 +102,10 @@ async function* blocksBelow(
   }
 }
 
-/** The name of a link to a shard is only the number of its branch. That of an entry goes on. */
+/**
+ * Returns the links from one shard of a sharded directory to its child shards. Such a link is named with just a branch
+ * number, whereas a link to a directory entry has the entry's name after that number.
+ */
 async function shardsOf(shard: Uint8Array): Promise<string[]> {
   const { UnixFS } = await import('ipfs-unixfs')
   const node = new PbNode(shard)
@@ -89,7 +115,7 @@ async function shardsOf(shard: Uint8Array): Promise<string[]> {
   return node.links().filter((_, at) => node.name(at)?.length === digits)
 }
 
-/** One part of the file, after its length as a varint. */
+/** Encodes one section of a CAR file: its length as a varint, then the CID and the bytes. */
 function section(cid: Uint8Array, bytes: Uint8Array): Uint8Array[] {
   const head = [new ByteWriter(8).varint(cid.length + bytes.length).finish(), cid]
   return bytes.length > MAX_COPIED_BYTES ? [Buffer.concat(head), bytes] : [Buffer.concat([...head, bytes])]

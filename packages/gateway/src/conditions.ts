@@ -1,23 +1,35 @@
-/** The modification time of a file, and the headers that make a request depend on it (RFC 9110, section 13). Called by `content-answer.ts`. */
+/**
+ * Evaluates conditional requests (RFC 9110, section 13) against the ETag and the modification time of a file. Called by
+ * `content-answer.ts`.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import { isCached } from './answer.ts'
 
 const [EARLIEST_SECONDS, LATEST_SECONDS] = [Date.UTC(1000, 0) / 1000, Date.UTC(10_000, 0) / 1000 - 1]
-/** The three formats of HTTP. `Date.parse` alone would find a date in almost any text. */
+/**
+ * The three date formats that HTTP allows. They are checked first, because `Date.parse` finds a date in almost any
+ * text.
+ */
 const DATE_FORMATS = [
   /^\w{3}, (\d\d) \w{3} [1-9]\d{3} \d\d:\d\d:\d\d GMT$/,
   /^\w{6,9}, (\d\d)-\w{3}-\d\d \d\d:\d\d:\d\d GMT$/,
   /^\w{3} \w{3} ([ \d]\d) \d\d:\d\d:\d\d [1-9]\d{3}$/
 ]
 
-/** The value of `Last-Modified`. As in Kubo, 0 means that the time is unknown. The year must have four digits. */
+/**
+ * Formats a modification time for the `Last-Modified` header. Returns undefined if the year does not have four digits,
+ * or if the time is 0, which means "unknown" as in Kubo.
+ */
 export function lastModified(mtimeSeconds = 0): string | undefined {
   const isUsable = mtimeSeconds !== 0 && mtimeSeconds >= EARLIEST_SECONDS && mtimeSeconds <= LATEST_SECONDS
   return isUsable ? new Date(mtimeSeconds * 1000).toUTCString() : undefined
 }
 
-/** @returns `NaN` for a missing or invalid date, so that each comparison with it is false */
+/**
+ * Parses an HTTP date into milliseconds. Returns `NaN` for a missing or invalid date, so that every comparison with it
+ * is false.
+ */
 function timeOf(text: string | undefined): number {
   const day = text === undefined ? undefined : DATE_FORMATS.map((format) => format.exec(text)?.[1]).find(Boolean)
   if (day === undefined) return Number.NaN
@@ -26,9 +38,11 @@ function timeOf(text: string | undefined): number {
 }
 
 /**
- * The status that replaces the content, if a condition of the request calls for one. A condition with a tag overrides the corresponding one with a date.
+ * Evaluates the conditional headers of a request. A condition on the ETag takes precedence over the corresponding
+ * condition on the date.
  *
  * @param modified - the result of `lastModified`
+ * @returns the status to send instead of the content, or undefined if the content should be sent
  */
 export function conditionalStatus(request: IncomingMessage, etag: string, modified?: string): 304 | 412 | undefined {
   const { headers } = request

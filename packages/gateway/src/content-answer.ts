@@ -1,4 +1,7 @@
-/** Follows the path of a request, and sends the file or directory at its end. Other forms are passed on. Called by `gateway.ts`. */
+/**
+ * Resolves the path of a gateway request and sends the file or directory that it leads to. Requests for other response
+ * formats, such as CAR or TAR, are handed to `downloads.ts` and `documents.ts`. Called by `gateway.ts`.
+ */
 
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
@@ -30,24 +33,30 @@ import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 import { loadUnixfs, type Walked, walk } from './walk.ts'
 
-/** What requests have learned about content, which never changes. It is used only after the check that the cluster holds the root. */
+/**
+ * Caches that all requests share. Content is immutable, so their entries stay correct. They may be used only after
+ * checking that the cluster has the requested root.
+ */
 export interface Caches {
   readonly nodes: NodeCache
-  /** The media types that the first bytes of files have shown, by CID and extension. */
+  /** Media types that were detected from the first bytes of files, by CID and file extension. */
   readonly types: ByteCache<string>
   readonly answers: SmallAnswers
 }
 
-/** The file or directory whose CID and time tell a cache which version it has. */
+/** The CID and modification time from which the `ETag` and `Last-Modified` headers are made. */
 type Version = Pick<OpenFile, 'cid' | 'mtimeSeconds'>
 
 export class ContentAnswer extends Responder {
   readonly #caches: Caches
-  /** Set if the answer may be kept. */
+  /** The key of this response in the `SmallAnswers` cache. Undefined if the response must not be cached. */
   readonly #key: string | undefined
-  /** The headers that say how the content was found. */
+  /** The headers `X-Ipfs-Path` and `X-Ipfs-Roots`, which describe how the path was resolved. */
   #pathHeaders: Readonly<Record<string, string>> = {}
-  /** Set for content that anybody can have made. It is not a site, and browsers must not run it. */
+  /**
+   * True for content that is inlined in its CID and not pinned. Anybody can create such content, so it is not treated
+   * as a web site, and browsers must not run scripts in it.
+   */
   #isInert = false
 
   constructor(
@@ -59,19 +68,26 @@ export class ContentAnswer extends Responder {
   ) {
     super(reply, wanted, blocks, signal)
     this.#caches = caches
-    // The answer for content inside its CID changes when that is pinned or unpinned.
+    // Do not cache the response for content that is inlined in its CID. That response changes when the CID is pinned or
+    // unpinned.
     this.#key = inlineBytes(wanted.root) === undefined ? SmallAnswers.keyOf(reply.request.raw, wanted) : undefined
   }
 
-  /** @param isStored - see `isStored` in `held-content.ts` */
+  /**
+   * Sends the response.
+   *
+   * @param isStored - tells whether the root was added by somebody with the right to pin. See `isStored` in
+   *   `held-content.ts`
+   */
   async send(isStored: () => Promise<boolean>): Promise<FastifyReply> {
     const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
     if (known !== undefined) return this.#sendAtOnce(200, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
     const { form } = address
-    // The list may have changed while the request waited, and this answer may be kept.
+    // Check the deny list again. It may have changed while the request was waiting, and this response may be cached.
     this.#refuse(names)
-    // The other forms have fixed types, which browsers do not run.
+    // Only the `file` format needs this protection. The other formats have fixed media types, which browsers do not
+    // execute.
     this.#isInert = form === 'file' && !(await isStored())
     if (this.#isInert) this.reply.headers(INERT_HEADERS)
     const above: CID[] = []
@@ -86,7 +102,7 @@ export class ContentAnswer extends Responder {
       return this.#followRule(rule)
     }
     const cid = walked.path.at(-1)!
-    // Some answers, such as 304, do not read it.
+    // Check the final block against the deny list explicitly, because some responses, such as 304, never read it.
     this.blocks.guard?.check(cid)
     this.#pathHeaders = {
       'x-ipfs-path': [start, ...names.map(escapeName)].join('/') + (address.isDirectoryPath ? '/' : ''),
@@ -94,7 +110,8 @@ export class ContentAnswer extends Responder {
     }
     this.reply.headers(this.#pathHeaders)
     if (form !== 'file' && !address.query.has('format')) {
-      // Caches must not confuse the forms, which have the same address.
+      // The format was chosen by `Accept`, so all formats share this URL. `Content-Location` gives caches a distinct
+      // URL for this one.
       const others = address.search
         .slice(1)
         .split('&')
@@ -111,7 +128,7 @@ export class ContentAnswer extends Responder {
       )
     if (form === 'tar') return sendTar(this, cid, names.at(-1) ?? cid.toString())
     if (formatOfCodec(cid.code) !== undefined) return sendDocument(this, cid)
-    // A file may contain plain JSON or CBOR.
+    // `json` and `cbor` are not refused here, because an ordinary file may contain plain JSON or CBOR.
     if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
     const { openEntry } = await loadUnixfs()
     const entry = await openEntry(cid, this.blocks)
@@ -119,7 +136,12 @@ export class ContentAnswer extends Responder {
     return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', { ...entry, cid })
   }
 
-  /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
+  /**
+   * Looks for a rule in the site's `_redirects` file that matches the requested path. Called only if that path does not
+   * exist.
+   *
+   * @throws {Error} if the `_redirects` file is invalid
+   */
   async #redirectRule(): Promise<Rule | undefined> {
     const { base, names } = this.wanted
     const { exporter } = await loadUnixfs()
@@ -171,8 +193,12 @@ export class ContentAnswer extends Responder {
   }
 
   /**
-   * @param tagged - the node that the address names, which is the directory for its `index.html`
-   * @param rewritten - the status of a page that a rule of the site sends instead
+   * Sends a file, or the requested range of it.
+   *
+   * @param tagged - the node from which `ETag` and `Last-Modified` are made. When a directory's `index.html` is sent,
+   *   this is the directory
+   * @param rewritten - the status from the `_redirects` rule, if the file is sent in place of a path that does not
+   *   exist
    */
   async #sendFile(
     entry: OpenFile | ObjectNode,
@@ -189,7 +215,8 @@ export class ContentAnswer extends Responder {
     }
     const etag = `"${cidText(tagged.cid)}"`
     const isError = rewritten !== undefined && rewritten !== 200
-    // A name may later point to a file with the same or an earlier time, which a cache would take for the one that it has.
+    // Omit `Last-Modified` for content behind a name. The name may later point to another file with the same or an
+    // earlier time, and caches would then keep the old file.
     const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
     const instead = isError ? undefined : conditionalStatus(this.request.raw, etag, modified)
     if (instead !== undefined) return instead === 304 ? this.notModified(etag) : this.reply.code(instead).send()
@@ -202,13 +229,13 @@ export class ContentAnswer extends Responder {
     const isHead = this.request.method === 'HEAD'
     const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.signal })
     const sniffedBytes = Math.min(size, SNIFFED_BYTES)
-    // An answer without a body reads a block too, so that it fails if the content is not there.
+    // A HEAD request also reads the first block, so that it fails if the content is unavailable.
     const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
     const chunks = entry.bytes === undefined ? content(from, count) : undefined
     await using _chunks = chunks
     const first: Uint8Array =
       entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
-    // As in Kubo, a link is not followed.
+    // As in Kubo, a symbolic link is not followed.
     let type = isSymlink(entry) ? 'inode/symlink' : mediaTypeOfName(filename)
     if (type === undefined && from === 0 && count >= sniffedBytes) type = mediaTypeOf(filename, first, size)
     else if (type === undefined) {
@@ -224,7 +251,8 @@ export class ContentAnswer extends Responder {
       'content-type': sentType,
       'content-length': String(length),
       'accept-ranges': 'bytes',
-      // A pin gives the file its own type.
+      // If the media type was replaced by a harmless one, forbid caching. The file gets its real type once it is
+      // pinned.
       'cache-control': sentType === type ? this.cacheControl() : 'no-store',
       etag
     }
@@ -237,14 +265,14 @@ export class ContentAnswer extends Responder {
     if (chunks !== undefined && first.length < length)
       return await this.stream(status, headers, piecesFor(this.reply.raw, first, chunks))
     const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
-    // The memory of other pieces is used again.
+    // Cache only a file that was read as a single block. The buffers of streamed chunks are reused.
     if (this.#key !== undefined && rewritten === undefined && entry.bytes !== undefined)
       this.#caches.answers.add(this.#key, answer)
     return this.#sendAtOnce(status, answer)
   }
 
   #sendAtOnce(status: number, { headers, body }: SmallAnswer): FastifyReply {
-    // The access log reads the length from the reply.
+    // Set the length on the Fastify reply too, because the access log reads it from there.
     const reply = this.reply.header('content-length', body.length).hijack()
     endWith(reply.raw.writeHead(status, Object.assign(headersOf(reply), headers)), body)
     return reply
@@ -255,9 +283,10 @@ export class ContentAnswer extends Responder {
     const { cid } = version
     const { start, names, hasOwnHost } = this.wanted
     const { path, search, query, isDirectoryPath } = this.wanted.address
-    // `go get` reads the page at the address of a module.
+    // Redirect to the URL with a trailing slash, except for `go get`, which reads the page at the exact URL of a
+    // module.
     if (!isDirectoryPath && !(hasOwnHost && names.length === 0) && query.get('go-get') !== '1') {
-      // One slash at the beginning, because two would be the beginning of a host name.
+      // Keep only one leading slash, because `//` would make the browser treat the first segment as a host name.
       return this.reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${search}`, 301)
     }
     const index = await this.#indexOf(cid, at)
@@ -268,7 +297,8 @@ export class ContentAnswer extends Responder {
     const directory = (await exporter(cid, this.blocks, { signal: this.signal })) as UnixFSDirectory
     const listing = {
       path: [start, ...names].join('/'),
-      // A proxy may have removed the beginning of a path, but not on the host of a site.
+      // On a path gateway, use relative links, because a proxy may have removed a path prefix. That does not happen
+      // when the content has its own host.
       linkBase: hasOwnHost
         ? `/${names
             .filter((name) => name !== '')
@@ -282,7 +312,11 @@ export class ContentAnswer extends Responder {
     return this.sendPage(etag, await directoryPage(listing, this.blocks.allowance))
   }
 
-  /** @param at - the path of the directory */
+  /**
+   * Opens the `index.html` of a directory. Returns undefined if there is none.
+   *
+   * @param at - the path of the directory, for the deny list check
+   */
   async #indexOf(directory: CID, at: readonly string[]): Promise<OpenFile | undefined> {
     const { followPath, openEntry } = await loadUnixfs()
     try {
@@ -297,7 +331,10 @@ export class ContentAnswer extends Responder {
   }
 }
 
-/** Adds each block that is read to `needed`, also the shards of large directories. The cache is not used, because it would hide some. */
+/**
+ * Wraps a block source so that the CID of every block read is appended to `needed`, including the shards of large
+ * directories. The node cache is bypassed, because cache hits would not be recorded.
+ */
 function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
   const read = (cid: CID): Promise<Uint8Array> => {
     needed.push(cid)
@@ -311,7 +348,7 @@ function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
   }
 }
 
-/** For `catch`: handles only that a path does not exist. */
+/** Creates a `catch` handler that returns `instead()` if the path does not exist, and rethrows any other error. */
 const ifMissing =
   <T>(instead: () => T) =>
   (error: unknown): T => {
@@ -319,7 +356,10 @@ const ifMissing =
     return instead()
   }
 
-/** Only the first block decides the type, because a range must not need the blocks around it. */
+/**
+ * Returns the first chunk of a file. The media type is detected from this chunk alone, so that a range request does not
+ * depend on further blocks outside its range.
+ */
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   for await (const chunk of chunks) return chunk
   return new Uint8Array(0)

@@ -1,17 +1,20 @@
-/** The pages that list a directory and describe a document. */
+/** Renders the HTML pages that the gateway generates: a directory listing, and a summary of a JSON or CBOR block. */
 
 import { escapeName } from '@quorate/base/byte-names'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { type Allowance, unlimited } from '@quorate/ipfs/dag'
 
-/** Increase it when the page changes, so that browsers load it again. */
+/** Part of the ETag of the generated pages. Increase it when their HTML changes, so that browsers reload them. */
 export const PAGE_VERSION = 2
 
 const MAX_ENTRIES = 10_000
-/** Limits of the names together, and of their rows. A few blocks can be a directory with any number of names of a megabyte each. */
+/**
+ * Limits on the total length of all entry names, and of all HTML rows, in one listing. They are needed because a few
+ * blocks can describe a directory with any number of names that are a megabyte long.
+ */
 const MAX_NAME_CHARACTERS = 2_000_000
 const MAX_ROW_CHARACTERS = 8_000_000
-/** Rows are made in pieces of about this size. */
+/** Rendering lets other requests run after about this many characters. */
 const CHARACTERS_PER_TURN = 32 * 1024
 
 export interface PageEntry {
@@ -20,9 +23,9 @@ export interface PageEntry {
 }
 
 export interface DirectoryPage {
-  /** As the user typed it, such as `/ipfs/bafy…/a`. */
+  /** The path for the page's title, such as `/ipfs/bafy…/a`. It is not URL-escaped. */
   readonly path: string
-  /** What stands before a name in its link. It is escaped for a URL, and ends with a slash. */
+  /** The prefix of the link to each entry. It is URL-escaped and ends with a slash. */
   readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
@@ -43,14 +46,15 @@ export async function directoryPage(
   for await (const { name, size } of entries) {
     isCut = rows.length === MAX_ENTRIES || nameCharacters > MAX_NAME_CHARACTERS || rowCharacters > MAX_ROW_CHARACTERS
     if (isCut) break
-    // An escaped character takes up to nine, and much longer to make.
+    // Charge for a very long name before escaping it. Escaping is slow, and can turn one character into nine.
     if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
     const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(Number(size), 'binary')}`
     rows.push(row)
     nameCharacters += name.length
     rowCharacters += row.length
     if (rowCharacters - counted < CHARACTERS_PER_TURN) continue
-    // The rows, the page and its bytes. They count until the answer ends.
+    // Charge for the copies in memory: the rows, the assembled page and its encoded bytes. The charge lasts until the
+    // response ends.
     allowance.hold(4 * (rowCharacters - counted))
     await allowance.turn(rowCharacters - counted)
     counted = rowCharacters

@@ -1,5 +1,6 @@
 /**
- * Sends blocks of JSON and CBOR. A block is sent as it is and never converted (IPIP-524), so a request chooses only its media type. Called by
+ * Sends *documents*, which are blocks with the codec JSON, CBOR, DAG-JSON or DAG-CBOR. A block is sent unchanged and
+ * never converted (IPIP-524), so a request can choose only the media type that it is labelled with. Called by
  * `content-answer.ts`.
  */
 
@@ -19,7 +20,7 @@ const FORMATS = new Map<number, keyof typeof MEDIA_TYPES>([
   [CBOR, 'cbor']
 ])
 
-/** Undefined if blocks of this codec are not documents. */
+/** Returns the format name for a document codec, or undefined for any other codec. */
 export const formatOfCodec = (code: number): keyof typeof MEDIA_TYPES | undefined => FORMATS.get(code)
 
 export const notConvertible = (cid: CID, wanted: Form): Error =>
@@ -27,14 +28,18 @@ export const notConvertible = (cid: CID, wanted: Form): Error =>
     status: 406
   })
 
-/** @throws {BadRequestError} if the request accepts no type that the block has */
+/**
+ * Sends a document block, or an HTML summary of it if the request prefers HTML.
+ *
+ * @throws {BadRequestError} with status 406 if the request demands a format that the block does not have
+ */
 export async function sendDocument(to: Responder, cid: CID): Promise<FastifyReply> {
   const { form, query } = to.wanted.address
   const own = formatOfCodec(cid.code)!
   const plain = own.endsWith('json') ? 'json' : 'cbor'
   const isDownload = query.get('download') === 'true'
   const accepted = form !== 'file' && query.has('format') ? [MEDIA_TYPES[form]] : acceptedTypes(to.request.raw)
-  // Browsers show JSON themselves.
+  // Offer no HTML summary for plain JSON, because browsers can display JSON themselves.
   const page = own === 'json' || isDownload ? [] : ['text/html']
   const offered = [MEDIA_TYPES[own], MEDIA_TYPES[plain], ...page]
   const type = accepted.find((name) => offered.includes(name))

@@ -1,5 +1,6 @@
 /**
- * Sends content in the forms that browsers save and do not show: a block, a CAR file, a TAR file, and an IPNS record.
+ * Sends content in the formats that browsers download instead of displaying: a raw block, a CAR file, a TAR file and an
+ * IPNS record.
  *
  * @see https://specs.ipfs.tech/http-gateways/trustless-gateway/
  */
@@ -27,14 +28,19 @@ export function sendRaw(to: Responder, cid: CID): Promise<FastifyReply> {
   })
 }
 
-/** @param above - the blocks on the way to the root */
+/**
+ * Sends the DAG under `root` as a CAR file.
+ *
+ * @param above - the blocks that were read to resolve the requested path to `root`
+ */
 export async function sendCar(to: Responder, root: CID, above: readonly CID[]): Promise<FastifyReply> {
   const scope = to.wanted.address.query.get('dag-scope') ?? 'all'
   if (!['block', 'entity', 'all'].includes(scope))
     throw new ApiError('bad-request', `dag-scope ${JSON.stringify(scope.slice(0, 40))} is none of block, entity, all`)
   const hasDuplicates = wantsDuplicates(to)
   const range = to.wanted.address.query.get('entity-bytes')
-  // The number changes whenever the choice of blocks does, so that caches do not keep other files.
+  // `car2` is a version number. Increase it whenever the selection of blocks changes, so that caches do not keep
+  // outdated files.
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
   to.reply.header('Vary', 'Origin, Accept')
   if (to.isCached(etag)) return to.notModified(etag)
@@ -58,7 +64,11 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   return to.stream(200, headers, file)
 }
 
-/** The headers that CAR and TAR files have in common. @param name - the file's name, unless the request gives one */
+/**
+ * Returns the headers that CAR and TAR responses have in common.
+ *
+ * @param name - the file name to use if the request does not give one
+ */
 const archiveHeaders = (to: Responder, name: string, etag: string): Record<string, string> => ({
   'Content-Disposition': contentDisposition('attachment', to.wanted.address.query.get('filename') ?? name),
   'X-Content-Type-Options': 'nosniff',
@@ -66,7 +76,12 @@ const archiveHeaders = (to: Responder, name: string, etag: string): Record<strin
   ETag: etag
 })
 
-/** The query counts more than `Accept`. @throws {ApiError} if the request accepts no CAR file that the gateway can write */
+/**
+ * Whether the request asks for a CAR file with duplicate blocks. Query parameters take precedence over the `Accept`
+ * header.
+ *
+ * @throws {ApiError} if the gateway supports none of the CAR variants that the request accepts
+ */
 function wantsDuplicates({ request, wanted }: Responder): boolean {
   const accepted = acceptedCars(request.raw)
   let fault = ''

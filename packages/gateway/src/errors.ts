@@ -1,9 +1,9 @@
-/** The gateway's answers to errors. They are plain text, because people read them in a browser. */
+/** Builds the gateway's error responses. They are plain text, because people read them in a browser. */
 
 import { errorMessage } from '@quorate/base'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '@quorate/http'
 
-/** After this time, a block that could not be found may have arrived. */
+/** The `Retry-After` value for status 503 and 504. A block that could not be found may have arrived by then. */
 const RETRY_SECONDS = '10'
 
 export function errorResponse(error: unknown): ErrorResponse {
@@ -21,5 +21,5 @@ export function errorResponse(error: unknown): ErrorResponse {
   }
 }
 
-/** A caller's text in a message. */
+/** Quotes text from a request for use in an error message, truncated to 80 characters. */
 export const quoted = (text: string): string => JSON.stringify(text.slice(0, 80))

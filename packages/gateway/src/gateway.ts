@@ -1,6 +1,7 @@
 /**
- * The HTTP gateway: shows browsers and other clients the content that the cluster holds. It has a port of its own, so that a page that it serves cannot use
- * the API. It does not fetch other content from the public IPFS network. Created by `agent/listeners/endpoints.ts`.
+ * The HTTP gateway, which serves the cluster's content to browsers and other callers. It does not fetch other content
+ * from the public IPFS network. It listens on its own port, so that the pages it serves have a different origin from
+ * the API and cannot use the API. Created by `service/src/agent/listeners/endpoints.ts`.
  *
  * @see https://specs.ipfs.tech/http-gateways/
  */
@@ -31,9 +32,15 @@ import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
 import { SmallAnswers } from './small-answers.ts'
 
-/** A pin needs several turns of the event loop, and waits for the answers of each. */
+/**
+ * Number of responses that may start in one turn of the event loop. It is low to keep pinning fast: a pin needs several
+ * turns, and in each turn it waits behind these responses.
+ */
 const ANSWERS_PER_TURN = 2
-/** Limit of the requests that wait for their turn. The limit of connections is no bound, because a client of HTTP/2 can reset them and send new ones. */
+/**
+ * Maximum number of requests that may wait for their turn. The connection limit does not bound this number, because an
+ * HTTP/2 caller can reset waiting requests and send new ones.
+ */
 const MAX_WAITING = 2048
 const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
@@ -63,7 +70,10 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
   return new HttpListener(endpoint, { ...section, allowedHosts: [...section.allowedHosts, ...ownHosts] }, parts.logger)
 }
 
-/** If all pages may read, every answer says so. A cache may then give it to a page, although the first request had no `Origin`. */
+/**
+ * Returns the CORS headers to add to every response if all origins are allowed. A cache can then serve the response to
+ * a web page even if the original request had no `Origin` header.
+ */
 function publicHeaders(section: GatewaySection): Record<string, string> | undefined {
   if (!section.corsAllowedOrigins.includes('*')) return undefined
   return {
@@ -88,7 +98,11 @@ function register(
     answers: new SmallAnswers()
   }
   let answersList = parts.denyList?.get()
-  /** Whole answers are sent without a look at their blocks, so they last as long as the list. A request that began before adds to the old ones. */
+  /**
+   * Returns the caches, after replacing the response cache if the deny list has changed. This is necessary because
+   * cached responses are sent without checking their blocks. A request that is already running keeps the old cache, so
+   * it cannot add an outdated response to the new one.
+   */
   function currentCaches(): Caches {
     const list = parts.denyList?.get()
     if (list !== answersList) [caches, answersList] = [{ ...caches, answers: new SmallAnswers() }, list]
@@ -122,10 +136,11 @@ function register(
     share.root = blockKey(wanted.root)
     const path = { namespace: 'ipfs', root: wanted.root, segments: [...wanted.base, ...wanted.names] } as const
     const plain = new ReadGuard(parts.denyList)
-    // A CAR file has the blocks on the way too, so no rule for its path makes an exception for them.
+    // A denylist rule that allows a path does not apply to a CAR file, because a CAR file also contains the blocks
+    // along the path.
     const guard = address.form === 'car' ? plain : plain.along(path)
     const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
-    // An answer from memory has passed the list, and needs nothing of the budget.
+    // A cached response needs neither check: it has passed the current deny list, and it uses none of the read budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
     const isNew = mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined
     if (isNew) {
@@ -158,14 +173,14 @@ function register(
     url: '/*',
     handler: async (request, reply) => {
       stopping.throwIfAborted()
-      // The listener has answered a request with an origin.
+      // For a request with an `Origin` header, the listener has already set the CORS headers.
       if (cors !== undefined && request.headers.origin === undefined) reply.headers(cors)
       if (request.method === 'OPTIONS') return await reply.code(204).header('Allow', 'GET, HEAD, OPTIONS').send()
       try {
         return await answer(request, reply)
       } catch (error) {
         if (!reply.sent) throw error
-        // The answer has begun. The client notices that it is not complete.
+        // The response has already begun. Break the connection, so that the caller notices that it is incomplete.
         report(request, error)
         reply.raw.destroy()
         return reply

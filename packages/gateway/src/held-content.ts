@@ -13,12 +13,15 @@ import type { Pins } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import type { BlockLocator } from './block-locator.ts'
 
-/** Content inside its CID needs no server, so it waits only this long to learn whether it is pinned. */
+/**
+ * How long `isStored` waits to learn whether an inlined CID is pinned. The timeout is short, because such content can
+ * be served without any server.
+ */
 const PINSET_TIMEOUT_MS = 2000
 
 export interface HeldContentComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
-  /** Whether `pins` asks a server, which may be down. @default false */
+  /** Whether reading `pins` sends a request to a server, which may be down. @default false */
   readonly asksServer?: () => boolean
   readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
 }
@@ -26,11 +29,13 @@ export interface HeldContentComponents {
 type Connector = HeldContentComponents['connector']
 
 /**
- * Returns the connector that reads the blocks below a root. If the root is pinned, the IPFS node may fetch them from
- * anywhere. Otherwise they come only from members, because one stray block must not make a peer fetch all it links to.
+ * Checks that the cluster has a root, and returns the connector with which to read the blocks below it.
  *
- * @param locator - finds the blocks that only other members have
- * @throws {ApiError} if the root is neither pinned nor on a member
+ * If the root is pinned, the IPFS node may fetch those blocks from anywhere. Otherwise they may come only from members,
+ * because a single stray block must not make a peer fetch everything that it links to.
+ *
+ * @param locator - reads the blocks that only other members have
+ * @throws {ApiError} if the root is not pinned and no member has its block
  */
 export async function heldBlocks(
   parts: HeldContentComponents,
@@ -40,7 +45,7 @@ export async function heldBlocks(
 ): Promise<Connector> {
   const { connector } = parts
   const isInline = inlineBytes(root) !== undefined
-  // The embedded node usually answers this from memory.
+  // Try the cheapest check first. The embedded node can usually answer it from memory.
   if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
     return fromMembers(parts, locator, root, signal)
   const asksServer = parts.asksServer?.() === true
@@ -49,21 +54,21 @@ export async function heldBlocks(
   if (asksServer && (await isPinned(parts, root))) return connector
   const first = isInline ? undefined : await locate(locator, root, signal)
   if (first instanceof Uint8Array) return fromMembers(parts, locator, root, signal, first)
-  // Another peer may have acknowledged the pin before this one has applied it.
+  // Refresh the pinset and check again. Another peer may have acknowledged the pin before this peer has applied it.
   await parts.pins.refresh('default', { signal })
   if (await isPinned(parts, root)) return connector
   throw first ?? notHeld(root)
 }
 
 /**
- * Whether a root that `heldBlocks` has accepted was put into the cluster by somebody with the right to pin. Anybody can
- * make a CID that contains its content, so such a CID counts only if it is pinned. While the pinset cannot be read, it
- * does not count.
+ * Whether a root that `heldBlocks` has accepted was added to the cluster by somebody with the right to pin. This is
+ * always true for an ordinary CID. Anybody can create a CID with inlined content, so for such a CID it is true only if
+ * the CID is pinned. If the pinset cannot be read in time, the CID is treated as not pinned.
  */
 export async function isStored(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<boolean> {
   const bytes = inlineBytes(root)
   if (bytes === undefined) return true
-  // Health checks ask for the empty CID, and must not wait for a leader.
+  // Health checks request the CID of empty content, and must not wait for a leader.
   if (bytes.length === 0) return false
   using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
   const ask = async (): Promise<boolean> => {
@@ -76,14 +81,15 @@ export async function isStored(parts: HeldContentComponents, root: CID, signal: 
   return answer === true
 }
 
-/** How often the members are asked for one block of a download, if they do not answer in time. */
+/** Maximum number of attempts to read one block of a download from the members, if the attempts time out. */
 const LOCATE_ATTEMPTS = 4
 
 /**
- * Reads each block from this node or another member. It looks at the pinset only when this node lacks a block, and lets
- * the node fetch the remaining blocks if the root turns out to be pinned.
+ * Returns a connector that reads each block from the local IPFS node or from another member. It checks the pinset only
+ * when the local node lacks a block. If the root then turns out to be pinned, the node may fetch the remaining blocks
+ * from anywhere.
  *
- * @param first - the block of the root, if it was read already
+ * @param first - the root block, if it has already been read
  */
 function fromMembers(
   parts: HeldContentComponents,
@@ -94,7 +100,10 @@ function fromMembers(
 ): Connector {
   const { connector } = parts
   let isRootPinned = false
-  /** Once another member has sent a block, `locator` is asked first. It also finds the blocks of this node. */
+  /**
+   * Set once `locator` has supplied a block. Further blocks are then requested from `locator` first, which also finds
+   * blocks on the local node.
+   */
   let prefersMembers = first !== undefined
   const getBlock = async (text: CidString): Promise<Uint8Array> => {
     const cid = CID.parse(text)
@@ -122,7 +131,10 @@ function fromMembers(
   return embedded === undefined ? { getBlock } : { getBlock, embedded }
 }
 
-/** @returns the block, or the error that the request fails with unless its root turns out to be pinned */
+/**
+ * Reads a block from the members. A missing block or a timeout is returned as an error instead of thrown, because the
+ * request can still succeed if its root turns out to be pinned.
+ */
 async function locate(locator: BlockLocator, cid: CID, signal: AbortSignal): Promise<Uint8Array | Error> {
   try {
     return (await locator.get(cid, signal)) ?? notHeld(cid)
@@ -139,8 +151,8 @@ const notHeld = (cid: CID): ApiError =>
   )
 
 /**
- * Whether this node has the block of the root. If that block is inside the CID, anybody can have made it, so it counts
- * only if all blocks below it are inside the CID too.
+ * Whether the local IPFS node has the root block. Anybody can create a root that is inlined in its CID, so for such a
+ * root the result is true only if all blocks below it are inlined too.
  */
 export async function isOnThisNode(
   { connector }: HeldContentComponents,
@@ -162,18 +174,21 @@ async function isPinned({ pins }: HeldContentComponents, root: CID): Promise<boo
   return false
 }
 
-/** Whether the CID contains its block, and those below it. */
+/** Whether the block and all blocks below it are inlined in their CIDs. */
 function isInCid(cid: CID): boolean {
   const bytes = inlineBytes(cid)
   try {
     return bytes !== undefined && linksOf(cid, bytes).every(isInCid)
   } catch {
-    // The links cannot be read.
+    // The block is malformed, or its links cannot be decoded.
     return false
   }
 }
 
-/** A pin may have the CID in version 0 or 1. The given version comes first, because it is more likely. */
+/**
+ * Yields the CID in each version (0 or 1) under which it could be pinned. The given version comes first, because it is
+ * the more likely one.
+ */
 export function* formsOf(cid: CID): Generator<CidString> {
   yield cid.toString()
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32

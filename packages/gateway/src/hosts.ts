@@ -1,5 +1,6 @@
 /**
- * Tells what the host name of a request means, and makes the host names of content. Called by `request.ts` and `address-resolver.ts`.
+ * Classifies the host name of a request, and builds the subdomain labels under which content is served. Used by
+ * `gateway.ts` and `address-resolver.ts`.
  *
  * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
  */
@@ -19,19 +20,27 @@ const LIBP2P_KEY = 0x72
 
 export type Namespace = 'ipfs' | 'ipns'
 
+/**
+ * The kind of host to which a request was sent. `plain` is any host without a special meaning, such as an IP address.
+ */
 export type Host =
-  /** `<id>.<namespace>.<parent>`. `parent` includes the port. */
+  /**
+   * A host of the form `<id>.<namespace>.<parent>`, which identifies the content itself. `parent` includes the port.
+   */
   | { readonly kind: 'subdomain'; readonly namespace: Namespace; readonly id: string; readonly parent: string }
-  /** Leads browsers from paths to subdomains. `local` does so only without a proxy. */
+  /**
+   * A host that redirects browsers from `/ipfs/<CID>` to the subdomain for that CID. `parent` is a host in
+   * `subdomain_hosts`. `local` is `localhost`, which redirects only if no proxy is involved.
+   */
   | { readonly kind: 'parent' | 'local' }
-  /** A name that the operator allows. It is a site if it has a DNSLink. */
+  /** A domain in `allowed_hosts`. If it has a DNSLink record, the gateway serves that content as a web site. */
   | { readonly kind: 'domain'; readonly name: string }
   | { readonly kind: 'plain' }
 
 export class Hosts {
   readonly #allowed: readonly string[]
   readonly #parents: readonly string[]
-  /** Nearly all requests have the same host as the one before. */
+  /** The last `Host` header and its classification. Nearly all requests have the same host as the previous one. */
   #last: readonly [string, Host] = ['', { kind: 'plain' }]
 
   constructor(section: { readonly allowedHosts: readonly string[]; readonly subdomainHosts: readonly string[] }) {
@@ -39,7 +48,7 @@ export class Hosts {
     this.#parents = section.subdomainHosts.map((name) => name.toLowerCase())
   }
 
-  /** @param header - with or without a port */
+  /** Classifies a `Host` header, which may include a port. */
   read(header = ''): Host {
     if (header !== this.#last[0]) this.#last = [header, this.#classify(header)]
     return this.#last[1]
@@ -51,12 +60,13 @@ export class Hosts {
     const name = written.toLowerCase()
     if (this.#parents.includes(name)) return { kind: 'parent' }
     if (name === 'localhost') return { kind: 'local' }
-    // Base 58 needs the case that was written.
+    // Keep the original case of a CID that starts with `Qm`, because base58 is case-sensitive.
     const idOf = (length: number): string => (written.startsWith('Qm') ? written : name).slice(0, length)
     const [, label, namespace, parent] = /^([a-z\d]+)\.(ipfs|ipns)\.(.+)$/.exec(name) ?? []
     if (label !== undefined && isCid(idOf(label.length)))
       return { kind: 'subdomain', namespace: namespace as Namespace, id: idOf(label.length), parent: parent + port }
-    // `files.ipfs.example.org` is an ordinary name, unless its domain is reserved for content.
+    // The first label is not a CID. A host such as `files.ipfs.example.org` is then an ordinary domain, unless its
+    // parent is `localhost` or is in `subdomain_hosts`.
     for (const parent of this.#allowed.includes(name) ? [] : [...this.#parents, 'localhost'])
       for (const namespace of ['ipfs', 'ipns'] as const) {
         const ending = `.${namespace}.${parent}`
@@ -77,7 +87,10 @@ function isCid(text: string): boolean {
   }
 }
 
-/** The usual form of an IPNS key, which fits a host name. @returns undefined if the name is not a key */
+/**
+ * Converts an IPNS key to its canonical base36 form, which fits in a DNS label. Returns undefined if the name is not a
+ * key.
+ */
 export function keyOf(name: string): string | undefined {
   if (name.includes('.') || name.length > 128) return undefined
   try {
@@ -90,25 +103,38 @@ export function keyOf(name: string): string | undefined {
   }
 }
 
-/** Base 36 fits into a host name if base 32 does not. @throws {BadRequestError} if neither does */
+/**
+ * Encodes a CID as a DNS label. It uses base32, or base36 if base32 is too long.
+ *
+ * @throws {BadRequestError} if the CID is too long in both encodings
+ */
 export function labelOfCid(root: CID): string {
   const cid = root.toV1()
   const label = cid.toString(base32)
   return checkedLabel(label.length <= MAX_LABEL_CHARACTERS ? label : cid.toString(base36), 'CID')
 }
 
-/** A domain becomes one label, because a wildcard certificate covers only one. @throws {BadRequestError} if it does not fit */
+/**
+ * Encodes an IPNS key or a domain as a single DNS label, because a wildcard certificate covers only one label. For
+ * example, `my-site.example.org` becomes `my--site-example-org`.
+ *
+ * @throws {BadRequestError} if the name is invalid or too long
+ */
 export function labelOfName(name: string): string {
   const label = keyOf(name) ?? (name.includes('.') ? name.replaceAll('-', '--').replaceAll('.', '-') : name)
   if (!/^[\w-]+$/.test(label)) throw new BadRequestError(`${quoted(name)} is neither an IPNS key nor a domain`)
   return checkedLabel(label.toLowerCase(), 'name')
 }
 
-/** The reverse of `labelOfName` for a domain. */
+/** Decodes a label that `labelOfName` made from a domain. */
 export const domainOf = (label: string): string =>
   label.includes('.') ? label : label.replace(/--?/g, (dashes) => (dashes === '-' ? '.' : '-'))
 
-/** @throws {BadRequestError} if DNS cannot have the label */
+/**
+ * Returns the label unchanged.
+ *
+ * @throws {BadRequestError} if the label is too long for DNS
+ */
 export function checkedLabel(label: string, what: 'CID' | 'name'): string {
   if (label.length <= MAX_LABEL_CHARACTERS) return label
   throw new BadRequestError(

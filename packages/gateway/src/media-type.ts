@@ -1,10 +1,13 @@
-/** The media type of a file, from its name and its first bytes. Called by `content-answer.ts`. */
+/** Determines the media type of a file from its name and its first bytes. Called by `content-answer.ts`. */
 
 import allTypes from 'mime'
 import standardTypes from 'mime/lite'
 import { isUtf8Page, sniffType, UNKNOWN } from './sniff.ts'
 
-/** Extensions that `mime` lacks, or for which it has a type that IPFS gateways do not use. */
+/**
+ * Overrides for extensions that the `mime` package lacks, or for which it returns a different type than other IPFS
+ * gateways.
+ */
 const OWN_TYPES: ReadonlyMap<string, string> = new Map([
   ['cjs', 'text/javascript'],
   ['flac', 'audio/flac'],
@@ -15,15 +18,24 @@ const OWN_TYPES: ReadonlyMap<string, string> = new Map([
   ['xml', 'text/xml']
 ])
 
-/** The content decides for these extensions. Most are also those of source code, and `svgz` is compressed, which its type does not say. */
+/**
+ * Extensions whose type must be detected from the content. `mts`, `rs` and `ts` are used both for source code and for
+ * other formats. An `svgz` file is compressed, which its registered type does not indicate.
+ */
 const AMBIGUOUS: ReadonlySet<string> = new Set(['mts', 'rs', 'svgz', 'ts'])
 
-/** How many bytes of a file `mediaTypeOf` looks at. A page may declare its character set late. */
+/**
+ * Number of bytes at the start of a file that `mediaTypeOf` examines. It is large because an HTML page may declare its
+ * character set late.
+ */
 export const SNIFFED_BYTES = 64 * 1024
 
 export const extensionOf = (name: string): string => /\.([a-z\d]{1,32})$/i.exec(name)?.[1]?.toLowerCase() ?? ''
 
-/** Undefined if the content decides, as it does for most extensions without a standard type: source code must stay readable. */
+/**
+ * Returns the media type for a file extension, or undefined if the type must be detected from the content. Non-standard
+ * types are used only for audio, video and images, so that source code is still displayed as text.
+ */
 function namedType(extension: string): string | undefined {
   if (AMBIGUOUS.has(extension)) return undefined
   const standard = OWN_TYPES.get(extension) ?? standardTypes.getType(extension)
@@ -32,33 +44,48 @@ function namedType(extension: string): string | undefined {
   return /^(?:audio|video|image)\//.test(other) ? other : undefined
 }
 
-/** Whether the name says what kind of file it is. */
+/** Whether the file name has an extension with a known media type. */
 export const hasType = (name: string): boolean => namedType(extensionOf(name)) !== undefined
 
-/** Undefined if the content matters. */
+/**
+ * Returns the media type if the file name alone determines it. Returns undefined if the content must be examined, which
+ * includes HTML because of its character set.
+ */
 export function mediaTypeOfName(name: string): string | undefined {
   const named = namedType(extensionOf(name))
   return named === undefined || named === 'text/html' ? undefined : withCharset(named)
 }
 
-/** @param size - of the whole file */
+/**
+ * Returns the media type of a file.
+ *
+ * @param start - the first bytes of the file
+ * @param size - the size of the whole file
+ */
 export function mediaTypeOf(name: string, start: Uint8Array, size = start.length): string {
   const extension = extensionOf(name)
   const bytes = Buffer.from(start.buffer, start.byteOffset, Math.min(start.length, SNIFFED_BYTES))
   const type = namedType(extension) ?? sniffType(bytes, size)
-  // The header would override what a page declares.
+  // Add a charset only if the page is UTF-8, because the header would override the character set that the page
+  // declares.
   if (type === 'text/html') return isUtf8Page(bytes, size > bytes.length) ? withCharset(type) : type
-  // Office documents and many other formats are ZIP files.
+  // If the content gave only a generic type, prefer the extension. For example, Office documents are ZIP files.
   const isVague = type === UNKNOWN || type === 'application/zip'
   const other = isVague ? allTypes.getType(extension) : null
   return other === null || /^text\/|\bxml\b/.test(other) ? withCharset(type) : other
 }
 
-/** Types that no browser runs or applies to a page. */
+/**
+ * Matches the *passive* media types: those that no browser executes or applies to a page, as it does with scripts and
+ * style sheets.
+ */
 const PASSIVE =
   /^(?:text\/plain|image\/(?:png|jpeg|gif|webp|avif)|(?:audio|video|inode)\/[\w.-]+|application\/(?:json|octet-stream))(?:;|$)/
 
-/** The type itself if it is passive. Otherwise one with which a browser only shows or saves the bytes. */
+/**
+ * Returns a media type that is safe for untrusted content. A passive type is kept. Any other type is replaced by plain
+ * text or a binary download.
+ */
 export const passiveType = (type: string): string =>
   PASSIVE.test(type) ? type : /^text\/|\bxml\b/.test(type) ? withCharset('text/plain') : UNKNOWN
 

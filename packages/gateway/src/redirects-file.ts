@@ -1,6 +1,6 @@
 /**
- * The rules in the file `_redirects` of a web site on IPFS: where a path leads that does not exist. Called by `content-answer.ts`, only for sites with a host
- * name of their own.
+ * Applies the `_redirects` file of a web site, whose rules say what to do when a requested path does not exist. Called
+ * by `content-answer.ts`, and only for content that is served under its own host name.
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
@@ -9,25 +9,34 @@ import { posix } from 'node:path'
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 
 export const MAX_REDIRECTS_BYTES = 64 * 1024
-/** A rule can repeat a long placeholder thousands of times. No client takes a longer address. */
+/**
+ * Maximum length of a rule's target after the placeholders are filled in. A rule could repeat a long placeholder
+ * thousands of times, and no HTTP client accepts a longer URL than this.
+ */
 const MAX_TARGET_CHARACTERS = 256 * 1024
 
+/** A rule of the `_redirects` file that matches the requested path. */
 export interface Rule {
-  /** 200, 404, 410 and 451 send the page `to` with this status. The others lead the browser there. */
+  /**
+   * The response status. With 200, 404, 410 or 451, the page at `to` is sent in place of the requested path. Any other
+   * status redirects the browser to `to`.
+   */
   readonly status: number
-  /** A path, or the URL of another site, with placeholders. */
+  /** The target: a path, or the URL of another site. It may contain placeholders. */
   readonly to: string
-  /** What the placeholders stand for, not escaped. */
+  /** The unescaped value of each placeholder, by name. */
   readonly values: ReadonlyMap<string, string>
 }
 
 const STATUSES = [200, 301, 302, 303, 307, 308, 404, 410, 451]
 
 /**
- * Returns the first rule that matches. As in Kubo, `/app/*` needs a name after `/app`. It takes `/app` itself only if no rule matches.
+ * Returns the first rule that matches a path. As in Kubo, a pattern such as `/app/*` requires at least one segment
+ * after `/app`. It matches `/app` itself only if no other rule does.
  *
- * @param names - of the path, decoded and not empty
- * @throws {Error} if any rule is invalid
+ * @param text - the content of the `_redirects` file
+ * @param names - the segments of the path, decoded and without empty segments
+ * @throws {Error} if any rule in the file is invalid
  */
 export function findRule(text: string, names: readonly string[]): Rule | undefined {
   let found: Rule | undefined
@@ -52,7 +61,9 @@ export function findRule(text: string, names: readonly string[]): Rule | undefin
   return found ?? withEmptySplat
 }
 
-/** The values of the placeholders; undefined if the path does not match. */
+/**
+ * Matches a path against a pattern. Returns the values of the placeholders, or undefined if the path does not match.
+ */
 function match(pattern: string, names: readonly string[]): Rule['values'] | undefined {
   const parts = pattern.split('/').filter((part) => part !== '')
   const hasSplat = parts.at(-1) === '*'
@@ -67,7 +78,10 @@ function match(pattern: string, names: readonly string[]): Rule['values'] | unde
   return values
 }
 
-/** Replaces the placeholders in a part of a target. A name may be followed by any text, so the longest one counts. */
+/**
+ * Replaces the `:name` placeholders in one part of a rule's target. A placeholder can be followed directly by other
+ * text, so the longest matching placeholder name is used.
+ */
 function fill(text: string, { values }: Rule, escaped: (value: string) => string): string {
   const lengths = [...new Set(values.keys().map((name) => name.length))].sort((a, b) => b - a)
   let [filled = '', ...pieces] = text.split(':')
@@ -79,11 +93,11 @@ function fill(text: string, { values }: Rule, escaped: (value: string) => string
   return filled
 }
 
-/** Slashes stay. */
+/** URL-escapes the value of a placeholder, except for its slashes. */
 const escapeValue = (value: string): string => escapeName(value).replaceAll('%2F', '/')
 const escapeInPath = (value: string): string => escapeValue(value).replace(/%(?:2[46BC]|3[ABD]|40)/g, unescapeName)
 
-/** The origin, the path, the query and the fragment of a target. Each may be empty. */
+/** Splits a rule's target into origin, path, query and fragment. Each part may be empty. */
 const partsOf = (to: string): string[] =>
   /^((?:[a-z]+:\/*|\/\/)[^/?#]*)?([^?#]*)([^#]*)(.*)$/is
     .exec(to)!
@@ -91,20 +105,21 @@ const partsOf = (to: string): string[] =>
     .map((part = '') => part)
 
 /**
- * Where a rule leads the browser.
+ * Returns the URL to which a rule redirects the browser.
  *
- * @param search - the query of the request, which is added to that of the rule
+ * @param search - the query string of the request, which is merged with the query in the rule's target
  */
 export function locationOf(rule: Rule, search: string): string {
   const [origin = '', path = '', query = '', fragment = ''] = partsOf(rule.to)
   const filledPath = fill(path, rule, escapeInPath)
   const ownQuery = fill(query, rule, escapeValue)
   const location =
-    // An empty placeholder must not leave two slashes at the beginning, because the next name would be a host.
+    // Normalize a target that has no origin. An empty placeholder could leave `//` at the start, and the next segment
+    // would then be taken for a host name.
     (origin === '' ? posix.normalize(filledPath) : fill(origin, rule, escapeValue) + filledPath) +
     (search.length > 1 ? mergedQuery(`${ownQuery.slice(1)}&${search.slice(1)}`) : ownQuery) +
     fill(fragment, rule, escapeValue)
-  // A header can only have ASCII.
+  // A header value may contain only ASCII.
   return location.replace(/[^\x21-\x7e]+/gu, escapeName)
 }
 
@@ -118,7 +133,10 @@ function mergedQuery(query: string): string {
   return `?${pairs.map((pair) => pair.map(escapeName).join('=').replaceAll('%20', '+')).join('&')}`
 }
 
-/** The paths that the page of a rule may have: the target as it is written, which is what Kubo takes, and the target as a URL. */
+/**
+ * Returns the two paths at which to look for the page that a rule serves. The first takes the target literally, as Kubo
+ * does. The second treats it as a URL: it is unescaped, and its query and fragment are removed.
+ */
 export function pagesOf(rule: Rule): [string, string] {
   if (!rule.to.startsWith('/'))
     throw new Error(`_redirects leads to ${rule.to} with the status ${rule.status}, which needs a page of this site`)

@@ -1,4 +1,4 @@
-/** Reads from a request to the gateway which path it asks for, and in which form. Called by `gateway.ts`. */
+/** Parses a gateway request into the requested path and the response format. Called by `gateway.ts`. */
 
 import type { IncomingMessage } from 'node:http'
 import { unescapeName } from '@quorate/base/byte-names'
@@ -8,7 +8,7 @@ import { ByteCache, type DenyList, type NamedPath } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { quoted } from './errors.ts'
 
-/** By the value of the parameter `format`. */
+/** The media type for each value of the `format` parameter. */
 export const MEDIA_TYPES = {
   raw: 'application/vnd.ipld.raw',
   car: 'application/vnd.ipld.car',
@@ -20,42 +20,60 @@ export const MEDIA_TYPES = {
   cbor: 'application/cbor'
 } as const
 
-/** `file`: the content as a browser shows it. */
+/** The response format. `file` is the default, which serves the content for display in a browser. */
 export type Form = 'file' | keyof typeof MEDIA_TYPES
 
 const FORMS = new Map<string, Form>(Object.entries(MEDIA_TYPES).map(([form, type]) => [type, form as Form]))
 
+/** The parsed URL of a request, and the response format that it asks for. */
 export interface Address {
-  /** As it was sent. `search` is empty or begins with `?`. */
+  /** The URL path, still escaped. `search` is the raw query string, which is empty or begins with `?`. */
   readonly path: string
   readonly search: string
-  /** The decoded names of the path. As in Kubo, an escaped slash separates names too. */
+  /** The decoded segments of the path. As in Kubo, an escaped slash also separates segments. */
   readonly parts: readonly string[]
-  /** The path ends with a slash, so relative links of a page in a directory work. */
+  /** Whether the path ends with a slash. The relative links in a directory's page work only if it does. */
   readonly isDirectoryPath: boolean
   readonly form: Form
-  /** Without a `format` that names no form, because that is a parameter of the site. */
+  /**
+   * The query parameters. A `format` parameter with an unknown value is removed, because it is meant for the web site
+   * and not for the gateway.
+   */
   readonly query: URLSearchParams
 }
 
+/** A request whose URL has been resolved to a root CID and a path. */
 export interface ContentRequest {
   readonly address: Address
   readonly root: CID
-  /** The path from the root to the content that a name points to. */
+  /**
+   * If an IPNS name or a domain resolved to `/ipfs/<root>/a/b`, the segments `a` and `b`. Empty for a request by CID.
+   */
   readonly base: readonly string[]
-  /** The path below that content. */
+  /**
+   * The path segments that the request gives after the CID or name. The full path below `root` is `base` followed by
+   * `names`.
+   */
   readonly names: readonly string[]
-  /** `/ipfs/<CID>` or `/ipns/<name>`, escaped for a URL. */
+  /** The start of the content path, `/ipfs/<CID>` or `/ipns/<name>`, URL-escaped. */
   readonly start: string
-  /** The host name says where the path starts. */
+  /**
+   * Whether the host name identifies the content, as a subdomain or through a DNSLink record. The content then has its
+   * own origin.
+   */
   readonly hasOwnHost: boolean
-  /** How long a name keeps its value. Undefined for a CID. */
+  /** How long the resolved name may be cached. Undefined for a request by CID. */
   readonly ttlMs: number | undefined
-  /** The IPNS names and domains that have led to `root`. */
+  /** The IPNS names and domains that were resolved to reach `root`. */
   readonly via: readonly NamedPath[]
 }
 
-/** Refuses a path below the content of a request, under its CID and each of its names. @throws {ApiError} `content-denied` */
+/**
+ * Checks a path against the denylist files. The path is checked below the request's root CID, and below each IPNS name
+ * or domain that led to that root.
+ *
+ * @throws {ApiError} `content-denied`
+ */
 export function refuseBelow(
   list: DenyList | undefined,
   { via, root, base }: ContentRequest,
@@ -65,10 +83,14 @@ export function refuseBelow(
   refusePath(list, { namespace: 'ipfs', root, segments: base }, names)
 }
 
-/** @throws {BadRequestError} if the path is wrong */
+/**
+ * Parses the URL and the `Accept` header of a request.
+ *
+ * @throws {BadRequestError} if the path is not escaped correctly or contains a zero byte
+ */
 export function readAddress(request: IncomingMessage): Address {
   let url = request.url ?? '/'
-  // A client that uses the gateway as its HTTP proxy sends the whole URL.
+  // A caller that uses the gateway as its HTTP proxy sends an absolute URL.
   if (url[0] !== '/') url = url.replace(/^https?:\/\/[^/?]*\/?/i, '/')
   const mark = url.indexOf('?')
   const path = mark === -1 ? url : url.slice(0, mark)
@@ -82,7 +104,8 @@ export function readAddress(request: IncomingMessage): Address {
 }
 
 /**
- * Where `/ipfs/?uri=ipfs://<cid>/<path>` leads. Browsers send such requests if the gateway is registered for `ipfs:` links.
+ * Returns the redirect target for a request of the form `/ipfs/?uri=ipfs://<cid>/<path>`. Browsers send such requests
+ * if the gateway is registered as the handler for `ipfs:` links.
  *
  * @returns undefined for all other requests
  * @throws {BadRequestError} if the URI is invalid
@@ -95,18 +118,22 @@ export function uriTarget({ path, query }: Address): string | undefined {
   return encodeURI(`/${namespace}/${rest}`).replaceAll('%25', '%')
 }
 
-/** Parsing base 58 is slow, and most requests name the same few roots. */
+/** Cache of parsed root CIDs. Parsing base58 is slow, and most requests ask for the same few roots. */
 const roots = new ByteCache<CID>(1024 * 1024)
-/** The memory of a `CID` object, and what each character adds to it and to its texts. */
+/** Estimated memory of a cached `CID`: a fixed amount, plus `CHARACTER_BYTES` for each character of its text. */
 const CID_BYTES = 2048
 const CHARACTER_BYTES = 8
 
-/** @throws {BadRequestError} */
+/**
+ * Parses the root CID of a request.
+ *
+ * @throws {BadRequestError} if the text is not a CID
+ */
 export function parseRoot(text: string): CID {
   const known = roots.get(text)
   if (known !== undefined) return known
   try {
-    // A part of a string would keep the whole address in memory.
+    // Copy the text. A substring would keep the whole URL in memory for as long as it is cached.
     const copy = Buffer.from(text).toString()
     const root = CID.decode(cidToBytes(copy))
     roots.add(copy, root, CID_BYTES + CHARACTER_BYTES * copy.length)
@@ -116,7 +143,11 @@ export function parseRoot(text: string): CID {
   }
 }
 
-/** Follows `.` and `..`, as all endpoints do. @throws {BadRequestError} if the path leads above its root */
+/**
+ * Resolves the segments `.` and `..` in a path, as all endpoints do.
+ *
+ * @throws {BadRequestError} if the path leads above its root
+ */
 export function withoutDots(names: readonly string[]): readonly string[] {
   if (!names.includes('.') && !names.includes('..')) return names
   const kept: string[] = []
@@ -137,21 +168,28 @@ function decodePath(path: string): string {
   return unescapeName(path)
 }
 
-/** The parameter `format` counts more than the header, because people can set it. */
+/**
+ * Chooses the response format. The `format` parameter takes precedence over the `Accept` header, because a person can
+ * set it in a browser.
+ */
 function formOf(request: IncomingMessage, query: URLSearchParams): Form {
   const format = query.get('format')
   if (format !== null) return format as Form
   if (!request.headers.accept?.toLowerCase().includes('application/')) return 'file'
   const accepted = acceptedTypes(request)
   const forms = accepted.flatMap((type) => FORMS.get(type) ?? [])
-  // All content has these forms. Only some has those of JSON and CBOR, so they bind only if nothing else is accepted.
+  // Prefer the formats that all content supports, such as raw and CAR. Only some content is DAG-JSON or DAG-CBOR, so
+  // those formats are chosen only if the request accepts nothing but JSON and CBOR types.
   const form = forms.find((name) => !/json|cbor/.test(name))
   return (
     form ?? (forms.length === accepted.length ? forms.find((name) => name.startsWith('dag-')) : undefined) ?? 'file'
   )
 }
 
-/** The entries of `Accept`, the preferred ones first, each as its type and its parameters. */
+/**
+ * Parses the `Accept` header. Each entry is a media type followed by its parameters, and the most preferred entry comes
+ * first.
+ */
 function acceptEntries({ headers }: IncomingMessage): string[][] {
   const weight = (entry: readonly string[]): number =>
     Number(entry.find((part) => part.startsWith('q='))?.slice(2) ?? 1)
@@ -165,7 +203,7 @@ function acceptEntries({ headers }: IncomingMessage): string[][] {
 
 export const acceptedTypes = (request: IncomingMessage): string[] => acceptEntries(request).map(([type]) => type!)
 
-/** The parameters of each accepted CAR type, the preferred one first. */
+/** Returns the parameters of each CAR entry in the `Accept` header, most preferred first. */
 export const acceptedCars = (request: IncomingMessage): URLSearchParams[] =>
   acceptEntries(request)
     .filter(([type]) => type === MEDIA_TYPES.car)

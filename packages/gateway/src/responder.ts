@@ -1,4 +1,7 @@
-/** One request for content, and the ways to answer it that all forms share. Created by `content-answer.ts`. */
+/**
+ * The base class of `ContentAnswer`. It has the state of one content request, and the methods for sending a response
+ * that all response formats share.
+ */
 
 import { answerBytes, headersOf } from '@quorate/http'
 import type { ReadableBlocks } from '@quorate/ipfs/dag'
@@ -22,7 +25,12 @@ export class Responder {
     this.signal = signal
   }
 
-  /** @param underCid - the value if the address has a CID. What a name points to may change */
+  /**
+   * Returns the `Cache-Control` value. Content behind an IPNS name or a domain can change, so it is cached only for the
+   * TTL of the name.
+   *
+   * @param underCid - the value to use if the content was requested by CID
+   */
   cacheControl(underCid = FOREVER): string {
     return this.wanted.ttlMs === undefined ? underCid : cacheFor(this.wanted.ttlMs)
   }
@@ -52,7 +60,7 @@ export class Responder {
       .send(this.request.method === 'HEAD' ? undefined : Buffer.from(html))
   }
 
-  /** Sends a block, or the part of it that the request asks for. */
+  /** Sends a block, or the requested byte range of it. */
   async sendBlock(cid: CID, etag: string, headers: Readonly<Record<string, string>>): Promise<FastifyReply> {
     if (this.isCached(etag)) return this.notModified(etag)
     const bytes = await this.blocks.read(cid)
@@ -86,7 +94,7 @@ export class Responder {
       reply.raw.writeHead(status, headersOf(reply))
     }
     await answerBytes(reply.raw, start, chunks, this.signal).catch((error: unknown) => {
-      // The reason tells a dropped reader from a failure that must be logged.
+      // Throw the abort reason if there is one, so that an aborted request is not logged as an internal failure.
       throw this.signal.aborted ? this.signal.reason : error
     })
     return reply

@@ -1,6 +1,7 @@
 /**
- * Keeps the whole answers for small files, because finding a file and making its headers costs more than sending it. Content never changes, so an
- * answer stays right until something is denied. `gateway.ts` sends one only after it has checked that the cluster holds the root.
+ * Caches complete responses for small files, because resolving the path and building the headers costs more than
+ * sending such a file. Content is immutable, so a response stays valid until the deny list changes. `gateway.ts` uses a
+ * cached response only after checking that the cluster still has the root.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -9,13 +10,13 @@ import type { ContentRequest } from './request.ts'
 
 const CACHE_BYTES = 24 * 1024 * 1024
 const MAX_FILE_BYTES = 128 * 1024
-/** The memory of an answer without its bytes and the values of its headers. */
+/** Estimated memory of a cached response, not counting its body and its header values. */
 const ANSWER_BYTES = 768
-/** The answer depends on these headers of a request. */
+/** Request headers that change the response. A request with any of them bypasses the cache. */
 const CONDITIONS = ['range', 'if-none-match', 'if-match', 'if-modified-since', 'if-unmodified-since']
 
 export interface SmallAnswer {
-  /** Their names are in lower case. */
+  /** The response headers, with lower-case names. */
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array
 }
@@ -23,7 +24,10 @@ export interface SmallAnswer {
 export class SmallAnswers {
   readonly #cache = new ByteCache<SmallAnswer>(CACHE_BYTES)
 
-  /** @returns undefined if the answer depends on more than the address, as it does for a name */
+  /**
+   * Returns the cache key for a request. Returns undefined if the response depends on more than the URL, for example on
+   * the current value of an IPNS name.
+   */
   static keyOf(
     { method, url, headers }: IncomingMessage,
     { address, hasOwnHost, root, ttlMs }: ContentRequest
@@ -37,12 +41,13 @@ export class SmallAnswers {
     return this.#cache.get(key)
   }
 
-  /** Does nothing for a large file. */
+  /** Caches a response, unless its body is larger than `MAX_FILE_BYTES`. */
   add(key: string, { headers, body }: SmallAnswer): void {
     if (body.length > MAX_FILE_BYTES) return
     let bytes = ANSWER_BYTES
     for (const value of Object.values(headers)) bytes += 2 * value.length
-    // A view keeps all of its buffer in memory. That of a block has a few more bytes than the file.
+    // Copy the body if it is a view into a much larger buffer, because the view would keep that whole buffer in memory.
+    // A small excess is normal, since a block is slightly larger than the file in it.
     const own = body.buffer.byteLength > body.length + ANSWER_BYTES ? new Uint8Array(body) : body
     this.#cache.add(key, { headers, body: own }, bytes + own.buffer.byteLength)
   }

@@ -1,19 +1,22 @@
-/** What the first bytes of a file say about its media type and its character set. Called by `media-type.ts`. */
+/** Detects the media type and the character set of a file from its first bytes. Called by `media-type.ts`. */
 
 import { isUtf8 } from 'node:buffer'
 
 export const UNKNOWN = 'application/octet-stream'
 
-/** How many bytes decide the type, as in Kubo. */
+/** Number of bytes that are examined to detect the type. Kubo examines the same number. */
 const TYPE_BYTES = 3072
 
 type Signatures = readonly (readonly [RegExp, string])[]
 
-/** Matches how a file begins, with one character for each byte. */
+/**
+ * Compiles patterns that match the start of a file. The file is decoded as Latin-1, so each character stands for one
+ * byte.
+ */
 const signatures = (types: Readonly<Record<string, string>>): Signatures =>
   Object.entries(types).map(([type, start]) => [new RegExp(`^(?:${start})`, 's'), type])
 
-/** The first match counts. The names of the types are those that Kubo sends. */
+/** The signatures of binary formats. The first match wins. The type names are the same as Kubo sends. */
 const FORMATS = signatures({
   'image/png': '\x89PNG\r\n',
   'image/jpeg': '\xff\xd8\xff',
@@ -72,10 +75,18 @@ const TEXTS: Signatures = [
   [/^WEBVTT(?:\s|$)/, 'text/vtt']
 ]
 
-/** Text has no control characters except tabs, ends of lines and pages, and escape. */
+/**
+ * Whether a byte is a control character that does not occur in text files. Tabs, line breaks, form feed and escape are
+ * allowed in text.
+ */
 const isControl = (byte: number): boolean => byte < 9 || (byte > 13 && byte < 32 && byte !== 27)
 
-/** @param size - of the whole file */
+/**
+ * Detects the media type of a file from its content.
+ *
+ * @param start - the first bytes of the file
+ * @param size - the size of the whole file
+ */
 export function sniffType(start: Buffer, size: number): string {
   const bytes = start.subarray(0, TYPE_BYTES)
   const latin = bytes.toString('latin1')
@@ -93,18 +104,28 @@ export function sniffType(start: Buffer, size: number): string {
   return `${type}; charset=${/[\x80-\x9f]/.test(latin) ? 'windows-1252' : 'iso-8859-1'}`
 }
 
-/** Whether a page is in UTF-8, and declares nothing else. @param isCut - the page has more bytes */
+/**
+ * Whether an HTML page is valid UTF-8 and declares no other character set.
+ *
+ * @param isCut - whether `start` is only the beginning of the page
+ */
 export function isUtf8Page(start: Buffer, isCut: boolean): boolean {
   return beginsAsUtf8(start, isCut) && !OTHER_CHARSET.test(start.toString('latin1'))
 }
 
 const OTHER_CHARSET = /<(?:meta|\?xml)\s[^<>]*?(?:charset|encoding)\s*=[\s"']*(?!utf-?8)\w/i
 
-/** A cut may divide the last character, which has up to four bytes. */
+/**
+ * Whether the bytes are valid UTF-8. If they are only the beginning of a file (`isCut`), the last character may be
+ * incomplete, so up to three trailing bytes are ignored.
+ */
 const beginsAsUtf8 = (bytes: Buffer, isCut: boolean): boolean =>
   isUtf8(bytes) || (isCut && [1, 2, 3].some((count) => isUtf8(bytes.subarray(0, -count))))
 
-/** An object or a list. Of a text that is cut, only the tokens are checked. One value in each line is not JSON. */
+/**
+ * Whether the text is a JSON object or array. If it is only the beginning of a file (`isCut`), just its tokens are
+ * checked. Newline-delimited JSON is not accepted.
+ */
 function isJson(text: string, isCut: boolean): boolean {
   if (text[0] !== '{' && text[0] !== '[') return false
   if (isCut) {

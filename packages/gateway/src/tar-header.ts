@@ -1,9 +1,15 @@
-/** The headers of a TAR file. `tar.ts` loads this file with the first request. The named imports let the bundler leave out most of the library. */
+/**
+ * Encodes the headers of a TAR file. `tar.ts` loads this module when the first TAR file is requested. It uses named
+ * imports, so that the bundler can leave out most of the TAR library.
+ */
 
 import { bytesOfName } from '@quorate/base/byte-names'
 import { Header, Pax } from 'tar/core/raw'
 
-/** The largest number in the 11 octal digits of a header. UnixFS allows times that a `Date` cannot hold. */
+/**
+ * The latest time that fits in the 11 octal digits of a TAR header. Later times are clamped, because UnixFS allows
+ * times that even a `Date` cannot represent.
+ */
 const MAX_MTIME_SECONDS = 8 ** 11 - 1
 
 interface TarEntry {
@@ -16,7 +22,10 @@ interface TarEntry {
   readonly mtimeSeconds: number
 }
 
-/** One header, after an extended one if a value does not fit into it. */
+/**
+ * Yields the header for one entry. It is preceded by an extended (pax) header if a value does not fit in the ordinary
+ * one.
+ */
 export function* tarHeader({
   path,
   type,
@@ -25,13 +34,14 @@ export function* tarHeader({
   mode = 0o644,
   mtimeSeconds
 }: TarEntry): Generator<Uint8Array> {
-  // The library writes only UTF-8. Other bytes go into headers of GNU tar, which replace the values of the next one.
+  // The library can write only UTF-8 names. A name with other bytes is written in a GNU long-name header, which
+  // overrides the name in the header that follows.
   const hasBytes = !path.isWellFormed() || target?.isWellFormed() === false
   if (hasBytes) yield* longName('NextFileHasLongPath', path)
   if (hasBytes && target !== undefined) yield* longName('NextFileHasLongLinkpath', target)
   const named = (name: string): string => (hasBytes ? name.slice(-90).replace(/[^\w-]/g, '_') : name)
   const extensible = { path: named(path), size, ...(target === undefined ? {} : { linkpath: named(target) }) }
-  // Some readers prefer an extended header, so it must not repeat the replaced values.
+  // Leave the placeholder names out of the pax header, because some programs would prefer them to the GNU long names.
   const extended = hasBytes ? { size } : extensible
   const mtime = new Date(Math.min(Math.max(0, mtimeSeconds), MAX_MTIME_SECONDS) * 1000)
   const block = new Uint8Array(512)

@@ -12,14 +12,21 @@ import { quoted } from './errors.ts'
 import { loadUnixfs } from './walk.ts'
 
 const BLOCK_BYTES = 512
-/** No system unpacks a longer path. */
+/** Maximum length of a path in the archive. No operating system can unpack a longer one. */
 const MAX_PATH_CHARACTERS = 4096
-/** So many names of the root are checked before the file begins, so that a fault in them gets an error and not a broken download. */
+/**
+ * Number of entries of the root directory whose names are checked before the response starts. An invalid name among
+ * them then causes a proper error instead of a truncated download.
+ */
 const CHECKED_NAMES = 2048
-/** The memory of an open directory without its path and its links. */
+/** Estimated memory of a directory that is being traversed, not counting its path and its links. */
 const DIRECTORY_BYTES = 4096
 
-/** @param name - the name of the root in the file */
+/**
+ * Yields the bytes of a TAR archive that contains `root` and everything below it.
+ *
+ * @param name - the name of the root entry in the archive
+ */
 export async function* tarFile(
   root: UnixFSEntry,
   name: string,
@@ -29,7 +36,7 @@ export async function* tarFile(
   const { exporter } = await loadUnixfs()
   const { tarHeader } = await import('./tar-header.ts')
   const { allowance = unlimited } = blocks
-  /** The directories from the root to the current entry. */
+  /** The stack of directories that are being traversed, from the root to the current entry. */
   const open: { readonly path: string; readonly entries: AsyncIterator<UnixFSDirectoryEntry> }[] = []
   const nextEntry = async (): Promise<{ entry: UnixFSEntry; path: string } | undefined> => {
     for (let directory = open.at(-1); directory !== undefined; directory = open.at(-1)) {
@@ -75,7 +82,11 @@ export async function* tarFile(
   yield new Uint8Array(2 * BLOCK_BYTES)
 }
 
-/** @throws {BadRequestError} if a TAR file cannot have the entry */
+/**
+ * Returns the path of a directory entry in the archive.
+ *
+ * @throws {BadRequestError} if the path is too long or the name is unsafe
+ */
 function pathOf(directory: string, name: string): string {
   if (directory.length + name.length >= MAX_PATH_CHARACTERS)
     throw new BadRequestError(`the path of ${quoted(name)} has more than ${MAX_PATH_CHARACTERS} characters`)
@@ -84,8 +95,8 @@ function pathOf(directory: string, name: string): string {
 }
 
 /**
- * Whether the name cannot let the file write outside of the folder into which it is unpacked. Windows also separates folders by a backslash. On other
- * systems it is a character like any other.
+ * Whether a name is safe, meaning that it cannot make the unpacker write outside the target folder. A backslash is a
+ * path separator on Windows and an ordinary character elsewhere, so it is refused only if it would form a `..` segment.
  */
 function isSafe(name: string): boolean {
   return name !== '' && name !== '.' && !/[/\0]/.test(name) && !name.split('\\').includes('..')

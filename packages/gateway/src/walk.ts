@@ -1,31 +1,43 @@
-/** Follows a path through directories, and through the links in JSON and CBOR documents. Called by `content-answer.ts`. */
+/**
+ * Follows a path through directories, and through the links in JSON and CBOR documents. Called by `content-answer.ts`.
+ */
 
 import { ApiError } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { DAG_PB, followIpldPath, hasIpldPaths, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 
-/** A directory from the cache comes without waiting for a turn. */
+/**
+ * Resolution lets other requests run after this many path segments. This is needed because a directory that is in the
+ * cache is read without waiting for a turn.
+ */
 const NAMES_PER_TURN = 32
-/** The memory of a `CID` object. */
+/** Estimated memory of a `CID` object. */
 const CID_BYTES = 1024
 
 let unixfs: Promise<typeof import('@quorate/ipfs/unixfs')> | undefined
 
-/** The library is large, so the first request loads it. Each `import` would resolve the name again. */
+/**
+ * Loads the large UnixFS library on first use. The promise is cached, because every `import()` call would resolve the
+ * module name again.
+ */
 export function loadUnixfs(): NonNullable<typeof unixfs> {
   unixfs ??= import('@quorate/ipfs/unixfs')
   return unixfs
 }
 
 export interface Walked {
-  /** The nodes from the root to the content. */
+  /** The CID of each node on the path, from the root to the requested content. */
   readonly path: readonly CID[]
-  /** The path ends at a value inside the last node, which is a document. */
+  /** True if the last node is a JSON or CBOR document and the path continues to a value inside it. */
   readonly isInside: boolean
 }
 
-/** @throws {ApiError} if there is no such path */
+/**
+ * Resolves the path segments `names`, starting at `root`.
+ *
+ * @throws {ApiError} `content-not-found` if the path does not exist
+ */
 export async function walk(
   root: CID,
   names: readonly string[],

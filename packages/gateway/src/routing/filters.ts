@@ -1,5 +1,5 @@
 /**
- * The parameters `filter-addrs` and `filter-protocols` of `/routing/v1`. Called by `routing-api.ts`.
+ * Applies the parameters `filter-addrs` and `filter-protocols` of `/routing/v1`. Called by `routing-api.ts`.
  *
  * @see https://specs.ipfs.tech/ipips/ipip-0484/
  */
@@ -7,7 +7,10 @@
 import { splitMultiaddr } from '@quorate/client/api'
 import type { PeerRecord } from './peer-records.ts'
 
-/** Leaves out the addresses that the caller does not want, and the records that have none then. */
+/**
+ * Removes the records and addresses that do not match the caller's filters. A record with no address left is removed
+ * too.
+ */
 export function filterRecords(records: readonly PeerRecord[], query: URLSearchParams): PeerRecord[] {
   const listOf = (name: string): string[] => (query.get(name) ?? '').toLowerCase().split(',').filter(Boolean)
   const protocols = new Set(listOf('filter-protocols'))

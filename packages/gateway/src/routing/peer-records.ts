@@ -1,4 +1,6 @@
-/** Describes the IPFS nodes of the members, and this gateway, as records of `/routing/v1`. Called by `routing-api.ts`. */
+/**
+ * Describes the IPFS nodes of the members, and this gateway, as records of `/routing/v1`. Called by `routing-api.ts`.
+ */
 
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -19,11 +21,17 @@ export interface PeerRecord {
   readonly Protocols: readonly string[]
 }
 
-/** Whether the caller is in a private network or on this machine. Behind a proxy, a caller counts as one from the internet. */
+/**
+ * Whether the caller is on this machine or in a private network. A request that came through a proxy is always treated
+ * as coming from the internet.
+ */
 export const isNearby = (request: IncomingMessage): boolean =>
   !mayBeForwarded(request) && isPrivateIp(clientOf(request).address) === true
 
-/** Has only the addresses that the caller can use, so that the internet learns nothing about the private network. */
+/**
+ * Builds the record for a member's IPFS node. It lists only the addresses that the caller can reach, so that callers on
+ * the internet learn nothing about the private network.
+ */
 export function nodeRecord({ id, addresses }: PublicNode, request: IncomingMessage): PeerRecord {
   const isNear = isNearby(request)
   const isUsable = (address: string): boolean =>
@@ -34,7 +42,10 @@ export function nodeRecord({ id, addresses }: PublicNode, request: IncomingMessa
   return { Schema: 'peer', ID: id, Addrs, Protocols: ['transport-bitswap'] }
 }
 
-/** This gateway, at the address that the caller has used. None below a path of a proxy, which clients do not expect in a multiaddr. */
+/**
+ * Builds the record for this gateway, with the address that the caller used to reach it. Returns no record if a proxy
+ * serves the gateway under a path prefix, because IPFS clients do not expect a path in a multiaddr.
+ */
 export function gatewayRecords(request: IncomingMessage): PeerRecord[] {
   const { isForwarded, isHttps, prefix } = clientOf(request)
   const isSecure = isForwarded ? isHttps === true : request.socket instanceof TLSSocket
@@ -43,7 +54,8 @@ export function gatewayRecords(request: IncomingMessage): PeerRecord[] {
   const host = url.hostname.replace(/^\[|\]$/g, '')
   const kind = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`
   const address = `/${kind}/${host}/tcp/${url.port || (isSecure ? 443 : 80)}/${isSecure ? 'tls/http' : 'http'}`
-  // A record needs an ID, which HTTP does not use. A multihash of the address reveals no node.
+  // A record must have a peer ID, although HTTP does not use it. Use a multihash of the address, which reveals no real
+  // node's ID.
   const ID = base58btc.baseEncode(Uint8Array.of(0x12, 32, ...createHash('sha256').update(address).digest()))
   return [{ Schema: 'peer', ID, Addrs: valid(address), Protocols: ['transport-ipfs-gateway-http'] }]
 }

@@ -1,6 +1,7 @@
 /**
- * Delegated routing on the listener of the gateway: tells clients without a DHT, such as browsers, where the content of the cluster is, and gives and
- * takes IPNS records. It does not look up other content or peers. Registered by `gateway.ts`.
+ * Serves the delegated routing API (`/routing/v1`) on the gateway's listener. It tells IPFS clients that have no DHT,
+ * such as browsers, where to get the cluster's content. It also serves and accepts IPNS records. It does not look up
+ * content or peers outside the cluster. Registered by `gateway.ts`.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
@@ -39,16 +40,16 @@ const PREFIX = '/routing/v1'
 const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
 const NDJSON_TYPE = 'application/x-ndjson'
 const MAX_JSON_RECORDS = 100
-/** How long callers may cache an answer with results, and one without. */
+/** How long a response with results may be cached. `EMPTY_SECONDS` applies to a response without results. */
 const FOUND_SECONDS = 300
 const EMPTY_SECONDS = 15
-/** The lifetime of a provider record in the DHT. */
+/** How long caches may keep using a stale response. This equals the lifetime of a provider record in the DHT. */
 const STALE_SECONDS = 48 * 3600
 
 export interface RoutingComponents extends Gated, HeldContentComponents {
   readonly names: Pick<Names, 'record' | 'put'>
   readonly denyList?: DenyListSource
-  /** The IPFS nodes that callers may learn of. @default none */
+  /** Returns the IPFS nodes that may be disclosed to callers. @default none */
   readonly publicNodes?: () => readonly PublicNode[]
 }
 
@@ -100,14 +101,17 @@ function keyOf(request: FastifyRequest, parse: (text: string) => string): string
   }
 }
 
-/** Runs before the body is read. */
+/**
+ * Checks the permission and the content type of a request that uploads an IPNS record. It runs before the body is read.
+ */
 function admitPut(
   request: FastifyRequest,
   reply: FastifyReply,
   { anonymousRole }: Pick<HttpApiSection, 'anonymousRole'>
 ): undefined {
   const sender = senderOf(request.raw)
-  // The default role of a caller without credentials is `admin`, but a gateway is opened for readers.
+  // By default an anonymous caller has the role `admin`. That default must not allow writes here, because operators
+  // expose a gateway only for reading.
   if (sender === undefined || (sender.name === '' && anonymousRole === 'default')) {
     reply.header('WWW-Authenticate', 'Bearer')
     throw new UnauthorizedError('unauthorized: an IPNS record needs an access token with the role pin')
@@ -117,7 +121,7 @@ function admitPut(
     throw new ApiError('bad-request', `send the record with "Content-Type: ${RECORD_TYPE}"`, { status: 406 })
 }
 
-/** Empty for content that the gateway does not serve. */
+/** Returns the provider records for a CID. The list is empty if the gateway would not serve the CID. */
 async function providersOf(
   parts: RoutingComponents,
   locator: BlockLocator,
@@ -142,7 +146,10 @@ async function providersOf(
   return [...gatewayRecords(raw), ...providers.map((node) => nodeRecord(node, raw))]
 }
 
-/** Undefined if the CID is not a pin, and empty if every member holds it. */
+/**
+ * Returns the allocations of the pin for a CID. Undefined if the CID is not pinned, and empty if it is pinned on every
+ * member.
+ */
 async function allocationsOf({ pins }: RoutingComponents, cid: CID): Promise<readonly PeerIdString[] | undefined> {
   for (const form of formsOf(cid)) {
     const pin = await pins.get(form)
@@ -151,7 +158,10 @@ async function allocationsOf({ pins }: RoutingComponents, cid: CID): Promise<rea
   return undefined
 }
 
-/** Shared caches must not keep an answer that needed credentials, or that has private addresses. */
+/**
+ * Returns the caching headers. Shared caches must not store a response to an authenticated request, or a response that
+ * may contain private addresses (`isPrivate`).
+ */
 function cacheHeaders(reply: FastifyReply, seconds: number, staleSeconds: number, isPrivate = false) {
   const scope = isPrivate || senderOf(reply.request.raw)?.name ? 'private' : 'public'
   const stale = staleSeconds > 0 ? `, stale-while-revalidate=${staleSeconds}, stale-if-error=${staleSeconds}` : ''
@@ -193,7 +203,7 @@ async function sendNameRecord(
     if (codeOf(error) !== 'content-not-found') throw error
     return error as Error
   })
-  // The specification wants status 200 with another type of content.
+  // For a missing record, the specification requires status 200 with a content type other than that of a record.
   if (record instanceof Error)
     return reply
       .headers(cacheHeaders(reply, EMPTY_SECONDS, 0))
