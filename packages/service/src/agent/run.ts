@@ -23,7 +23,6 @@ import { refuseForeignRaft } from '../node/data-folder/raft-folder.ts'
 import { LogFollowers } from '../node/telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../node/telemetry/logger.ts'
 import { packageVersion } from '../node/version.ts'
-import type { Daemon } from './daemon.ts'
 import { Endpoints } from './listeners/endpoints.ts'
 import { prepareDataFolder } from './migrations/prepare.ts'
 import { ReloadedDisks } from './node/reloaded-disks.ts'
@@ -89,18 +88,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
     await using systemd = notifySystemd(process.env, () => endpoints.healthProblem(), log)
     const { privateKey } = identity
-    const daemon: Daemon = {
-      disks: new ReloadedDisks(),
-      config,
-      options,
-      privateKey,
-      version,
-      endpoints,
-      logger,
-      followers,
-      stopping,
-      hangups
-    }
+    const disks = new ReloadedDisks()
+    const daemon = { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups, disks }
     let lost: string | undefined
     for (;;) {
       const outcome = await runNode(daemon, lost, systemd?.ready)

@@ -15,7 +15,6 @@ import { copies, flagOption, last, list, textOption, UsageError } from '../node/
 import { packageVersion } from '../node/version.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
-import { migrateSourceCommands } from './migrate-source-syntax.ts'
 import { migrateCommands } from './migrate-syntax.ts'
 
 /** Runs the daemon until it ends; resolves with the exit code. */
@@ -86,7 +85,7 @@ function commands(parser: Argv, context: Context): Argv {
   addRecover(cli, context)
   return cli
     .command('migrate', 'take over from IPFS Cluster, Kubo or a pinning service. It shows its plan first', (migrate) =>
-      migrateSourceCommands(migrateCommands(migrate, io, exit), io, exit)
+      migrateCommands(migrate, io, exit)
     )
     .command('state', 'write the pins of this peer to a file, or replace them', (state) =>
       stateCommands(state, io, exit)
@@ -167,21 +166,17 @@ function addInit(cli: Cli, { io, exit }: Context): void {
         .option('randomports', flagOption('listen on ports that are free now')),
     async (parsed) => {
       const { runInit } = await import('./init-command.ts')
-      exit(
-        await runInit(
-          {
-            folder: configFolder(last(parsed.config), io.env),
-            sourceUrl: parsed['source-url'],
-            consensus: last(parsed.consensus) ?? 'raft',
-            customSecret: parsed['custom-secret'],
-            peers: list(parsed.peers),
-            force: parsed.force,
-            randomPorts: parsed.randomports,
-            ipfs: last(parsed.ipfs)
-          },
-          io
-        )
-      )
+      const args = {
+        folder: configFolder(last(parsed.config), io.env),
+        sourceUrl: parsed['source-url'],
+        consensus: last(parsed.consensus) ?? 'raft',
+        customSecret: parsed['custom-secret'],
+        peers: list(parsed.peers),
+        force: parsed.force,
+        randomPorts: parsed.randomports,
+        ipfs: last(parsed.ipfs)
+      }
+      exit(await runInit(args, io))
     }
   )
 }
@@ -225,17 +220,8 @@ function addRecover(cli: Cli, { io, exit }: Context): void {
       const { runRecover } = await import('./recover-command.ts')
       const peers = list(parsed.peers)
       if (peers.length === 0 && !parsed['dry-run']) throw new UsageError('recover needs --peers, or --dry-run')
-      exit(
-        await runRecover(
-          {
-            folder: configFolder(last(parsed.config), io.env),
-            peers,
-            dryRun: parsed['dry-run'],
-            yes: parsed.yes || parsed.force
-          },
-          io
-        )
-      )
+      const folder = configFolder(last(parsed.config), io.env)
+      exit(await runRecover({ folder, peers, dryRun: parsed['dry-run'], yes: parsed.yes || parsed.force }, io))
     }
   )
 }
@@ -281,19 +267,15 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
           throw new UsageError('state import without a file reads the pins from standard input, and needs --force')
         }
         const { runStateImport } = await import('./state-command.ts')
-        exit(
-          await runStateImport(
-            {
-              folder: folderOf(parsed),
-              file: parsed.file,
-              replicationMin: copies('--replication-min', parsed['replication-min']),
-              replicationMax: copies('--replication-max', parsed['replication-max']),
-              allocations: list(parsed.allocations),
-              force: parsed.force === true
-            },
-            io
-          )
-        )
+        const args = {
+          folder: folderOf(parsed),
+          file: parsed.file,
+          replicationMin: copies('--replication-min', parsed['replication-min']),
+          replicationMax: copies('--replication-max', parsed['replication-max']),
+          allocations: list(parsed.allocations),
+          force: parsed.force === true
+        }
+        exit(await runStateImport(args, io))
       }
     )
     .command('cleanup', 'forget the pins and the members of the cluster, and keep a backup', {}, async (parsed) => {

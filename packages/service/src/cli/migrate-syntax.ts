@@ -5,8 +5,32 @@ import { configFolder, namedFolder } from '../node/data-folder/paths.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 import { flagOption as flag, last, list, textOption as text } from '../node/terminal/values.ts'
 
+const yes = { ...flag('do not ask'), alias: 'y' } as const
+/** The options of each command that prints a plan and asks for confirmation. */
+const planOptions = { 'dry-run': flag('only show the plan'), yes } as const
+
+/** Adds the options of the commands that copy pins into a running cluster. */
+const withCopyOptions = (command: Argv): Argv =>
+  command
+    .option(
+      'host',
+      text('multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or the peer of --config]')
+    )
+    .option('wait', {
+      ...text('stop waiting for content when no pin has become complete for this time'),
+      default: '2m'
+    })
+    .options(planOptions)
+    .epilog(
+      'The cluster must run. Its access token is read from $QUORATE_TOKEN, or a user and password from $CLUSTER_CREDENTIALS.'
+    )
+
+const loadCommands = async () => (await import('../features/move-in/index.ts')).commands
+const ipfsCluster = async () => await (await loadCommands()).ipfsCluster()
+const leaveKubo = async () => await (await loadCommands()).leaveKubo()
+const copyPins = async () => await (await loadCommands()).copyPins()
+
 export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: number) => void): Argv {
-  const load = async () => await (await import('../features/move-in/index.ts')).commands.ipfsCluster()
   return migrate
     .command(
       ['ipfs-cluster', '$0'],
@@ -23,8 +47,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
             'skip-comparison',
             flag('do not compare the pinsets of the peers, which is slow for millions of pins')
           )
-          .option('dry-run', flag('only show the plan'))
-          .option('yes', { ...flag('do not ask'), alias: 'y' }),
+          .options(planOptions),
       async (parsed) => {
         const options = {
           folder: namedFolder(last(parsed.config), io.env),
@@ -38,7 +61,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           dryRun: parsed['dry-run'],
           yes: parsed.yes || parsed.force === true
         }
-        exit(await (await load()).runMigrate(options, io))
+        exit(await (await ipfsCluster()).runMigrate(options, io))
       }
     )
     .command(
@@ -53,8 +76,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           .option('disks', text('comma list of the folders for the content [default: the configuration folder]'))
           .option('skip-names', flag('leave the keys and names of Kubo behind'))
           .option('skip-space-check', flag("copy although Kubo's whole repository would not fit"))
-          .option('dry-run', flag('only show the plan'))
-          .option('yes', { ...flag('do not ask'), alias: 'y' })
+          .options(planOptions)
           .epilog('Kubo must run. While the peer runs, this only copies: stop the peer and repeat it to switch.'),
       async (parsed) => {
         const options = {
@@ -66,20 +88,38 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           dryRun: parsed['dry-run'],
           yes: parsed.yes || parsed.force === true
         }
-        const { commands } = await import('../features/move-in/index.ts')
-        exit(await (await commands.leaveKubo()).runLeaveKubo(options, io))
+        exit(await (await leaveKubo()).runLeaveKubo(options, io))
       }
     )
     .command('status', 'list the peers of IPFS Cluster that have not joined yet', {}, async (parsed) => {
-      exit(await (await load()).runMigrateStatus(configFolder(last(parsed.config), io.env), io))
+      exit(await (await ipfsCluster()).runMigrateStatus(configFolder(last(parsed.config), io.env), io))
     })
     .command(
       'finish',
       'stop waiting for those peers, and turn repair on',
-      (command) => command.option('yes', { ...flag('do not ask'), alias: 'y' }),
+      (command) => command.options({ yes }),
       async (parsed) => {
         const folder = configFolder(last(parsed.config), io.env)
-        exit(await (await load()).runMigrateFinish(folder, parsed.yes || parsed.force === true, io))
+        exit(await (await ipfsCluster()).runMigrateFinish(folder, parsed.yes || parsed.force === true, io))
       }
+    )
+    .command(
+      'kubo <address>',
+      'copy the pins of a Kubo daemon and their content into the running cluster',
+      (command) =>
+        withCopyOptions(command)
+          .positional('address', { type: 'string', describe: 'multiaddress or URL of its RPC API' })
+          .option('api-auth-file', text('file with an AuthSecret of its API.Authorizations [default: $KUBO_API_AUTH]')),
+      async (parsed) => exit(await (await copyPins()).runMigrateKubo(parsed, io))
+    )
+    .command(
+      'pinning-service <url>',
+      'copy the pins of a Pinning Service API into the running cluster',
+      (command) =>
+        withCopyOptions(command)
+          .positional('url', { type: 'string', describe: 'its endpoint' })
+          .option('token-file', text('file with its access token [default: $PINNING_SERVICE_TOKEN]'))
+          .option('gateway', text('copy the content from the gateway at this URL [default: the cluster fetches it]')),
+      async (parsed) => exit(await (await copyPins()).runMigratePinningService(parsed, io))
     )
 }

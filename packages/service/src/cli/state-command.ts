@@ -157,12 +157,13 @@ async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: Write
   let expiring = 0
   let firstMs = Number.POSITIVE_INFINITY
   async function* counted(): AsyncGenerator<Pin> {
-    for await (const pin of flat(readIpfsClusterSnapshot(snapshot!))) {
-      if (pin.expireAtMs !== undefined) {
+    for await (const pins of readIpfsClusterSnapshot(snapshot!)) {
+      for (const { expireAtMs } of pins) {
+        if (expireAtMs === undefined) continue
         expiring++
-        firstMs = Math.min(firstMs, pin.expireAtMs)
+        firstMs = Math.min(firstMs, expireAtMs)
       }
-      yield pin
+      yield* pins
     }
   }
   const count = await write(counted())
@@ -174,10 +175,6 @@ async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: Write
     )
   }
   return count
-}
-
-async function* flat<T>(lists: AsyncIterable<readonly T[]>): AsyncGenerator<T> {
-  for await (const list of lists) yield* list
 }
 
 /** Writes pins to standard output, or atomically to a file. @returns the number of pins */

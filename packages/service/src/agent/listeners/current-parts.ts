@@ -7,6 +7,10 @@ import { unknownPeer } from '../../cluster/consensus/leadership.ts'
 import { featureRoutes } from '../../features/index.ts'
 import type { StartProgress } from './start-progress.ts'
 
+// Routes may keep a reference to these members of the peer before a role runs, so each member forwards its own calls.
+const CORE_APIS = ['health', 'pins', 'sizes', 'trash', 'content', 'blocks'] as const
+const FEATURE_APIS = ['versions', 'follows', 'owners', 'ownerClaims', 'denials', 'backup'] as const
+
 /** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
 export function currentParts(
   progress: StartProgress,
@@ -26,18 +30,7 @@ export function currentParts(
     peer: forwardTo<ClusterPeer>(() => role().peer, {
       id,
       version,
-      health: forwardTo(() => role().peer.health),
-      pins: forwardTo(() => role().peer.pins),
-      sizes: forwardTo(() => role().peer.sizes),
-      trash: forwardTo(() => role().peer.trash),
-      versions: forwardTo(() => role().peer.versions),
-      follows: forwardTo(() => role().peer.follows),
-      content: forwardTo(() => role().peer.content),
-      owners: forwardTo(() => role().peer.owners),
-      ownerClaims: forwardTo(() => role().peer.ownerClaims),
-      denials: forwardTo(() => role().peer.denials),
-      blocks: forwardTo(() => role().peer.blocks),
-      backup: forwardTo(() => role().peer.backup),
+      ...Object.fromEntries([...CORE_APIS, ...FEATURE_APIS].map((key) => [key, forwardTo(() => role().peer[key])])),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {
         info,
         list: (options) => progress.role?.peer.peers.list(options) ?? alone((self) => self),

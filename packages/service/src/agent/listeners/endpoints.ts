@@ -197,12 +197,8 @@ async function openForIpfsClients(
     const hasKubo = node.kind === 'ipfshttp'
     // The secret must not go to another address.
     const kuboSecret = hasKubo && node.nodeMultiaddress === ipfsproxy.nodeMultiaddress ? node.nodeAuthSecret : ''
-    await serveOptional(
-      createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy),
-      'api.ipfsproxy',
-      logger,
-      parts
-    )
+    const proxy = createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy)
+    await serveOptional(proxy, 'api.ipfsproxy', logger, parts)
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []
   const { createGateway } = await import('@quorate/gateway')

@@ -19,19 +19,19 @@ import type { OpenFeatures, ServerParts } from '../../features/feature.ts'
 import { removeClientFile } from '../../node/data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../node/data-folder/group-file.ts'
 import { isMigrated } from '../../node/data-folder/migration-file.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
-import { Repair } from '../../pins/placement/repair.ts'
 import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
-import { type PeerSources, repinGraceMs } from '../shared/components.ts'
+import { metricTtlMs } from '../shared/components.ts'
 import type { ResolvingIpfsNode } from '../shared/ipfs-node.ts'
-import { createReplacements } from './replacements.ts'
+import { finishImport } from './finish-import.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
-import { createRetirement } from './retirement.ts'
+import { createRepair, createReplacements, createRetirement, createSweepers } from './workers.ts'
 
 /** Before the members are known. */
 const NO_PEERS: readonly PeerIdString[] = []
@@ -41,12 +41,14 @@ export async function openServerParts(
   node: OpenNode,
   joined: JoinedServer,
   control: RoleControl,
-  ipfs: ResolvingIpfsNode,
+  { connector }: ResolvingIpfsNode,
   parts: AsyncDisposableStack,
   features: OpenFeatures
 ): Promise<RoleParts> {
   const { config, network, logger } = node
+  const { id, rpc } = network
   const { group } = joined
+  const { signal } = control
   let members: RaftMembers | undefined
   const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
   const isAlive = answersNow(network, monitor)
@@ -60,65 +62,85 @@ export async function openServerParts(
     },
     config.allocator.balanced.allocateBy
   )
-  const pausedFor = (): string | undefined => features.hooks.pausedFor()
   const allocate: AllocatePin = (request) => candidates.allocate(request)
   let isRemoved = false
   const onEnd = (end: RoleEnd): void => {
     isRemoved ||= end.type === 'removed'
     control.finish(end)
   }
-  const server = parts.use(
-    await openReplicatedState({
-      ...(await startOf(node, joined)),
-      signal: control.signal,
-      onEnd,
-      connector: ipfs.connector,
-      pausedFor,
-      allocate
-    })
-  )
+  const peerstorePeers = node.peerstorePeers.filter((peer) => peer !== id && network.trust.limitOf(peer) === undefined)
+  const hasLimit = joined.forming && !(await isMigrated(config.folder))
+  const readyTimeoutMs = hasLimit ? config.consensus.raft.waitForLeaderTimeoutMs : undefined
+  const init = { ...node, ...joined, peerstorePeers, readyTimeoutMs, signal, onEnd, connector, allocate }
+  const replicated = parts.use(await openReplicatedState(init))
+  const server = { ...replicated, allocate, isAlive, monitor, pausedFor: () => features.hooks.pausedFor() }
+  const { raft, state, consensus, readiness } = server
   members = server.members
   watchClocks(network, server, parts)
 
-  const repair = createRepair(node, server, candidates, isAlive, pausedFor)
+  const repair = createRepair(node, server)
+  const leader = (): PeerIdString | undefined => consensus.leader()
   const alerts = new Alerts({
-    id: network.id,
-    members: server.members,
-    monitor,
-    isAlive,
-    leader: () => server.consensus.leader(),
-    electionProblem: () => server.readiness.electionProblem(),
-    recovery: server.recovery,
+    ...server,
+    id,
+    leader,
+    electionProblem: () => readiness.electionProblem(),
     ofFeatures: () => features.all.flatMap((feature) => feature.problems?.() ?? []),
     logger: logger('alerts')
   })
   // The tracker releases purged content by itself when it starts.
   let tracker: LocalPinTracker | undefined
-  const { trash, content } = createTrash(node, server, allocate, ipfs, async () => await tracker?.releaseKept())
+  const releaseHere = async (): Promise<void> => await tracker?.releaseKept()
+  const content = new KeptContent({ ...server, id, rpc, connector, releaseHere, logger: logger('cluster') })
+  const trash = new LocalTrash({ ...server, connector, content })
   const forFeatures: ServerParts = {
     ...server,
-    allocate,
     holderCount: () => server.members.holders().length,
     keptContent: content,
-    monitor,
     datacenters: node.agent.datacenters,
-    isLeader: () => server.raft.status().role === 'leader',
-    isAlive,
     openPrivateApi: () => node.endpoints.openPrivateApi(),
-    signal: control.signal
+    signal
   }
   return {
     sources: {
       clusterId: group.clusterId,
-      ...sourcesOf(server, monitor, alerts, config),
+      members: server.members,
+      servers: server.servers,
+      pins: server.pins,
+      pinset: server.pinset,
+      ownPins: state,
+      holdsPins: true,
       trash,
+      trashPages: (options) => state.trashPages(options),
+      foundingId: () => server.founding.known()?.id,
+      monitor,
+      report: async (metric) => ({
+        alerts: alerts.list(),
+        names: monitor.names(),
+        metrics: metric === undefined ? [] : monitor.latest(metric)
+      }),
+      leader,
+      mover: {
+        move: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
+        zones: () =>
+          config.allocator.balanced.allocateBy
+            .map((name) => monitor.latest(name))
+            .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
+      },
       isRemoved: () => isRemoved,
-      informers: [
-        createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
-      ],
+      informers: [createLostWritesInformer(() => raft.metrics().alarms, metricTtlMs(config))],
       missingCopiesCount: () => repair.missingCopiesCount()
     },
-    ...viewsOf(server, monitor),
+    api: {
+      servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
+      tokens: server.tokens,
+      ownRaft: () => ownRaftState(raft.status()),
+      notReady: () => readiness.reason(),
+      refusal: () => readiness.refusal()
+    },
+    raft,
+    serverIds: () => consensus.peers(),
+    stateComplete: server.stateComplete,
     openFeature: (feature, peer) => feature.onServer(peer, forFeatures),
     start(peer) {
       tracker = peer.tracker
@@ -130,20 +152,19 @@ export async function openServerParts(
       // The background workers of a server, without those of the features. `quorate-ctl workers` lists them.
       const workers: readonly BackgroundWorker[] = [
         repair,
-        server.expiry,
-        server.oldEntries,
+        ...createSweepers(node, server),
         createReplacements(server, peer, logger('cluster')),
-        createRetirement(node, server, { content: { ...peer.calls, lookUp: trash.lookUp }, monitor, pausedFor })
+        createRetirement(node, server, { ...peer.calls, lookUp: trash.lookUp })
       ]
       for (const worker of workers) parts.use(peer.workers.run(worker))
     },
     async waitReady(signal) {
-      await server.readiness.wait({ signal })
+      await readiness.wait({ signal })
       await clusterClock.whenKnown(signal)
-      await server.finishImport(signal)
+      await finishImport({ ...server, folder: folderLayout(config.folder).imports, logger: logger('cluster') }, signal)
       await writeMembership(config.folder, { clusterId: group.clusterId, state: 'member' })
       await removeClientFile(config.folder)
-      return { peers: server.consensus.peers().length, leader: server.consensus.leader() ?? 'none' }
+      return { peers: consensus.peers().length, leader: leader() ?? 'none' }
     },
     onReady() {
       flushCompileCache()
@@ -168,106 +189,9 @@ function watchClocks(network: Network, { raft, consensus }: ReplicatedState, par
   parts.defer(raft.on('role', () => watch.wake()))
 }
 
-/** How this server enters its cluster. */
-async function startOf({ config, network, agent, logger, ...node }: OpenNode, joined: JoinedServer) {
-  const { group, nodeStart, bootstrap, knownPeers } = joined
-  const peerstorePeers = node.peerstorePeers.filter(
-    (id) => id !== network.id && network.trust.limitOf(id) === undefined
-  )
-  const hasLimit = joined.forming && !(await isMigrated(config.folder))
-  const readyTimeoutMs = hasLimit ? config.consensus.raft.waitForLeaderTimeoutMs : undefined
-  return { config, network, agent, logger, group, nodeStart, bootstrap, knownPeers, peerstorePeers, readyTimeoutMs }
-}
-
-/** What the parts that all peers share read from the state and the metrics of a server. */
-function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts, config: OpenNode['config']) {
-  return {
-    members: server.members,
-    servers: server.servers,
-    pins: server.pins,
-    trashPages: (options) => server.state.trashPages(options),
-    ownPins: server.state,
-    foundingId: () => server.founding.known()?.id,
-    holdsPins: true,
-    pinset: server.pinset,
-    monitor,
-    report: async (metric) => ({
-      alerts: alerts.list(),
-      names: monitor.names(),
-      metrics: metric === undefined ? [] : monitor.latest(metric)
-    }),
-    leader: () => server.consensus.leader(),
-    mover: {
-      move: (cid, from, to, options) => server.consensus.reallocate(cid, from, to, options),
-      zones: () =>
-        config.allocator.balanced.allocateBy
-          .map((name) => monitor.latest(name))
-          .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
-    }
-  } satisfies Partial<PeerSources>
-}
-
-/** What the endpoints and the process read from a server. */
-function viewsOf(server: ReplicatedState, monitor: MetricStore) {
-  return {
-    api: {
-      servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
-      tokens: server.tokens,
-      ownRaft: () => ownRaftState(server.raft.status()),
-      notReady: () => server.readiness.reason(),
-      refusal: () => server.readiness.refusal()
-    },
-    raft: server.raft,
-    serverIds: () => server.consensus.peers(),
-    stateComplete: () => server.stateComplete()
-  } satisfies Partial<RoleParts>
-}
-
-function createTrash(
-  { network: { id, rpc }, logger }: OpenNode,
-  { state, shards, consensus, pins, members }: ReplicatedState,
-  allocate: AllocatePin,
-  { connector }: ResolvingIpfsNode,
-  releaseHere: () => Promise<void>
-): { readonly trash: LocalTrash; readonly content: KeptContent } {
-  const content = new KeptContent({ id, members, rpc, connector, releaseHere, logger: logger('cluster') })
-  return { trash: new LocalTrash({ state, shards, consensus, pins, allocate, connector, content }), content }
-}
-
 /** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */
 function answersNow(network: Pick<Network, 'id' | 'connected'>, monitor: MetricStore): (peer: PeerIdString) => boolean {
   return (peer) => peer === network.id || (network.connected().has(peer) && monitor.current('ping', peer) !== undefined)
-}
-
-/** Moves pins away from peers that are gone, while this peer leads. */
-function createRepair(
-  { config, logger }: OpenNode,
-  { members, pins, raft, consensus }: ReplicatedState,
-  candidates: Candidates,
-  isAlive: (peer: PeerIdString) => boolean,
-  pausedFor: () => string | undefined
-): Repair {
-  return new Repair(
-    {
-      members,
-      pinset: pins,
-      follow: (listener) => pins.follow(listener),
-      isLeader: () => raft.status().role === 'leader',
-      isAlive,
-      choose: (pin, lost) =>
-        candidates.allocate({
-          pin: { ...pin, replicationFactorMin: 0 },
-          existing: pin,
-          userAllocations: [],
-          excluded: lost,
-          wantedMin: pin.replicationFactorMin
-        }),
-      reallocate: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
-      pausedFor,
-      logger: logger('repair')
-    },
-    repinGraceMs(config)
-  )
 }
 
 /** After a recovery from this peer, lists the peers that have not rejoined yet. */

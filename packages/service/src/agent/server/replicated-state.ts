@@ -5,10 +5,10 @@
 
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { AccessTokens, HttpAgent, Pins, ReplicatedPinset, Servers } from '@quorate/ports'
+import type { AccessTokens, HttpAgent, Pins, ReplicatedPinset } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
-import { type ClientChecks, createClientChecks } from '../../client-role/client-checks.ts'
+import { createClientChecks } from '../../client-role/client-checks.ts'
 import { clusterTokens, spendOnServer } from '../../cluster/access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../cluster/access/trust.ts'
 import { resetMissingDigest } from '../../cluster/consensus/digest-reset.ts'
@@ -23,21 +23,19 @@ import { PeerRecordPublisher } from '../../cluster/members/peer-record.ts'
 import { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import { followsSource, sharedSecretProblem } from '../../features/datacenters/index.ts'
+import { sharedSecretProblem } from '../../features/datacenters/index.ts'
+import type { ServerParts } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
 import { nameIn } from '../../node/data-folder/group-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
-import { Expiry } from '../../pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
 import { ShardClaims, type ShardClaimsComponents } from '../../pins/shards/shard-claims.ts'
-import { OldEntries } from '../../pins/trash/old-entries.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
 import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
-import { finishImport } from './finish-import.ts'
 import { openRaftNode, type RaftNode, type RaftNodeInit } from './raft-node.ts'
 import { Readiness } from './readiness.ts'
 
@@ -57,34 +55,20 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly allocate: AllocatePin
   /** Reads the shard lists of IPFS Cluster. */
   readonly connector: ShardClaimsComponents['connector']
-  /** Why no pin may expire at the moment. */
-  readonly pausedFor: () => string | undefined
 }
 
-export interface ReplicatedState extends AsyncDisposable {
+type OfferedToFeatures = 'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'founding' | 'tokens' | 'checks'
+
+export interface ReplicatedState extends AsyncDisposable, Pick<ServerParts, OfferedToFeatures | 'isLeader'> {
   readonly members: RaftMembers
-  readonly servers: Servers
-  readonly pins: LocalPins
+  readonly servers: Leadership
   readonly pinset: ReplicatedPinset
-  readonly state: PinsetState
-  readonly shards: ShardClaims
-  readonly tokens: AccessTokens
-  readonly raft: Raft<OpResult>
-  readonly consensus: RaftConsensus
   readonly membership: Membership
-  readonly founding: FoundingIdRecorder
   readonly readiness: Readiness
-  readonly checks: ClientChecks
   /** See `MembershipWatch`. */
   readonly recovery: () => Recovery | undefined
-  /** Not started yet. */
-  readonly expiry: Expiry
-  /** Not started yet. */
-  readonly oldEntries: OldEntries
   /** Resolves once the state holds what was committed before the start. Until then pins are missing in it, and the tracker must not see it. */
   stateComplete(): Promise<void>
-  /** Brings the pins of `state import` into the cluster, if there are any. To be called once the node is ready. */
-  finishImport(signal: AbortSignal): Promise<void>
   /** Tells the members where this node listens, from now on. */
   announce(): void
   /** Lets clients join, read and write through this server, from now on. */
@@ -113,14 +97,14 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   parts.defer(resetMissingDigest(raft, state, logger('consensus')))
   const isRebuilt = state.appliedIndex() === 0 && raft.status().lastIndex > 0
 
-  const { membership, consensus } = startConsensus(init, node, state, parts)
-  const { records, recovery } = startMembership(init, node, { state, changes, membership, consensus }, parts)
-  const { members, servers } = startMembers(init, raft, { state, consensus }, parts)
-  const founding = keepFounding(init, raft, { state, consensus }, parts)
+  const core = startConsensus(init, node, state, parts)
+  const { consensus } = core
+  const { records, recovery } = startMembership(init, node, core, parts)
+  const { members, servers } = startMembers(init, core, parts)
+  const founding = keepFounding(init, core, parts)
   const { trust } = network
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
-  const sweepers = createSweepers(init, { raft, state, changes, consensus, servers, shards })
   const pins = new LocalPins(
     { consensus, state, shards, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
@@ -136,43 +120,28 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
   const checks = createClientChecks({ raft, records: state.peerRecords, notReady: () => readiness.refusal() }, id)
+  const common = { ...core, members, servers, pins }
   const running = parts.move()
   return {
-    members,
-    servers,
-    pins,
-    state,
+    ...common,
     checks,
     shards,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     tokens: tokensIn(state, consensus, pins),
-    raft,
-    consensus,
-    membership,
     founding,
     readiness,
     recovery,
-    ...sweepers,
+    isLeader: () => raft.status().role === 'leader',
     stateComplete: async () => {
       if (isRebuilt) await stateCaughtUp(raft, node.starting)
     },
-    finishImport: (signal) =>
-      finishImport(
-        { folder: folderLayout(config.folder).imports, state, consensus, logger: logger('cluster') },
-        signal
-      ),
     announce: () => records.start(),
     answerClients: (given) =>
       answerClients(
         {
           ...given,
+          ...common,
           rpc: network.rpc,
-          raft,
-          consensus,
-          membership,
-          members,
-          servers,
-          pins,
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),
@@ -213,8 +182,7 @@ async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal 
 /** Gives the cluster its founding ID, and notes that ID in the folder of this server. */
 function keepFounding(
   { config, bootstrap, logger }: ReplicatedStateInit,
-  raft: Raft<OpResult>,
-  { state, consensus }: Pick<ConsensusParts, 'state' | 'consensus'>,
+  { raft, state, consensus }: ConsensusParts,
   parts: AsyncDisposableStack
 ): FoundingIdRecorder {
   const recorder = new FoundingIdRecorder(
@@ -235,10 +203,9 @@ function keepFounding(
 /** The members, and the operations that change them. */
 function startMembers(
   init: ReplicatedStateInit,
-  raft: Raft<OpResult>,
-  { state, consensus }: Pick<ConsensusParts, 'state' | 'consensus'>,
+  { raft, state, consensus }: ConsensusParts,
   parts: AsyncDisposableStack
-): { readonly members: RaftMembers; readonly servers: Leadership } {
+) {
   const { config, network, group, logger } = init
   const { id, trust, rpc } = network
   const members = new RaftMembers(
@@ -274,40 +241,7 @@ function startMembers(
   return { members, servers }
 }
 
-/** The workers with which the leader removes what has expired. */
-function createSweepers(
-  { config, logger, pausedFor }: ReplicatedStateInit,
-  {
-    raft,
-    state,
-    changes,
-    consensus,
-    servers,
-    shards
-  }: Pick<ReplicatedState, 'raft' | 'shards'> & Omit<ConsensusParts, 'membership'> & { servers: Leadership }
-): Pick<ReplicatedState, 'expiry' | 'oldEntries'> {
-  const { stateSyncIntervalMs } = config.cluster
-  const shared = { consensus, commonTime: servers.commonTime.bind(servers), logger: logger('cluster') }
-  const follow = changes.follow.bind(changes)
-  return {
-    expiry: new Expiry(
-      {
-        ...shared,
-        raft,
-        pinset: state,
-        shards,
-        follow,
-        pausedFor,
-        followsSource: (claim) => followsSource(claim, config.cluster.mirrors)
-      },
-      stateSyncIntervalMs
-    ),
-    oldEntries: new OldEntries(
-      { ...shared, state, isLeader: () => raft.status().role === 'leader' },
-      stateSyncIntervalMs
-    )
-  }
-}
+type ConsensusParts = Pick<ReplicatedState, 'raft' | 'state' | 'membership' | 'consensus'>
 
 /** Lets this peer propose changes, and gives the network the test for members. */
 function startConsensus(
@@ -315,7 +249,7 @@ function startConsensus(
   { raft, transport, grants }: RaftNode,
   state: PinsetState,
   parts: AsyncDisposableStack
-): { readonly membership: Membership; readonly consensus: RaftConsensus } {
+): ConsensusParts {
   const { id, rpc } = network
   const membership = new Membership(
     {
@@ -348,18 +282,11 @@ function startConsensus(
   parts.defer(raft.on('role', followLeader))
   membership.start()
   parts.defer(() => membership.stop())
-  return { membership, consensus }
+  return { raft, state, membership, consensus }
 }
 
 const isClientIn = (state: PinsetState, peer: PeerIdString): boolean =>
   state.peerRecords.get(peer)?.session !== undefined
-
-interface ConsensusParts {
-  readonly state: PinsetState
-  readonly changes: ChangeFeed
-  readonly membership: Membership
-  readonly consensus: RaftConsensus
-}
 
 /** Watches whether this peer is still a member, and answers peers that are none yet. */
 function startMembership(

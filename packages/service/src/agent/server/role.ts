@@ -1,5 +1,6 @@
 /** The role of a server: how it starts, and what it does with its data when it ends. */
 
+import { errorCode } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
 import { backUpData } from '../../cluster/bootstrap/back-up-data.ts'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
@@ -19,11 +20,11 @@ export function serverRole(node: OpenNode, joined: JoinedServer): Role {
     onError(error, { end }) {
       // The node rejected its own data while it opened. Nothing in the folder has changed.
       if (error instanceof Error && error.name === 'QuarantineNeededError') return { lost: error.message }
-      if (error instanceof Error && LOG_DAMAGES.has((error as Error & { code?: unknown }).code)) {
+      if (error instanceof Error && LOG_DAMAGES.has(errorCode(error))) {
         const advice = 'No other peer can repair it. To go on with what this peer has, run `quorate-service recover`'
         throw new StartError(`${error.message}. ${advice}`, { cause: error })
       }
-      if (error instanceof Error && (error as Error & { code?: unknown }).code === 'state-behind-log')
+      if (error instanceof Error && errorCode(error) === 'state-behind-log')
         throw new StartError(`${error.message}. ${RESTORE_ADVICE}`, { cause: error })
       // If `end` is set, the error only says that the start was aborted, and `end` has the reason.
       if (end === undefined) throw error

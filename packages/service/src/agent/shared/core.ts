@@ -9,7 +9,7 @@ import { Copies } from '../../content/upload/copies.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import { HandOver } from '../../pins/placement/hand-over.ts'
 import { createChecks } from './checks.ts'
-import { adviceOf, type PeerComponents, type PeerSources, repinGraceMs, storingIn } from './components.ts'
+import { adviceOf, metricTtlMs, type PeerComponents, type PeerSources, repinGraceMs, storingIn } from './components.ts'
 import type { Holder } from './holder.ts'
 import type { ResolvingIpfsNode } from './ipfs-node.ts'
 
@@ -81,7 +81,7 @@ export function createCore(
     denyFiles,
     services: savedServicesOf(registry),
     onlyStores,
-    metricTtlMs: 2 * config.cluster.monitorPingIntervalMs,
+    metricTtlMs: metricTtlMs(config),
     refreshMetric,
     loggerFor: logger
   }

@@ -1,6 +1,3 @@
-import type { ServiceConfig } from '@quorate/config'
-import type { ServiceRegistry } from '@quorate/discovery'
-import type { Informer } from '@quorate/ports'
 import { createPredecessorsInformer } from '../../cluster/members/predecessors.ts'
 import { MetricsExchange } from '../../cluster/monitor/exchange.ts'
 import { createCollectionInformer } from '../../cluster/monitor/informers/collection.ts'
@@ -14,71 +11,55 @@ import { createServicesInformer } from '../../cluster/monitor/informers/services
 import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'
 import { limitStoringMetric } from '../../cluster/monitor/storing-metrics.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import { type PeerComponents, type PeerSources, storingIn } from './components.ts'
+import { metricTtlMs, type PeerComponents, type PeerSources, storingIn } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
 export function createExchange(
   { config, network, endpoints: { registry }, logger, isFirstJoin = () => false }: PeerComponents,
-  ipfs: IpfsNode,
+  { connector, swarm }: IpfsNode,
   sources: PeerSources,
   tracker: LocalPinTracker
 ): MetricsExchange {
   const { id, rpc } = network
-  const { members, monitor } = sources
+  const { members, monitor, missingCopiesCount } = sources
+  const { disk, tags, pinqueue } = config.informer
+  const { folder, ipfsConnector: section } = config
+  const ttlMs = metricTtlMs(config)
+  const connected = () => network.connected()
+  const informers = [
+    createPingInformer({ peername: config.cluster.peername, ipfsId: () => swarm.id(), ttlMs }),
+    createServicesInformer(registry, ttlMs),
+    createPinProblemsInformer({ failedPinCount: () => tracker.failedPinCount(), missingCopiesCount }, ttlMs),
+    ...(section.kind === 'embedded' && section.network === 'public'
+      ? [createPublicReachInformer(connector, ttlMs)]
+      : []),
+    ...(section.kind === 'embedded'
+      ? [createFailedDisksInformer(connector, ttlMs), createCollectionInformer(connector, ttlMs)]
+      : []),
+    ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
+    ...(tags === undefined ? [] : [createTagsInformer(tags)]),
+    ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)]),
+    createPredecessorsInformer({ id, folder, members, connected, isFirstJoin }, ttlMs),
+    ...(sources.informers ?? [])
+  ]
   return new MetricsExchange(
     {
       rpc,
-      informers: [
-        ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
-        createPredecessorsInformer(
-          { id, folder: config.folder, members, connected: () => network.connected(), isFirstJoin },
-          2 * config.cluster.monitorPingIntervalMs
-        ),
-        ...(sources.informers ?? [])
-      ],
+      informers,
       logger: logger('monitor'),
       servers: () => members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : [])),
-      connected: () => network.connected(),
+      connected,
       put: (peer, { ttlMs, ...given }) => {
         const isStoring = storingIn(network, peer) !== undefined
         const metric = isStoring ? limitStoringMetric(given) : given
         // The sender would repeat all its metrics after a refusal.
         if (metric === undefined) return true
         const isStored = monitor.put(peer, metric, ttlMs)
-        noteMetric(ipfs.swarm, peer, metric, isStoring)
+        noteMetric(swarm, peer, metric, isStoring)
         return isStored
       }
     },
     id
   )
-}
-
-function createInformers(
-  config: ServiceConfig,
-  { connector, swarm }: IpfsNode,
-  tracker: LocalPinTracker,
-  registry: ServiceRegistry,
-  missingCopiesCount: () => number | undefined
-): readonly Informer[] {
-  const { disk, tags, pinqueue } = config.informer
-  const ttlMs = 2 * config.cluster.monitorPingIntervalMs
-  return [
-    createPingInformer({
-      peername: config.cluster.peername,
-      ipfsId: () => swarm.id(),
-      ttlMs
-    }),
-    createServicesInformer(registry, ttlMs),
-    createPinProblemsInformer({ failedPinCount: () => tracker.failedPinCount(), missingCopiesCount }, ttlMs),
-    ...(config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'public'
-      ? [createPublicReachInformer(connector, ttlMs)]
-      : []),
-    ...(config.ipfsConnector.kind === 'embedded'
-      ? [createFailedDisksInformer(connector, ttlMs), createCollectionInformer(connector, ttlMs)]
-      : []),
-    ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
-    ...(tags === undefined ? [] : [createTagsInformer(tags)]),
-    ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)])
-  ]
 }

@@ -11,20 +11,16 @@ import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../featu
 import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { heldPins } from '../../pins/tracker/held-pins.ts'
-import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import type { PeerComponents, PeerSources } from './components.ts'
-import type { AllCopyCalls } from './copy-calls.ts'
 import { createCore } from './core.ts'
 import { createExchange } from './exchange.ts'
-import { createHolder } from './holder.ts'
+import { createHolder, type Holder } from './holder.ts'
 import type { ResolvingIpfsNode } from './ipfs-node.ts'
 
-export interface Peer {
+export interface Peer extends Holder {
   /** What the endpoints call. */
   readonly api: ClusterPeer
   readonly events: ClusterEvents
-  readonly tracker: LocalPinTracker
-  readonly calls: AllCopyCalls
   /** Starts and lists background work. */
   readonly workers: Workers
   /** Begins to pin, and to tell the members about this node. @returns stops it */

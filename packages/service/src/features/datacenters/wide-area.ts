@@ -150,7 +150,7 @@ export class WideArea implements HttpDatacenters {
       gossip.follow(logFailures(log, (member) => hostAndPort(member.addresses)))
       await area.#http.serve(
         (peer, request, response) => area.#serve(peer, request, response),
-        (peer) => !isClosed() && ['alive', 'suspect'].includes(area.#member(peer)?.status ?? '')
+        (peer) => !isClosed() && isLive(area.#member(peer))
       )
       return area
     } catch (error) {
@@ -407,7 +407,7 @@ export class WideArea implements HttpDatacenters {
   }
 }
 
-const isLive = ({ status }: Member): boolean => status === 'alive' || status === 'suspect'
+const isLive = (member: Member | undefined): boolean => member?.status === 'alive' || member?.status === 'suspect'
 
 const unknownDatacenter = (name: string, known: readonly string[]): ApiError =>
   new ApiError('unknown-datacenter', `there is no datacenter '${name.slice(0, 64)}'. Known: ${known.join(', ')}`)

@@ -28,11 +28,8 @@ export function mirrorsIn(
 }
 
 /** What the operator is told about orphaned copies. Empty if there are none, or if the operator has decided. */
-export function orphanAlert({
-  from,
-  orphaned = 0,
-  decision
-}: Pick<MirrorStatus, 'from' | 'orphaned' | 'decision'>): string {
+export function orphanAlert(status: Pick<MirrorStatus, 'from' | 'orphaned' | 'decision'>): string {
+  const { from, orphaned = 0, decision } = status
   if (orphaned === 0 || decision !== undefined) return ''
   const which = orphaned === 1 ? '1 pin' : `${orphaned} pins`
   return `datacenter ${from} was rebuilt or recovered, and has lost ${which} that this datacenter still keeps. Restore the pins in ${from}, or run quorate-ctl mirrors with --keep ${from} or --release ${from}`

@@ -122,10 +122,7 @@ export class Mirrors implements BackgroundWorker {
       .ids()
       .flatMap((peer) => readMirrors(monitor.lastOf(MIRRORS_METRIC, peer)?.value))
       .flatMap((report) => (report.rules === text && report.position !== undefined ? [report.position] : []))
-      .reduce<MirrorPosition | undefined>(
-        (latest, position) => (latest === undefined || position.index > latest.index ? position : latest),
-        undefined
-      )
+      .sort((a, b) => b.index - a.index)[0]
   }
 
   /** The metric of the leader. */

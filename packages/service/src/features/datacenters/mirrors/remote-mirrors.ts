@@ -8,13 +8,8 @@ const TERMS = { ifOff: 'the servers run an older version: upgrade them first' }
 
 export const remoteMirrors = (link: ServerLink): MirrorsApi => ({
   async identity(options = {}) {
-    const { clusterId, founding } = await link.call(
-      'read the IDs of the cluster',
-      mirrorMethods.identity,
-      null,
-      options,
-      TERMS
-    )
+    const what = 'read the IDs of the cluster'
+    const { clusterId, founding } = await link.call(what, mirrorMethods.identity, null, options, TERMS)
     return { clusterId, ...(founding && { founding }) }
   },
   async decide(from, decision, options = {}) {

@@ -25,7 +25,7 @@ import { folderLayout, makePrivateFolder } from '../../../node/data-folder/paths
 import { PeerstoreFile } from '../../../node/data-folder/peerstore-file.ts'
 import { stagePins } from '../../../state/imported-pins.ts'
 import type { OldFolder } from './old-folder.ts'
-import type { Roles } from './roles.ts'
+import { idsOf, type Roles } from './roles.ts'
 
 export interface NewFolder {
   readonly path: string
@@ -79,9 +79,6 @@ export function planFolder(
   const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config))
   return { path, document, addresses, notes: [...notes, ...warnings] }
 }
-
-const idsOf = ({ peers }: Roles, role: string): string[] =>
-  peers.filter((peer) => peer.role === role).map(({ id }) => id)
 
 /** The keys of `cluster` that say who has which rights. */
 function trustKeys(roles: Roles): JsonObject {

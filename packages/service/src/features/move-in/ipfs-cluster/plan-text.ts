@@ -5,7 +5,7 @@ import { labelOf } from '../../../node/data-folder/migration-file.ts'
 import type { NewFolder } from './new-folder.ts'
 import type { OldFolder } from './old-folder.ts'
 import type { Difference, PinSurvey, Sample } from './old-peer.ts'
-import type { Roles } from './roles.ts'
+import { idsOf, type Roles } from './roles.ts'
 
 export interface Plan {
   readonly old: OldFolder
@@ -87,7 +87,7 @@ function describeDifferences({ roles, differences }: Plan): string[] {
 /** What the operator does after the folder is written. @param start - the command that starts the new peer */
 export function describeNextSteps({ peers, trusted, own }: Roles, start: string): string {
   const option = (role: string): string => {
-    const ids = peers.filter((peer) => peer.role === role).map(({ id }) => id)
+    const ids = idsOf({ peers }, role)
     return ids.length === 0 ? '' : ` --${role}s ${ids.join()}`
   }
   const switchOver = `Stop IPFS Cluster, leave Kubo running, and start this, without --bootstrap: ${start}`

@@ -78,3 +78,7 @@ function followerRoles({ self, servers, clients }: RolesInput, named: readonly P
     throw new Error('this follower has no trusted_peers to join: name the servers with --servers')
   return { own: 'follower', peers: [], trusted }
 }
+
+/** Returns the IDs of the peers that get the given role. */
+export const idsOf = ({ peers }: Pick<Roles, 'peers'>, role: string): string[] =>
+  peers.filter((peer) => peer.role === role).map(({ id }) => id)

@@ -33,16 +33,8 @@ export interface NewConfigInit {
   readonly denylists?: readonly string[]
 }
 
-export function withEmbeddedNode({
-  document,
-  config,
-  env,
-  defaults,
-  kubo,
-  ownIps,
-  disks,
-  denylists = []
-}: NewConfigInit): JsonObject {
+export function withEmbeddedNode(init: NewConfigInit): JsonObject {
+  const { document, config, env, defaults, kubo, ownIps, disks, denylists = [] } = init
   const next = structuredClone(document)
   const { Addresses, Provide, Gateway } = kubo.config
   const here = (addresses: readonly string[]): string[] =>

@@ -91,15 +91,8 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const ownIps = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address))
   const denylists = await findDenylists(node.folder, folder, env)
   const paths = denylists.files.map(({ path }) => path)
-  const document = withEmbeddedNode({
-    ...present,
-    env,
-    defaults,
-    kubo: node,
-    ownIps,
-    disks: init.disks,
-    denylists: paths
-  })
+  const { disks } = init
+  const document = withEmbeddedNode({ ...present, env, defaults, kubo: node, ownIps, disks, denylists: paths })
   const next = readDocument(document, folder, env, layout.config)
   const section = next.ipfsConnector as EmbeddedSection
   if (node.privateBecause !== undefined && section.network === 'public')

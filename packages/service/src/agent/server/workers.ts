@@ -1,0 +1,122 @@
+/** Creates the background workers of a server that belong to no feature. They do their work only on the leader. */
+
+import type { BackgroundWorker, Logger } from '@quorate/base'
+import { peerOf } from '@quorate/raft'
+import { namesOf } from '../../cluster/consensus/member-names.ts'
+import { hasCaughtUp } from '../../cluster/consensus/voter-choice.ts'
+import { REPLACES_METRIC } from '../../cluster/members/predecessors.ts'
+import { followsSource } from '../../features/datacenters/index.ts'
+import type { ServerParts } from '../../features/feature.ts'
+import { Expiry } from '../../pins/placement/expiry.ts'
+import { Repair } from '../../pins/placement/repair.ts'
+import { Replacements } from '../../pins/placement/replacements.ts'
+import { Retirement, type RetirementComponents } from '../../pins/placement/retirement.ts'
+import { concerns } from '../../pins/tracker/decide.ts'
+import { OldEntries } from '../../pins/trash/old-entries.ts'
+import type { OpenNode } from '../open-node.ts'
+import { repinGraceMs } from '../shared/components.ts'
+import type { Peer } from '../shared/peer.ts'
+import type { ReplicatedState } from './replicated-state.ts'
+
+/** The parts of a server that its workers use. */
+export interface Server extends ReplicatedState, Pick<ServerParts, 'allocate' | 'isAlive' | 'monitor'> {
+  /** Returns the reason why no copy may be moved or removed at the moment, or undefined if there is none. */
+  readonly pausedFor: () => string | undefined
+}
+
+/** Moves pins away from peers that are gone, while this peer leads. */
+export function createRepair({ config, logger }: OpenNode, server: Server): Repair {
+  const { pins, consensus, allocate } = server
+  return new Repair(
+    {
+      ...server,
+      pinset: pins,
+      follow: (listener) => pins.follow(listener),
+      choose: (pin, lost) =>
+        allocate({
+          pin: { ...pin, replicationFactorMin: 0 },
+          existing: pin,
+          userAllocations: [],
+          excluded: lost,
+          wantedMin: pin.replicationFactorMin
+        }),
+      reallocate: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
+      logger: logger('repair')
+    },
+    repinGraceMs(config)
+  )
+}
+
+/** Creates the workers that remove expired pins and old entries from the replicated state. */
+export function createSweepers({ config, logger }: OpenNode, server: Server): BackgroundWorker[] {
+  const { stateSyncIntervalMs, mirrors } = config.cluster
+  const { state, pins, servers } = server
+  const shared = { ...server, commonTime: servers.commonTime.bind(servers), logger: logger('cluster') }
+  const follow = pins.follow.bind(pins)
+  return [
+    new Expiry(
+      { ...shared, pinset: state, follow, followsSource: (claim) => followsSource(claim, mirrors) },
+      stateSyncIntervalMs
+    ),
+    new OldEntries(shared, stateSyncIntervalMs)
+  ]
+}
+
+/** Creates the worker that releases a replaced pin once its successor has its copies. */
+export function createReplacements(
+  { state, consensus, pins, members, isLeader }: Server,
+  { api, calls: { pinnedAt } }: Peer,
+  logger: Logger
+): BackgroundWorker {
+  return new Replacements({
+    state,
+    consensus,
+    follow: (listener) => pins.follow(listener),
+    isLeader,
+    async hasCopies(cid, owner, call) {
+      const view = owner === undefined ? api : api.ofOwner(owner)
+      if ((await view.copiesOf(cid, call)).type !== 'reached') return false
+      const pin = await pins.get(cid)
+      if (pin?.type !== 'pin') return pin !== undefined
+      // A peer that has not seen the change yet reports an earlier direct pin of the same CID as pinned.
+      for (const { id } of members.list().filter(({ id, status }) => status === 'alive' && concerns(pin, id)))
+        if ((await pinnedAt(id, [pin], call).catch(() => []))[0] === true) return true
+      return false
+    },
+    logger
+  })
+}
+
+/** Creates the worker that removes lost members once they have been replaced. */
+export function createRetirement(
+  { config, network, pool, logger }: OpenNode,
+  server: Server,
+  content: RetirementComponents['content']
+): BackgroundWorker {
+  const { membership, raft, monitor } = server
+  return new Retirement(
+    {
+      ...server,
+      content,
+      readBarrier: (options) => raft.readBarrier(options),
+      replacedBy: (peer) => monitor.current(REPLACES_METRIC, peer)?.value.split(',') ?? [],
+      isHeard: (peer) => network.connected().has(peer) || pool.isAlive(peer),
+      isVoter(member) {
+        const { config } = raft.status()
+        // A server that rejoins without its data is a voter under its old name, and a learner under the one that it uses.
+        return namesOf(config, member).every((name) => config.voters.includes(name))
+      },
+      hasCaughtUp(member) {
+        const { peers, lastIndex } = raft.status()
+        return member === network.id || peers.some((peer) => peerOf(peer.id) === member && hasCaughtUp(peer, lastIndex))
+      },
+      // This is not forwarded to another leader, which has not seen the grace period pass.
+      async remove(peer, options) {
+        await membership.removePeer(peer, options)
+        pool.forget(peer)
+      },
+      logger: logger('cluster')
+    },
+    repinGraceMs(config)
+  )
+}
