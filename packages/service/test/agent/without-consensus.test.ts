@@ -13,7 +13,7 @@ import { temporaryFolder } from '../../../config/test/temporary-folder.ts'
 import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
 import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
 import { clusterTokens } from '../../src/cluster/access/cluster-tokens.ts'
-import { createMetricStore } from '../../src/cluster/monitor/metric-store.ts'
+import { MetricStore } from '../../src/cluster/monitor/metric-store.ts'
 import { SwarmPeering } from '../../src/cluster/swarm/swarm-peering.ts'
 import { FakeRpc, silent } from '../cluster/consensus/fakes.ts'
 import { staticMembers } from '../cluster/members/static-members.ts'
@@ -90,7 +90,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
   const pins = new MemoryPins()
   const connector = new FakeIpfs()
   const rpc = Object.assign(new FakeRpc(), { handleStream: () => undefined })
-  const monitor = createMetricStore({ members: () => members.ids() })
+  const monitor = new MetricStore({ members: () => members.ids() })
   await using endpoints = new Endpoints({ config, id: 'a', version: '1', logger })
   await endpoints.serveNode(undefined)
   const network = {

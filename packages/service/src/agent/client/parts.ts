@@ -22,7 +22,7 @@ import { isRebuilt, keepContentOfClient } from '../../cluster/bootstrap/rebuilt-
 import { ClockWatch } from '../../cluster/consensus/clock-watch.ts'
 import { WriteSession } from '../../cluster/consensus/write-session.ts'
 import type { ServerAddresses } from '../../cluster/members/pool.ts'
-import { createMetricStore } from '../../cluster/monitor/metric-store.ts'
+import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
@@ -98,7 +98,7 @@ export async function openClientParts(
       trash: remoteTrash({ link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
       holdsPins,
-      monitor: createMetricStore({ members: () => members.ids() }),
+      monitor: new MetricStore({ members: () => members.ids() }),
       report,
       missingCopiesCount: () => undefined,
       leader,

@@ -12,7 +12,7 @@ import type { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { Alerts } from '../../cluster/monitor/alerts.ts'
 import { createLostWritesInformer } from '../../cluster/monitor/informers/lost-writes.ts'
 import { SERVICES_METRIC } from '../../cluster/monitor/informers/services.ts'
-import { createMetricStore, type MetricStore } from '../../cluster/monitor/metric-store.ts'
+import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures, ServerParts } from '../../features/feature.ts'
@@ -50,7 +50,7 @@ export async function openServerParts(
   const { group } = joined
   const { signal } = control
   let members: RaftMembers | undefined
-  const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
+  const monitor = new MetricStore({ members: () => members?.ids() ?? [] })
   const isAlive = answersNow(network, monitor)
   const candidates = new Candidates(
     {

@@ -323,7 +323,7 @@ function startMembership(
   const isClient = (peer: PeerIdString): boolean => isClientIn(state, peer)
   answerStrangers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
   const records = new PeerRecordPublisher(
-    { libp2p, raft, consensus, state, addressBook, logger: logger('pstoremgr') },
+    { libp2p, consensus, state, addressBook, logger: logger('pstoremgr') },
     { id, peername: config.cluster.peername }
   )
   parts.defer(() => records.stop())

@@ -11,22 +11,12 @@ import { peerIdOf } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { greetingBytes, INVITED } from '@quorate/wire'
 import { parseInvitation } from './invitation-text.ts'
-import { encrypter, MAX_MESSAGE_BYTES, type SharedSettings, welcomeSchema } from './invitations.ts'
+import { encrypter, MAX_MESSAGE_BYTES, welcomeSchema } from './invitations.ts'
 
 const TIMEOUT_MS = 8_000
 
-export interface InvitationAnswer {
-  /** In hexadecimal. */
-  readonly secret: string
-  readonly datacenter: string
-  /** Addresses of the inviting peer, for `--bootstrap`. */
-  readonly addresses: readonly string[]
-  /** Set if the cluster admits by invitation only: some of its members. */
-  readonly members?: readonly string[] | undefined
-  readonly onlyStores?: boolean | undefined
-  /** Missing if the inviting peer has release 0.4.0 or older. */
-  readonly settings?: SharedSettings | undefined
-}
+/** What the inviting peer sends to a machine that it accepts. */
+export type InvitationAnswer = Exclude<ReturnType<typeof welcomeSchema.parse>, { error: string }>
 
 /**
  * @param privateKey - the identity of this machine. Only it can use the invitation from now on

@@ -42,10 +42,12 @@ export const welcomeSchema = z.union([
     secret: z.string().regex(/^[0-9a-f]{64}$/),
     /** Empty if the cluster knows nothing of datacenters. A server that names its datacenter opens a port for the others. */
     datacenter: z.string().max(256),
+    /** Addresses of the inviting peer, for `--bootstrap`. */
     addresses: z.array(z.string().max(1024)).min(1).max(64),
     /** Set if the cluster admits by invitation only: the members that the new machine believes until it has the state. */
     members: z.array(z.string().max(128)).optional(),
     onlyStores: z.boolean().optional(),
+    /** Missing if the inviting peer runs release 0.4.0 or older. */
     settings: settingsSchema.optional()
   }),
   z.object({ error: z.string().max(1024) })

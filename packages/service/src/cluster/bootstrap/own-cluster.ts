@@ -19,12 +19,8 @@ export type MembershipAnswer = RpcResponse<typeof rpcMethods.cluster.membership>
 export const wasMember = async ({ folder }: ServiceConfig): Promise<boolean> => (await roleIn(folder)) !== undefined
 
 /** Asks the peers of `--bootstrap` for their cluster. @returns the answers that came in time */
-export async function askNamedPeers({
-  options,
-  network,
-  logger,
-  stop
-}: BootstrapContext): Promise<readonly MembershipAnswer[]> {
+export async function askNamedPeers(context: BootstrapContext): Promise<readonly MembershipAnswer[]> {
+  const { options, network, logger, stop } = context
   const signal = AbortSignal.any([stop, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   const asked = options.bootstrap.map(async (address) => {
     try {

@@ -114,12 +114,6 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
     checkApplicant(components.admission, self, request.peer, request)
     return await membership.join(request, { signal })
   })
-  rpc.handle(rpcMethods.consensus.addPeer, async ({ peer }, { signal }) => {
-    await membership.addPeer(peer, { signal })
-    return null
-  })
-  rpc.handle(rpcMethods.consensus.removePeer, async ({ peer }, { signal }) => {
-    await membership.removePeer(peer, { signal })
-    return null
-  })
+  rpc.handle(rpcMethods.consensus.addPeer, ({ peer }, { signal }) => membership.addPeer(peer, { signal }))
+  rpc.handle(rpcMethods.consensus.removePeer, ({ peer }, { signal }) => membership.removePeer(peer, { signal }))
 }

@@ -45,15 +45,11 @@ export interface JoinLoop {
  */
 export function keepJoined(
   pool: JoinPool,
-  {
-    startJoin,
-    retryJoin,
-    retryIntervalMs,
-    retryMax
-  }: Pick<ClusterSection, 'startJoin' | 'retryJoin' | 'retryIntervalMs' | 'retryMax'>,
+  config: Pick<ClusterSection, 'startJoin' | 'retryJoin' | 'retryIntervalMs' | 'retryMax'>,
   logger: Logger,
   isMember = false
 ): JoinLoop {
+  const { startJoin, retryJoin, retryIntervalMs, retryMax } = config
   const failed = new AbortController()
   const tasks = new Tasks()
   const { signal } = tasks
@@ -151,14 +147,8 @@ export interface MeetComponents {
 }
 
 /** Lets members that know each other only through consensus find each other by gossip too. @returns stops it */
-export function keepMeeting({
-  pool,
-  members,
-  connected,
-  addressesOf,
-  logger,
-  intervalMs = MEET_INTERVAL_MS
-}: MeetComponents): () => Promise<void> {
+export function keepMeeting(components: MeetComponents): () => Promise<void> {
+  const { pool, members, connected, addressesOf, logger, intervalMs = MEET_INTERVAL_MS } = components
   const tasks = new Tasks()
   const { signal } = tasks
   const notBeforeMs = new Map<PeerIdString, number>()

@@ -5,8 +5,6 @@
 
 import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
-import type { Raft } from '@quorate/raft'
-import type { OpResult } from '../../state/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import type { AddressBook } from '../network/address-book.ts'
@@ -18,7 +16,7 @@ const REFUSED_PAUSE_MS = 60_000
 
 export interface PeerRecordComponents {
   readonly libp2p: ClusterHost
-  readonly raft: Raft<OpResult>
+
   readonly consensus: RaftConsensus
   readonly state: { readonly peerRecords: PeerRecords }
   readonly addressBook: AddressBook

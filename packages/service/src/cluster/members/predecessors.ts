@@ -12,6 +12,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { Informer, Member, Members } from '@quorate/ports'
 import * as z from 'zod'
 import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
+import { measured } from '../monitor/informers/measured.ts'
 
 /** Its value is a list of peer IDs, separated by commas. Only a peer that has replaced a member reports it. */
 export const REPLACES_METRIC = 'replaces'
@@ -75,9 +76,7 @@ export function createPredecessorsInformer(components: PredecessorsComponents, t
         saved = replaced
       }
       isReported ||= replaced.length > 0
-      return isReported
-        ? [{ name: REPLACES_METRIC, value: replaced.join(), weight: 0, partitionable: false, valid: true }]
-        : []
+      return isReported ? [measured(REPLACES_METRIC, replaced.join())] : []
     }
   }
 }

@@ -16,17 +16,9 @@ export function withStoringMembers(
   return [...gossiped.filter(({ id }) => !ids.has(id)), ...added.map(asGroupMember)]
 }
 
-function asGroupMember({
-  id,
-  peername,
-  addresses: given,
-  status,
-  role,
-  datacenter,
-  tags,
-  storing
-}: Member): GroupMember {
-  const addresses = given.map((address) => address.replace(`/p2p/${id}`, ''))
+function asGroupMember(member: Member): GroupMember {
+  const { id, peername, status, role, datacenter, tags, storing } = member
+  const addresses = member.addresses.map((address) => address.replace(`/p2p/${id}`, ''))
   const known = { id, name: peername, address: hostAndPort(addresses), addresses, status, role, datacenter, tags }
   return { ...known, build: tags.build ?? '', protocol: '', ...(storing && { storing }) }
 }

@@ -115,12 +115,9 @@ export class MetricsExchange implements Startable {
   /** The metrics that have not expired, each with its remaining time to live, so that it expires at all members at the same time. */
   #current(): PushedMetric[] {
     const nowMs = performance.now()
-    const metrics: PushedMetric[] = []
-    for (const { metric, expireAtMs } of this.#latest.values()) {
-      const ttlMs = Math.ceil(expireAtMs - nowMs)
-      if (ttlMs > 0) metrics.push({ ...metric, ttlMs })
-    }
-    return metrics
+    return [...this.#latest.values()]
+      .map(({ metric, expireAtMs }) => ({ ...metric, ttlMs: Math.ceil(expireAtMs - nowMs) }))
+      .filter(({ ttlMs }) => ttlMs > 0)
   }
 
   #pushToAll(metrics: PushedMetric[]): void {

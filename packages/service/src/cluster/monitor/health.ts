@@ -7,7 +7,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import type { ClusterHealth, Members } from '@quorate/ports'
-import { rpcMethods } from '../rpc/methods.ts'
+import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
 /** After this time a peer is shown without connections. */
@@ -27,11 +27,7 @@ export interface HealthComponents {
   readonly rpc: PeerRpc
 }
 
-interface Links {
-  readonly cluster: PeerIdString[]
-  readonly ipfsId?: PeerIdString | undefined
-  readonly ipfs: PeerIdString[]
-}
+type Links = RpcResponse<typeof rpcMethods.health.links>
 
 export function createPeerHealth(components: HealthComponents): ClusterHealth {
   const { rpc, checks, report, bandwidth } = components

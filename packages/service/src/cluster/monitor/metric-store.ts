@@ -25,26 +25,13 @@ export interface MetricStoreInit {
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
 }
 
-export interface MetricStore extends PeerMonitor {
-  /**
-   * Stores a metric that `peer` has sent over its authenticated connection. Metrics of non-members are dropped.
-   * @param ttlMs time until the metric expires
-   * @returns whether the metric was stored
-   */
-  put(peer: PeerIdString, metric: MeasuredMetric, ttlMs: number): boolean
-}
-
-export function createMetricStore(init: MetricStoreInit): MetricStore {
-  return new MemoryMetricStore(init)
-}
-
 interface StoredMetric {
   readonly metric: Metric
   /** When it expires, on the clock that does not jump when the system clock is set. */
   readonly endMs: number
 }
 
-class MemoryMetricStore implements MetricStore {
+export class MetricStore implements PeerMonitor {
   readonly #members: () => readonly PeerIdString[]
   readonly #clock: Pick<TrackerClock, 'now' | 'elapsed'>
   /** May include former members until a new peer is added. */
@@ -55,6 +42,12 @@ class MemoryMetricStore implements MetricStore {
     this.#clock = init.clock ?? systemClock
   }
 
+  /**
+   * Stores a metric that `peer` has sent over its authenticated connection. Metrics of non-members are dropped.
+   *
+   * @param ttlMs - time until the metric expires
+   * @returns whether the metric was stored
+   */
   put(peer: PeerIdString, metric: MeasuredMetric, ttlMs: number): boolean {
     const members = this.#members()
     if (!members.includes(peer)) return false

@@ -8,7 +8,8 @@
  * keeps the connections to members.
  */
 
-import type { Connection, PeerId } from '@libp2p/interface'
+import { once } from 'node:events'
+import type { PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { Backoff, errorMessage, Lock, type Logger, machineAddresses, pause, Tasks } from '@quorate/base'
@@ -174,7 +175,7 @@ export class AddressBook {
         if (reported) this.#logger.info({ peer: name }, 'reached a peer of the peerstore')
         reported = false
         backoff.reset()
-        await closed(connection, signal)
+        if (connection.status === 'open') await once(connection, 'close', { signal })
       } catch (error) {
         if (!reported && !signal.aborted)
           this.#logger.warn(
@@ -189,20 +190,6 @@ export class AddressBook {
       if (given !== undefined) await this.learn(given)
     }
   }
-}
-
-/** Resolves when the connection is closed, or the signal aborts. */
-function closed(connection: Connection, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      connection.removeEventListener('close', done)
-      signal.removeEventListener('abort', done)
-      resolve()
-    }
-    connection.addEventListener('close', done)
-    signal.addEventListener('abort', done)
-    if (connection.status !== 'open' || signal.aborted) done()
-  })
 }
 
 /** The error when the other peer closes a new connection because it does not trust this peer. */

@@ -72,9 +72,7 @@ export class BandwidthMeter {
 
   #countOf(protocol: string): Count {
     const name = this.#counts.size < MAX_PROTOCOLS || this.#counts.has(protocol) ? protocol : OTHERS
-    const known = this.#counts.get(name)
-    if (known !== undefined) return known
-    const count = { in: 0, out: 0 }
+    const count = this.#counts.get(name) ?? { in: 0, out: 0 }
     this.#counts.set(name, count)
     return count
   }

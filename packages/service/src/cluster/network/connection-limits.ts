@@ -15,7 +15,7 @@
  * A member passes the first two stages within a few round trips. To stop it, an attacker would have to fill a whole stage in that time.
  */
 
-import type { Connection, ConnectionProtector, Libp2p, MultiaddrConnection } from '@libp2p/interface'
+import type { ConnectionProtector, Libp2p, MultiaddrConnection } from '@libp2p/interface'
 
 /** Must exceed the 511 connections that the system may deliver before the first greeting is read. */
 const MAX_GREETINGS = 1_024
@@ -99,13 +99,10 @@ export class ConnectionLimits {
     libp2p.addEventListener('connection:open', () => {
       const open = libp2p.getConnections()
       if (open.length <= maxConnections) return
-      const byPeer = new Map<string, Set<Connection>>()
+
       const strangers = open.filter(({ remotePeer }) => !isMember(remotePeer.toString()))
-      for (const connection of strangers.length > 0 ? strangers : open) {
-        const peer = connection.remotePeer.toString()
-        byPeer.set(peer, (byPeer.get(peer) ?? new Set()).add(connection))
-      }
-      oldestOfLargest(byPeer.values())?.abort(new Error('too many connections'))
+      const byPeer = Map.groupBy(strangers.length > 0 ? strangers : open, ({ remotePeer }) => remotePeer.toString())
+      oldestOfLargest(byPeer.values().map((group) => new Set(group)))?.abort(new Error('too many connections'))
     })
   }
 }

@@ -165,9 +165,7 @@ export const rpcMethods = {
     propose: unary(
       'Consensus.propose',
       'server',
-      {
-        ops: z.array(z.custom<Uint8Array>((value) => value instanceof Uint8Array)).max(MAX_PROPOSED_OPS)
-      },
+      { ops: z.array(encoded).max(MAX_PROPOSED_OPS) },
       { outcomes: z.array(proposeOutcome) }
     ),
     addPeer: unary('Consensus.addPeer', 'server', { peer: peerId }, nothing),

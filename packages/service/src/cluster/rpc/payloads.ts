@@ -53,12 +53,8 @@ export function readPayload<M extends RpcMethod, Part extends 'request' | 'respo
   try {
     value = decode(bytes, { tokenizer: new BoundedTokenizer(bytes) })
   } catch (error) {
-    throw new MalformedRpcError(
-      `Peer ${from} sent a ${part} of ${method.name} that is not CBOR: ${errorMessage(error)}`,
-      {
-        cause: error
-      }
-    )
+    const message = `Peer ${from} sent a ${part} of ${method.name} that is not CBOR: ${errorMessage(error)}`
+    throw new MalformedRpcError(message, { cause: error })
   }
   const checked = method[part].safeParse(value)
   if (!checked.success) {

@@ -1,5 +1,6 @@
 /** The parts of the requests and answers in `methods.ts`, with their limits. */
 
+import { orUndefined } from '@quorate/base'
 import {
   contentStates,
   maxCidLength,
@@ -33,11 +34,7 @@ export const nothing = z.null()
 export const peername = z.string().max(MAX_PEERNAME_BYTES)
 
 export function isCid(text: string): boolean {
-  try {
-    return parseCid(text) === text
-  } catch {
-    return false
-  }
+  return orUndefined(() => parseCid(text)) === text
 }
 
 export const status = z.enum(trackerStatuses as [TrackerStatus, ...TrackerStatus[]])

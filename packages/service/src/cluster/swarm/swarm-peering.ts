@@ -147,11 +147,6 @@ export class SwarmPeering {
     return this.#readers ?? this.#remoteNodes()
   }
 
-  /** Tries at once to connect to the nodes that are not connected. Never rejects. */
-  connectNow(): Promise<void> {
-    return this.#connect()
-  }
-
   /** Sets the addresses of a member's IPFS node. The known ones stay while the member, or the server that tells of it, knows none. */
   setPeer(peer: PeerIdString, addresses: readonly MultiaddrString[], { isStoring = false } = {}): void {
     if (peer === this.#membership?.id || addresses.length === 0) return
@@ -227,10 +222,11 @@ export class SwarmPeering {
 
   #connectAfter(waitMs: number): void {
     clearTimeout(this.#connecting)
-    this.#connecting = setTimeout(() => void this.#connect(), waitMs).unref()
+    this.#connecting = setTimeout(() => void this.connectNow(), waitMs).unref()
   }
 
-  async #connect(): Promise<void> {
+  /** Tries immediately to connect to the nodes that are not connected. Never rejects. */
+  async connectNow(): Promise<void> {
     if (this.#stopping.signal.aborted) return
     this.#connectedMs = performance.now()
     void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers })

@@ -59,7 +59,8 @@ export class PeerstoreFile {
     await this.#enqueue((text) => {
       const own = ownLines(text)
       const kept = new Set(own.map(addressIn))
-      return [...own, ...new Set(addresses.filter((address) => !kept.has(address))), ...learnedLines(text)]
+      const learned = linesOf(text).slice(own.length)
+      return [...own, ...new Set(addresses.filter((address) => !kept.has(address))), ...learned]
     })
     return (await this.read()).addresses.length
   }
@@ -118,8 +119,4 @@ function ownLines(text: string): readonly string[] {
   const lines = linesOf(text)
   const at = lines.findIndex((line) => line.startsWith(markerStart))
   return at < 0 ? lines : lines.slice(0, at)
-}
-
-function learnedLines(text: string): readonly string[] {
-  return linesOf(text).slice(ownLines(text).length)
 }

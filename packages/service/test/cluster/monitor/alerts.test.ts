@@ -3,14 +3,14 @@ import { describe, it } from 'node:test'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { Alerts } from '../../../src/cluster/monitor/alerts.ts'
 import { createCollectionInformer } from '../../../src/cluster/monitor/informers/collection.ts'
-import { createMetricStore } from '../../../src/cluster/monitor/metric-store.ts'
+import { MetricStore } from '../../../src/cluster/monitor/metric-store.ts'
 import { FakeLogger } from '../../pins/tracker/fakes.ts'
 import { staticMembers } from '../members/static-members.ts'
 
 function setUp() {
   const members = staticMembers('a', 'b')
   const clock = { nowMs: 1_000_000, now: () => clock.nowMs, elapsed: () => clock.nowMs }
-  const monitor = createMetricStore({ members: () => members.ids(), clock })
+  const monitor = new MetricStore({ members: () => members.ids(), clock })
   const alive = new Set(['a', 'b'])
   const logger = new FakeLogger()
   const situation = { leader: 'a' as string | undefined }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createMetricStore, type MeasuredMetric } from '../../../src/cluster/monitor/metric-store.ts'
+import { type MeasuredMetric, MetricStore } from '../../../src/cluster/monitor/metric-store.ts'
 
 const measured = (name: string, value = '1', valid = true): MeasuredMetric => ({
   name,
@@ -14,7 +14,7 @@ function setUp() {
   /** `shiftMs`: by how much the system clock was set forward. */
   const world = { nowMs: 5000, shiftMs: 0, members: ['b', 'a'] }
   const clock = { now: () => world.nowMs + world.shiftMs, elapsed: () => world.nowMs }
-  const store = createMetricStore({ members: () => world.members, clock })
+  const store = new MetricStore({ members: () => world.members, clock })
   return { world, store }
 }
 

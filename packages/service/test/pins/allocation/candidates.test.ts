@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createMetricStore } from '../../../src/cluster/monitor/metric-store.ts'
+import { MetricStore } from '../../../src/cluster/monitor/metric-store.ts'
 import { Candidates } from '../../../src/pins/allocation/candidates.ts'
 import { testPin } from '../../state/fixtures.ts'
 
 describe('the space of pins in progress', () => {
   const members = ['a', 'b', 'c']
   const clock = { nowMs: 1, now: () => clock.nowMs, elapsed: () => clock.nowMs }
-  const monitor = createMetricStore({ members: () => members, clock })
+  const monitor = new MetricStore({ members: () => members, clock })
   const connected = new Set(members)
   const candidates = new Candidates(
     { monitor, members: () => members, connected: () => connected, isAlive: () => true, now: clock.now },

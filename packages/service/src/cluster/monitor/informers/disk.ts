@@ -7,17 +7,13 @@
  */
 
 import type { StatusCounts } from '@quorate/client/api'
+import type { DiskSection } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
 /** The assumed size of a copy while the node has none. Any size spreads new pins evenly over empty disks. */
 const FIRST_COPY_BYTES = 1_000_000
-
-export interface DiskInformerInit {
-  readonly metricTtlMs: number
-  readonly metricType: 'freespace' | 'reposize'
-}
 
 /**
  * Values and weights are in bytes. A peer with more free or less used storage is preferred. `metricType` names the metric for allocation, but
@@ -28,7 +24,7 @@ export interface DiskInformerInit {
 export function createDiskInformer(
   connector: Pick<IpfsConnector, 'repoStat'>,
   count: () => StatusCounts,
-  init: DiskInformerInit
+  init: DiskSection
 ): Informer {
   const name = init.metricType
   return {

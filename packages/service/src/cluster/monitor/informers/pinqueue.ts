@@ -1,18 +1,17 @@
 /**
- * Reports the number of pending pins on this peer, so that new pins can be allocated to peers with shorter queues. Called by
- * `cluster/monitor/exchange.ts`.
+ * Reports the number of pending pins on this peer, so that new pins can be allocated to peers with shorter queues.
+ * Called by `cluster/monitor/exchange.ts`.
  */
 
+import type { PinqueueSection } from '@quorate/config'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
-export interface PinqueueInformerInit {
-  readonly metricTtlMs: number
-  /** Queue lengths are rounded down to a multiple of this. Among equal ones the next metric decides. 0 or 1: no rounding. */
-  readonly weightBucketSize: number
-}
-
-export function createPinqueueInformer(source: { queuedPinCount(): number }, init: PinqueueInformerInit): Informer {
+/**
+ * Queue lengths are rounded down to a multiple of `weightBucketSize`, so that the next metric decides between peers
+ * with similar queues. A size of 0 or 1 means no rounding.
+ */
+export function createPinqueueInformer(source: { queuedPinCount(): number }, init: PinqueueSection): Informer {
   const bucketSize = Math.max(1, init.weightBucketSize)
   return {
     name: 'pinqueue',

@@ -29,13 +29,8 @@ function stateOf({ state, announcing }: PublicStatus): string {
   return hasAddress && announcing !== undefined && announcing.state !== 'confirmed' ? announcing.state : state
 }
 
-function detailsOf({
-  state,
-  closedAddress,
-  privateNames,
-  silentBootstrapNodes,
-  silentRouters
-}: PublicStatus): PublicDetails {
+function detailsOf(status: PublicStatus): PublicDetails {
+  const { state, closedAddress, privateNames, silentBootstrapNodes, silentRouters } = status
   // These two only explain a problem. A node that is reached at another address has none.
   const isUnreached = state === 'no-address' || state === 'closed'
   const lists: Required<PublicDetails> = {

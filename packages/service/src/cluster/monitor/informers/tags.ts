@@ -3,15 +3,11 @@
  * `cluster/monitor/exchange.ts`. All values have the same weight, so the next metric decides between them.
  */
 
+import type { TagsSection } from '@quorate/config'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
-export interface TagsInformerInit {
-  readonly metricTtlMs: number
-  readonly tags: Readonly<Record<string, string>>
-}
-
-export function createTagsInformer(init: TagsInformerInit): Informer {
+export function createTagsInformer(init: TagsSection): Informer {
   const metrics = Object.entries(init.tags).map(([key, value]) => ({
     ...measured(`tag:${key}`, value),
     partitionable: true

@@ -3,7 +3,6 @@
  * values are read at each request. Used by `api/metrics/metrics-server.ts`.
  */
 
-import type { HistogramSnapshot } from '@quorate/raft'
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import { type MetricSpec, metricTable, type Observed } from './table.ts'
 
@@ -28,7 +27,7 @@ function register(registry: Registry, spec: MetricSpec, observe: () => Observed)
   const { name, help } = spec
   const registers = [registry]
   if (spec.type === 'histogram') {
-    registry.registerMetric(new SnapshotHistogram(name, help, spec.scale, () => spec.snapshot(observe())))
+    registry.registerMetric(new SnapshotHistogram(spec, observe))
     return
   }
   const labelNames = 'labels' in spec ? spec.labels : []
@@ -58,39 +57,38 @@ function register(registry: Registry, spec: MetricSpec, observe: () => Observed)
 const single = (value: number | undefined): { labels: Record<string, string>; value: number }[] =>
   value === undefined ? [] : [{ labels: {}, value }]
 
+type HistogramSpec = Extract<MetricSpec, { type: 'histogram' }>
 type Values = Awaited<ReturnType<Histogram['get']>>
 
 /** A histogram whose buckets come from a snapshot. */
 class SnapshotHistogram extends Histogram {
-  readonly #described: { readonly name: string; readonly help: string }
-  readonly #scale: number
-  readonly #snapshot: () => HistogramSnapshot
+  readonly #spec: HistogramSpec
+  readonly #observe: () => Observed
 
-  constructor(name: string, help: string, scale: number, snapshot: () => HistogramSnapshot) {
-    super({ name, help, registers: [] })
-    this.#described = { name, help }
-    this.#scale = scale
-    this.#snapshot = snapshot
+  constructor(spec: HistogramSpec, observe: () => Observed) {
+    super({ name: spec.name, help: spec.help, registers: [] })
+    this.#spec = spec
+    this.#observe = observe
   }
 
   override async get(): Promise<Values> {
-    const { name } = this.#described
-    const { bounds, counts, sum, count } = this.#snapshot()
+    const { name, help, scale, snapshot } = this.#spec
+    const { bounds, counts, sum, count } = snapshot(this.#observe())
     let below = 0
     const buckets = bounds.map((bound, at) => {
       below += counts[at] ?? 0
       // Rounded to nine digits, to get 0.000064 instead of 0.00006400000000000001.
-      const le = Number((bound * this.#scale).toPrecision(9))
+      const le = Number((bound * scale).toPrecision(9))
       return { metricName: `${name}_bucket`, labels: { le }, value: below }
     })
     const values = [
       ...buckets,
       { metricName: `${name}_bucket`, labels: { le: '+Inf' }, value: count },
-      { metricName: `${name}_sum`, labels: {}, value: sum * this.#scale },
+      { metricName: `${name}_sum`, labels: {}, value: sum * scale },
       { metricName: `${name}_count`, labels: {}, value: count }
     ]
     // The values in the form that the registry reads. The declared type also requires an enum value and a callback that is never called.
-    return { ...this.#described, type: 'histogram', aggregator: 'sum', values } as unknown as Values
+    return { name, help, type: 'histogram', aggregator: 'sum', values } as unknown as Values
   }
 
   /** The registry calls this to print a histogram. */

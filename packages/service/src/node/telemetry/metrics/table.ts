@@ -7,7 +7,7 @@
 import type { BackupSchedule } from '@quorate/client'
 import type { MirrorStatus, Owner } from '@quorate/client/api'
 import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
-import { deprecatedMetrics } from './deprecated.ts'
+
 import type { IpfsCounts } from './metered-connector.ts'
 
 /** The data from which the values of one request are read. */
@@ -79,19 +79,20 @@ const single =
 const gauge = single('gauge')
 const counter = single('counter')
 
-const labelled = (
-  type: 'counter' | 'gauge',
-  name: string,
-  help: string,
-  label: string,
-  readAll: (observed: Observed) => Iterable<readonly [string, number]>
-): MetricSpec => ({
-  type,
-  name,
-  help,
-  labels: [label],
-  readAll: (observed) => [...readAll(observed)].map(([word, value]) => ({ labels: { [label]: word }, value }))
-})
+type ReadPairs = (observed: Observed) => readonly (readonly [string, number])[]
+
+/** Defines a metric with one label. `read` returns each value of the label with the value of the metric. */
+const labelled =
+  (type: 'counter' | 'gauge') =>
+  (name: string, help: string, label: string, read: ReadPairs): MetricSpec => ({
+    type,
+    name,
+    help,
+    labels: [label],
+    readAll: (observed) => read(observed).map(([word, value]) => ({ labels: { [label]: word }, value }))
+  })
+const gaugeBy = labelled('gauge')
+const counterBy = labelled('counter')
 
 /** Defines a histogram in seconds from values in milliseconds. */
 const seconds = (name: string, help: string, snapshot: (raft: RaftMetrics) => HistogramSnapshot): MetricSpec => ({
@@ -107,20 +108,19 @@ const sizes: typeof seconds = (...described) => ({ ...seconds(...described), sca
 const healths = ['good', 'degraded', 'unfit'] as const
 const roles = ['follower', 'pre-candidate', 'candidate', 'leader'] as const
 
-const messages = (
-  direction: 'sent' | 'received',
-  what: 'count' | 'bytes'
-): ((observed: Observed) => [string, number][]) => {
-  return ({ raft }) => Object.entries(raft[direction]).map(([kind, counted]) => [kind, counted[what]])
-}
+const ofMessages = (name: string, help: string, direction: 'sent' | 'received', what: 'count' | 'bytes'): MetricSpec =>
+  counterBy(name, help, 'kind', ({ raft }) => Object.entries(raft[direction]).map(([kind, sums]) => [kind, sums[what]]))
 
-const followers =
-  (value: (follower: RaftMetrics['followers'][number]) => number) =>
-  ({ raft }: Observed): [string, number][] =>
-    raft.followers.map((follower) => [peerOf(follower.id), value(follower)])
+const ofFollowers = (name: string, help: string, read: (follower: RaftMetrics['followers'][number]) => number) =>
+  gaugeBy(name, help, 'peer', ({ raft }) => raft.followers.map((follower) => [peerOf(follower.id), read(follower)]))
+
+const ofMirrors = (name: string, help: string, read: (mirror: MirrorStatus) => number): MetricSpec =>
+  gaugeBy(name, `${help} Only the leader has this metric.`, 'from', ({ mirrors }) =>
+    mirrors.map((mirror) => [mirror.from, read(mirror)])
+  )
 
 const ofOwners = (name: string, help: string, read: (owner: Owner) => number): MetricSpec =>
-  labelled('gauge', name, `${help} Only servers have this metric.`, 'owner', ({ owners = [] }) =>
+  gaugeBy(name, `${help} Only servers have this metric.`, 'owner', ({ owners = [] }) =>
     owners.map((owner) => [owner.name, read(owner)])
   )
 
@@ -182,26 +182,20 @@ export const metricTable: readonly MetricSpec[] = [
     ({ connectedPeers }) => connectedPeers
   ),
 
-  labelled(
-    'gauge',
+  ofMirrors(
     'quorate_mirror_lag_seconds',
-    'For how long another datacenter has had pins that are not copied to this one yet. Only the leader has this metric.',
-    'from',
-    ({ mirrors }) => mirrors.map(({ from, lagMs }) => [from, lagMs / 1000])
+    'For how long another datacenter has had pins that are not copied to this one yet.',
+    ({ lagMs }) => lagMs / 1000
   ),
-  labelled(
-    'gauge',
+  ofMirrors(
     'quorate_mirror_refused_pins',
-    'Pins of another datacenter that this one refuses. Only the leader has this metric.',
-    'from',
-    ({ mirrors }) => mirrors.map(({ from, refused }) => [from, refused])
+    'Pins of another datacenter that this one refuses.',
+    ({ refused }) => refused
   ),
-  labelled(
-    'gauge',
+  ofMirrors(
     'quorate_mirror_orphaned_pins',
-    'Copies of pins that another datacenter has lost in a rebuild, until an operator keeps or releases them. Only the leader has this metric.',
-    'from',
-    ({ mirrors }) => mirrors.map(({ from, orphaned = 0, decision }) => [from, decision === undefined ? orphaned : 0])
+    'Copies of pins that another datacenter has lost in a rebuild, until an operator keeps or releases them.',
+    ({ orphaned = 0, decision }) => (decision === undefined ? orphaned : 0)
   ),
 
   ofOwners(
@@ -233,8 +227,7 @@ export const metricTable: readonly MetricSpec[] = [
     '1 if the scheduled backups leave out names, tokens or registered services that the cluster has. Missing without a schedule.',
     ({ backups }) => backups && Number((backups.leftOut?.length ?? 0) > 0)
   ),
-  labelled(
-    'gauge',
+  gaugeBy(
     'quorate_backup_failing',
     '1 for the cause with which the last scheduled backup failed: target, content, prune or run.',
     'cause',
@@ -244,15 +237,10 @@ export const metricTable: readonly MetricSpec[] = [
         : ['target', 'content', 'prune', 'run'].map((cause) => [cause, Number(backups.failures[0]?.kind === cause)])
   ),
 
-  labelled(
-    'gauge',
-    'quorate_raft_role',
-    '1 for the current role of this peer, 0 for the other roles.',
-    'role',
-    ({ raft }) => roles.map((role) => [role, role === raft.role ? 1 : 0])
+  gaugeBy('quorate_raft_role', '1 for the current role of this peer, 0 for the other roles.', 'role', ({ raft }) =>
+    roles.map((role) => [role, role === raft.role ? 1 : 0])
   ),
-  labelled(
-    'gauge',
+  gaugeBy(
     'quorate_raft_health',
     '1 for the current health of this peer, which decides whether it should lead, and 0 for the other values.',
     'health',
@@ -278,41 +266,21 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   counter('quorate_raft_elections_won_total', 'Elections that this peer won.', ({ raft }) => raft.elections.won),
   counter('quorate_raft_role_changes_total', 'Changes of the role of this peer.', ({ raft }) => raft.roleChanges),
-  labelled(
-    'counter',
-    'quorate_raft_messages_sent_total',
-    'Raft messages sent to other members.',
-    'kind',
-    messages('sent', 'count')
-  ),
-  labelled(
-    'counter',
-    'quorate_raft_messages_received_total',
-    'Raft messages received from other members.',
-    'kind',
-    messages('received', 'count')
-  ),
-  labelled(
-    'counter',
-    'quorate_raft_messages_sent_bytes_total',
-    'Size of the entries in sent messages.',
-    'kind',
-    messages('sent', 'bytes')
-  ),
-  labelled(
-    'counter',
+  ofMessages('quorate_raft_messages_sent_total', 'Raft messages sent to other members.', 'sent', 'count'),
+  ofMessages('quorate_raft_messages_received_total', 'Raft messages received from other members.', 'received', 'count'),
+  ofMessages('quorate_raft_messages_sent_bytes_total', 'Size of the entries in sent messages.', 'sent', 'bytes'),
+  ofMessages(
     'quorate_raft_messages_received_bytes_total',
     'Size of the entries in received messages.',
-    'kind',
-    messages('received', 'bytes')
+    'received',
+    'bytes'
   ),
   counter(
     'quorate_raft_proposals_accepted_total',
     'Commands that this peer appended to the log as leader.',
     ({ raft }) => raft.proposals.accepted
   ),
-  labelled(
-    'counter',
+  counterBy(
     'quorate_raft_proposals_refused_total',
     'Proposals that this peer refused, by reason.',
     'reason',
@@ -383,30 +351,22 @@ export const metricTable: readonly MetricSpec[] = [
     'Time until a linearizable read is confirmed by a quorum.',
     (raft) => raft.readLatency
   ),
-  labelled(
-    'gauge',
+  ofFollowers(
     'quorate_raft_follower_lag_entries',
     'On the leader: number of entries that a member still lacks.',
-    'peer',
-    followers(({ lagEntries }) => lagEntries)
+    ({ lagEntries }) => lagEntries
   ),
-  labelled(
-    'gauge',
+  ofFollowers(
     'quorate_raft_follower_inflight_messages',
     'On the leader: unanswered messages to a member.',
-    'peer',
-    followers(({ inflightMessages }) => inflightMessages)
+    ({ inflightMessages }) => inflightMessages
   ),
-  labelled(
-    'gauge',
+  ofFollowers(
     'quorate_raft_follower_inflight_bytes',
     'On the leader: size of the unanswered messages to a member.',
-    'peer',
-    followers(({ inflightBytes }) => inflightBytes)
+    ({ inflightBytes }) => inflightBytes
   ),
-  labelled('counter', 'quorate_raft_alarms_total', 'Alarms, by code.', 'code', ({ raft }) =>
-    Object.entries(raft.alarms)
-  ),
+  counterBy('quorate_raft_alarms_total', 'Alarms, by code.', 'code', ({ raft }) => Object.entries(raft.alarms)),
   sizes(
     'quorate_raft_inbox_depth',
     'Inputs in the queue of the Raft node when it processes them.',
@@ -422,5 +382,6 @@ export const metricTable: readonly MetricSpec[] = [
     'Delay of the Raft timer, which shows how long the event loop was blocked.',
     (raft) => raft.tickDelay
   ),
-  ...deprecatedMetrics
+  // Dashboards and alerts that were written for earlier releases may still read this metric.
+  gauge('quorate_raft_lease_remaining_seconds', 'Deprecated. Always 0, because each read asks a majority.', () => 0)
 ]
