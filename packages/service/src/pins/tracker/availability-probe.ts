@@ -1,7 +1,10 @@
 /**
- * Finds the available content in a long queue. An attempt with content that no peer has takes seconds, so everything behind it could wait for hours. While
- * pins are held up in this way, the IPFS node is asked about hundreds of them at a time which ones it or a member has, and the runner tries these first.
- * New pins come first, then all others in turn. Called by `tracker.ts`.
+ * Finds the pins in a long queue whose content can be fetched right away. Used by `tracker.ts`.
+ *
+ * An attempt to pin content that no peer has takes seconds, so the pins queued behind such content could wait for
+ * hours. While the queue is blocked in this way, the probe sends the IPFS node hundreds of CIDs at a time and asks
+ * which of them the node or another member has. The runner then tries those pins first. The probe asks about newly
+ * queued pins first, and then works through the rest of the queue (the "older" pins).
  */
 
 import { Backoff, BoundedMap, Tasks } from '@quorate/base'
@@ -11,20 +14,25 @@ import { pauseOn, type TrackerClock } from '../../node/clock.ts'
 import type { OperationStore, Update } from './operation-store.ts'
 import type { Runner } from './runner.ts'
 
-/** The number of pins in a question about older ones; some more, because they are read in pages. */
+/**
+ * Number of older pins in one probe request. A request may contain a few more, because pins are read in whole pages.
+ */
 const GROUP = 256
-/** The number of new pins in a question, as long as none of them are available. Callers may add thousands a second. */
+/**
+ * Number of new pins in one probe request if the previous request found none of them available. It is small because
+ * callers may add thousands of pins per second.
+ */
 const FEW = 32
 const PAUSE_MS = 200
 /**
- * Between two questions about older pins, if the last one has found nothing. Each costs all members processor time, so the pause doubles whenever nothing was
- * found in the whole queue.
+ * Pause before the next probe request about older pins, if the previous request found nothing. Each request costs CPU
+ * time on all members, so the pause doubles after each pass through the whole queue that finds nothing.
  */
 const FIRST_OLDER_PAUSE_MS = 1000
 const LONGEST_OLDER_PAUSE_MS = 16_000
-/** Further ones are asked about in their turn. */
+/** Maximum number of new pins that are remembered for probing. Any others are probed later, with the older pins. */
 const MAX_NEW = 4 * GROUP
-/** The runner gets no more pins while so many wait to be tried. */
+/** The probe pauses while the runner has more than this many preferred pins that it has not tried yet. */
 const MAX_PREFERRED = GROUP
 
 export interface AvailabilityProbeComponents {
@@ -37,15 +45,15 @@ export interface AvailabilityProbeComponents {
 type Waiting = readonly [id: string, cid: CidString]
 
 export class AvailabilityProbe {
-  /** True while it reads the queue from the disk. */
+  /** True while the probe reads the queue from disk. */
   busy = false
   readonly #components: AvailabilityProbeComponents
   readonly #tasks = new Tasks()
-  /** New pins that were not asked about yet, the newest last. */
+  /** New pins that have not been probed yet, newest last. */
   readonly #new = new BoundedMap<string, CidString>(MAX_NEW)
-  /** Whether some of the last new pins were available. */
+  /** Whether the previous request about new pins found any of them available. */
   #isNewNear = false
-  /** The last older pin that was asked about. */
+  /** ID of the last older pin that was probed. The next request continues after it. */
   #after: string | undefined
   #olderDueMs = 0
   readonly #olderPause = new Backoff(FIRST_OLDER_PAUSE_MS, LONGEST_OLDER_PAUSE_MS)
@@ -62,7 +70,7 @@ export class AvailabilityProbe {
     await this.#tasks.stop()
   }
 
-  /** Must be called after each change of the store. */
+  /** Keeps the list of new pins up to date. Must be called after each write to the operation store. */
   written(updates: readonly Update[]): void {
     for (const { id, before, after } of updates) {
       if (after.operation?.kind !== 'pin') this.#new.delete(id)
@@ -73,7 +81,7 @@ export class AvailabilityProbe {
   async #probe(): Promise<void> {
     const { runner, clock } = this.#components
     while (!this.#tasks.signal.aborted) {
-      // An unavailable node or a damaged store is reported by others, which need them more.
+      // Errors are ignored here, because the components that depend on the IPFS node and the store report them.
       if (runner.isHeldUp && runner.preferredCount <= MAX_PREFERRED) await this.#askBoth().catch(() => undefined)
       await pauseOn(clock, PAUSE_MS, this.#tasks.signal)
     }
@@ -93,7 +101,7 @@ export class AvailabilityProbe {
     else this.#olderDueMs = clock.elapsed() + this.#olderPause.ms
   }
 
-  /** Begins again at the end of the queue. */
+  /** Returns the next group of older pins. After the end of the queue, the next call starts from the beginning. */
   async #nextOlder(): Promise<readonly Waiting[]> {
     const waiting: Waiting[] = []
     for await (const page of this.#components.store.operations({ after: this.#after, signal: this.#tasks.signal })) {
@@ -107,7 +115,10 @@ export class AvailabilityProbe {
     return waiting
   }
 
-  /** Has the runner try the available ones. Returns whether there are any. */
+  /**
+   * Asks the IPFS node which of these pins are available, and makes the runner try those first. Returns true if any are
+   * available.
+   */
   async #ask(waiting: readonly Waiting[]): Promise<boolean> {
     const { connector, runner } = this.#components
     if (waiting.length === 0) return false

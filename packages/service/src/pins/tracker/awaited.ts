@@ -1,15 +1,21 @@
 /**
- * The pins for which callers wait. `add` asks each peer for its copy, and gets the answer when the copy is there. To ask again and again would cost more
- * than the copy of a small file. Called by `tracker.ts`.
+ * Lets a status request wait until this peer has finished pinning a CID (long polling). The `add` command sends such a
+ * request to each peer. Repeated polling would cost more than copying a small file. Used by `tracker.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import type { TrackerClock } from '../../node/clock.ts'
 import type { Update } from './operation-store.ts'
 
-/** A caller that got no copy by then asks again. */
+/**
+ * Longest time that a request waits. If the pin is not complete by then, the requester gets the current status and asks
+ * again.
+ */
 const LONGEST_WAIT_MS = 1_000
-/** Others get their answer at once, and ask again. They must leave room for other calls between two peers. */
+/**
+ * Maximum number of waiting requests, so that they leave room for other calls between two peers. Further requests are
+ * answered immediately, and have to be repeated.
+ */
 const MAX_WAITS = 64
 
 export class AwaitedPins {
@@ -30,10 +36,11 @@ export class AwaitedPins {
   }
 
   /**
-   * Reads a status with `read`. If it says that the pin still has to be made, reads it again when the pin is made or has failed.
+   * Reads the status of a pin. If the pin is still pending, waits until it completes or fails, or until
+   * `LONGEST_WAIT_MS` has passed, and then reads the status again.
    *
-   * @param read - its argument is true if the pin was made at this moment
-   * @param isOpen - whether the pin still has to be made
+   * @param read - reads the status. Its argument is true if the pin has just completed
+   * @param isOpen - returns true if a status means that the pin is still pending
    */
   async read<S>(
     id: string,
@@ -42,7 +49,7 @@ export class AwaitedPins {
     options: AbortOptions
   ): Promise<S> {
     if (this.#count >= MAX_WAITS) return await read(false)
-    // Begins before the status is read, so that no change is missed in between.
+    // Start listening before the status is read, so that no change is missed in between.
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, () => resolve(false))
     options.signal?.addEventListener('abort', () => resolve(false), { once: true })
@@ -60,7 +67,7 @@ export class AwaitedPins {
     }
   }
 
-  /** Receives what was written to the queue of operations. */
+  /** Wakes the requests whose pins have completed or failed. Must be called after each write to the operation store. */
   written(updates: readonly Update[]): void {
     if (this.isEmpty) return
     for (const { id, after } of updates) {

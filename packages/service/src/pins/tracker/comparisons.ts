@@ -1,4 +1,10 @@
-/** Decides when `reconcile.ts` compares the pinset with the IPFS node, and knows whether the last result still holds. Used by `tracker.ts`. */
+/**
+ * Schedules the comparisons between the pinset and the pins of the IPFS node, and tracks whether the last result is
+ * still valid. `reconcile.ts` performs each comparison. Used by `tracker.ts`.
+ *
+ * A *run* of the embedded IPFS node is a period in which the node loses no pins. A restart or a loss of blocks starts a
+ * new run. Kubo does not report runs.
+ */
 
 import type { Logger } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
@@ -14,7 +20,10 @@ import type { OperationStore } from './operation-store.ts'
 import { reconcile } from './reconcile.ts'
 import type { Runner } from './runner.ts'
 
-/** Delay of the next comparison after a failed one. Also how often the tracker checks whether the IPFS node has lost its pins. */
+/**
+ * Delay before a failed comparison is retried. It is also the interval at which the tracker checks whether the IPFS
+ * node has lost its pins.
+ */
 const CHECK_MS = 30_000
 
 export interface ComparisonsComponents {
@@ -23,7 +32,7 @@ export interface ComparisonsComponents {
   readonly connector: IpfsConnector
   readonly listings: Listings
   readonly store: OperationStore
-  /** The folder of `store`. */
+  /** The folder in which `store` keeps its database. */
   readonly folder: string
   readonly runner: Runner
   readonly clock: TrackerClock
@@ -35,18 +44,27 @@ export interface ComparisonsComponents {
 
 export class Comparisons {
   running: Promise<void> | undefined
-  /** Whether the last comparison succeeded, and no change was lost since. */
+  /** True if the last comparison succeeded and the tracker has dropped no pinset change since it started. */
   isCompared = false
   readonly #components: ComparisonsComponents
   readonly #intervalMs: number
   #compareAgain = false
-  /** The run of the IPFS node in which it was last compared with the pinset, if no change was lost since. */
+  /**
+   * The run of the IPFS node during which the last successful comparison took place. Reset to undefined when the
+   * tracker drops a pinset change.
+   */
   #comparedRun: object | undefined
-  /** Whether a change was lost since the last comparison began. */
+  /** Whether the tracker has dropped a pinset change since the last comparison started. */
   #lostChanges = false
-  /** The run of the IPFS node in which a comparison last succeeded. */
+  /**
+   * The run of the IPFS node during which the last successful comparison took place, even if changes were dropped
+   * later.
+   */
   #reconciledRun: unknown
-  /** The run of the IPFS node that the counters describe: undefined for Kubo, and `null` before the first comparison. */
+  /**
+   * The run of the IPFS node for which the store's counters are valid. Undefined for Kubo, and `null` before the first
+   * comparison.
+   */
   #countedRun: object | undefined | null = null
   #cancelTimer: (() => void) | undefined
 
@@ -55,30 +73,30 @@ export class Comparisons {
     this.#intervalMs = intervalMs
   }
 
-  /** Whether each pin that the IPFS node lacks is known to have an operation. */
+  /** True if it is certain that every pin missing from the IPFS node has a pending operation. */
   get isRunCompared(): boolean {
     return this.#comparedRun !== undefined && this.#comparedRun === this.#components.connector.embedded?.run()
   }
 
-  /** Whether the counters of the store describe the current run of the IPFS node. */
+  /** Whether the store's counters are valid for the current run of the IPFS node. */
   get isRunCounted(): boolean {
     return this.#countedRun === this.#components.connector.embedded?.run()
   }
 
-  /** Tells that changes of the pinset were dropped. */
+  /** Records that the tracker has dropped pinset changes, which invalidates the last comparison. */
   loseChanges(): void {
     this.#comparedRun = undefined
     this.isCompared = false
     this.#lostChanges = true
   }
 
-  /** Call it after `stopping` has aborted. */
+  /** Waits for the running comparison to finish. Call it after the `stopping` signal has been aborted. */
   async stop(): Promise<void> {
     this.#cancelTimer?.()
     await this.running
   }
 
-  /** Starts a comparison, or another one after the current one ends. */
+  /** Starts a comparison. If one is already running, starts another when it has finished. */
   compare(): void {
     if (this.#components.stopping.aborted) return
     if (this.running !== undefined) {
@@ -90,7 +108,10 @@ export class Comparisons {
     this.running = this.#compareOnce().then((nextMs) => this.#compareAfter(nextMs))
   }
 
-  /** Compares earlier if the IPFS node has lost its pins. */
+  /**
+   * Schedules the next comparison in `delayMs`. It starts earlier if a periodic check finds that the IPFS node has lost
+   * its pins.
+   */
   #compareAfter(delayMs: number): void {
     this.running = undefined
     if (this.#components.stopping.aborted) return
@@ -105,7 +126,10 @@ export class Comparisons {
     })
   }
 
-  /** Looks at one pin, because an IPFS node that was restarted with an empty repository has none of them. */
+  /**
+   * Detects whether the IPFS node has lost its pins. For Kubo it is enough to check one pin, because a node that was
+   * restarted with an empty repository has lost all of them.
+   */
   async #hasLostPins(): Promise<boolean> {
     const { store, runner, connector, stopping: signal } = this.#components
     if (runner.ipfsError !== undefined) return false
@@ -125,7 +149,7 @@ export class Comparisons {
     return false
   }
 
-  /** Returns the delay until the next comparison. */
+  /** Runs one comparison, and returns the delay in milliseconds until the next. */
   async #compareOnce(): Promise<number> {
     const { store, runner, logger, peerId, pinset, listings, connector, stopping: signal } = this.#components
     const run = connector.embedded?.run()
@@ -139,7 +163,8 @@ export class Comparisons {
         signal
       )
       this.#reconciledRun = run
-      // The node may have started during the comparison, which has waited for it.
+      // `run` is undefined if the node was still starting. The comparison then waited for the node, so use its current
+      // run.
       this.#countedRun = run ?? connector.embedded?.run()
       if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
@@ -154,7 +179,7 @@ export class Comparisons {
     } catch (error) {
       if (signal.aborted) return this.#intervalMs
       this.isCompared = false
-      // The runner starts a comparison when the node is available again.
+      // If the node is unavailable, the runner triggers a comparison as soon as the node responds again.
       if (isUnavailable(error)) runner.ipfsFailed(error)
       else if (isDamage(error)) {
         noteDamage(this.#components.folder)

@@ -1,9 +1,11 @@
 /**
- * Reads this peer's copy of a pin and compares it with its hashes, when another peer is about to drop its own, or when the content is added again
- * (decision 0062). Owned by `tracker.ts`.
+ * Verifies this peer's copy of a pin by reading its blocks and comparing them with their hashes. A check is requested
+ * when another peer is about to remove its own copy, or when the same content is added again (decision 0062). Used by
+ * `tracker.ts`.
  *
- * A check can take hours, so it does not belong to a call: callers ask again until there is a result, and all share one check of a CID. A result counts
- * for a caller if it is newer than the caller's reason to ask. Nothing is queued: a check begins only while a caller waits and a slot is free.
+ * A check can take hours, so it runs independently of any one request. Requesters poll until there is a result, and all
+ * requesters of a CID share one check. Each request states a maximum age (`withinMs`), and older results are not used
+ * for it. Checks are not queued: a check starts only while a request is waiting and a slot is free.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -13,11 +15,17 @@ import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 import type { TrackerClock } from '../../node/clock.ts'
 import { covers } from './decide.ts'
 
-/** A caller that has no result by then asks again. */
+/** Longest time that a request waits for a result. After that, the requester has to ask again. */
 const LONGEST_WAIT_MS = 2000
-/** Uploads have slots of their own, because a user waits for them. */
+/**
+ * Maximum number of concurrent checks for each kind of request. Uploads have their own slots, because a user is waiting
+ * for them. All storing members share one slot.
+ */
 const SLOTS = { move: 4, upload: 4, storing: 1 } as const
-/** The slot of storing members stays closed for this many times the duration of a check. The same applies to a copy that fails again and again. */
+/**
+ * Limits the rate of checks. After a check for a storing member, the slot stays blocked for this multiple of the
+ * check's duration. A copy that fails repeatedly is not read again for the same time, plus `FAILURE_PAUSE_MS`.
+ */
 const PAUSE_FACTOR = 4
 const FAILURE_PAUSE_MS = 10_000
 const MAX_RESULTS = 20_000
@@ -26,20 +34,26 @@ export const MAX_DETAIL_LENGTH = 500
 type Lane = keyof typeof SLOTS
 
 interface Result extends PinCheck, Pick<PinRoot, 'mode'> {
-  /** By `elapsed` of the clock. */
+  /** When the check finished, on the monotonic clock (`clock.elapsed()`). */
   readonly endedAtMs: number
-  /** The copy is not read again before this time for a caller that has seen it fail. */
+  /** Until this time, a request that finds this failed result gets it as the answer, and does not start a new check. */
   readonly retryAtMs: number
 }
 
 export interface CopyChecksComponents {
-  /** Undefined if the tracker and the IPFS node have the pin, so that only its blocks are in doubt. */
+  /**
+   * Returns the answer for a copy that cannot be checked, because it is not allocated to this peer or not pinned yet.
+   * Returns undefined if the copy is pinned, so that only its blocks remain to be verified.
+   */
   readonly unsettled: (root: PinRoot, options: AbortOptions) => Promise<CheckAnswer | undefined>
-  /** Reads the copy of a pin, and queues its repair if it is damaged. */
+  /** Verifies the copy of a pin, and queues a repair if the copy is damaged. */
   readonly verify: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
-  /** Takes over the content of a removed pin, and checks it. */
+  /** Fetches and verifies the content of a removed pin, so that this peer retains it in place of another peer. */
   readonly keep: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
-  /** Whether `fetched` is called at all. */
+  /**
+   * Whether the IPFS node reports that a pin has fetched or read every block. If not, `CopyChecks.fetched` is never
+   * called.
+   */
   readonly knowsFetches: boolean
   readonly clock: TrackerClock
   readonly stopping: AbortSignal
@@ -48,7 +62,7 @@ export interface CopyChecksComponents {
 export class CopyChecks {
   readonly #parts: CopyChecksComponents
   readonly #running = new Map<string, Promise<void>>()
-  /** By CID, the least recently used first. */
+  /** The latest result for each CID, least recently used first. */
   readonly #results = new BoundedMap<string, Result>(MAX_RESULTS)
   readonly #taken: Record<Lane, number> = { move: 0, upload: 0, storing: 0 }
   readonly #waiting = new Set<() => void>()
@@ -57,12 +71,16 @@ export class CopyChecks {
     this.#parts = components
   }
 
-  /** Notes that a pin has just fetched or read each of its blocks. */
+  /** Records a successful check for a pin that has just fetched or read every one of its blocks. */
   fetched({ cid, mode }: PinRoot): void {
     this.#results.set(cid, { isWhole: true, detail: '', mode, endedAtMs: this.#parts.clock.elapsed(), retryAtMs: 0 })
   }
 
-  /** @param isStoring - the caller only stores */
+  /**
+   * Answers a request to check a copy. Starts a check if necessary, and waits up to `LONGEST_WAIT_MS` for its result.
+   *
+   * @param isStoring - true if the request comes from a storing member
+   */
   async check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer> {
     const { unsettled, clock, knowsFetches } = this.#parts
     const reason = isStoring && request.reason !== 'peek' ? 'move' : request.reason
@@ -76,11 +94,12 @@ export class CopyChecks {
       ? await this.#awaitResult({ ...request, reason }, sinceMs, lane, options)
       : this.#resultOf(request, sinceMs)
     if (result === undefined) return { state: mayRead ? 'checking' : 'unread', detail: '' }
-    // The pin may have moved away meanwhile. Two peers must not each drop their copy on the word of the other.
+    // Check the allocation again, because the pin may have moved away during the check. Otherwise two peers could both
+    // remove their copies, each relying on the other's answer.
     return (await state()) ?? { state: result.isWhole ? 'intact' : 'failed', detail: result.detail }
   }
 
-  /** Call it after `stopping` has aborted. */
+  /** Waits for the running checks to finish. Call it after the `stopping` signal has been aborted. */
   async stop(): Promise<void> {
     await Promise.all(this.#running.values())
   }
@@ -113,7 +132,7 @@ export class CopyChecks {
     }
   }
 
-  /** Never rejects. */
+  /** Runs one check and stores its result. Never rejects. */
   async #run({ cid, mode, reason }: CheckRequest, lane: Lane, hasFailed: boolean): Promise<void> {
     const { verify, keep, clock, stopping } = this.#parts
     const beganMs = clock.elapsed()
@@ -124,7 +143,7 @@ export class CopyChecks {
     }))
     const endedAtMs = clock.elapsed()
     const pauseMs = PAUSE_FACTOR * (endedAtMs - beganMs)
-    // The first failure is followed by a repair, whose result is checked at once.
+    // The first failure triggers a repair, so the copy may be checked again without a delay.
     const retryAtMs = hasFailed || reason === 'removed' ? endedAtMs + FAILURE_PAUSE_MS + pauseMs : 0
     this.#results.set(cid, { ...check, mode, endedAtMs, retryAtMs })
     this.#running.delete(cid)

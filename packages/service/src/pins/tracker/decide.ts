@@ -1,6 +1,10 @@
 /**
- * Decides whether this peer should pin or unpin a CID. Pure functions: `tracker.ts` calls them for every change of the pinset, and
- * `reconcile.ts` for every comparison with the IPFS node. Repeating a comparison with the same input changes nothing.
+ * Pure functions that decide whether this peer should pin or unpin a CID. `tracker.ts` calls them for every change of
+ * the pinset, and `reconcile.ts` for every comparison of the pinset with the IPFS node. Repeating a comparison with the
+ * same input changes nothing.
+ *
+ * Each decision returns the CID's new `Entry`, which consists of the pending operation and the flag `held`. `held` is
+ * true if this peer has pinned the CID for the cluster, or has started to.
  */
 
 import type { PeerIdString, Pin, PinMode } from '@quorate/client/api'
@@ -8,7 +12,10 @@ import type { PinsetChange } from '@quorate/ports'
 import { queuedOperation } from './operation.ts'
 import type { Entry } from './operation-store.ts'
 
-/** How the IPFS node has pinned a CID: `absent` if it has no pin of its own, `unknown` if the node was not asked. */
+/**
+ * How the IPFS node has pinned a CID. `absent` means that the node has no recursive or direct pin of this CID, and
+ * `unknown` that the node was not asked.
+ */
 export type IpfsPinState = PinMode | 'absent' | 'unknown'
 
 const LOST = 'the IPFS node has lost this pin, or blocks of it. If no other node has the content, add it again'
@@ -20,21 +27,24 @@ export function concerns(pin: Pin, peerId: PeerIdString): boolean {
   return pin.type !== 'meta-pin' && (pin.allocations.length === 0 || pin.allocations.includes(peerId))
 }
 
-/** The status of a copy at a peer that has nothing left to do for the pin. */
+/** Returns the status that a peer shows for a pin when it has no work left to do for that pin. */
 export function settledStatus(pin: Pin, peerId: PeerIdString): (typeof settledStatuses)[number] {
   if (pin.type === 'meta-pin') return 'sharded'
   return concerns(pin, peerId) ? 'pinned' : 'remote'
 }
 
-/** True if the IPFS node has the required pin. A recursive pin also satisfies a direct one. */
+/**
+ * True if the IPFS node's pin (`state`) satisfies the mode that `pin` requires. A recursive pin also satisfies a direct
+ * pin.
+ */
 export function covers(state: IpfsPinState, pin: Pick<Pin, 'mode'>): boolean {
   return state === 'recursive' || state === pin.mode
 }
 
-/** The change of one pin. */
+/** A pinset change that adds, updates or removes a single pin. */
 export type PinChange = Exclude<PinsetChange, { type: 'restored' }>
 
-/** Returns one change with the effect of two successive changes of the same CID. */
+/** Combines two successive changes of the same CID into one change with the same effect. */
 export function mergeChanges(first: PinChange | undefined, second: PinChange): PinChange {
   if (first === undefined || second.type === 'unpin') return second
   const before = first.type === 'pin' ? first.before : undefined
@@ -45,22 +55,29 @@ export function mergeChanges(first: PinChange | undefined, second: PinChange): P
 export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdString, nowMs: number): Entry {
   if (change.type === 'pin' && concerns(change.pin, peerId)) {
     const { pin, before } = change
-    // A pin keeps its timestamp when it is moved between other peers or protected. The copy here must not look incomplete then.
+    // A pin keeps its timestamp when it is only protected, or moved between other peers. Queue nothing in that case, or
+    // the copy on this peer would appear incomplete.
     const isSameRequest = before?.timestampMs === pin.timestampMs && before.mode === pin.mode
     if (isSameRequest && concerns(before, peerId) && entry.held && entry.operation === undefined) return entry
-    // Queued even if it was pinned before, because the IPFS node may have lost the pin. If not, the operation ends at once.
+    // Queue the pin even if it was pinned before, because the IPFS node may have lost it. If the node still has the
+    // pin, the operation completes immediately.
     return { operation: queuedOperation('pin', pin, nowMs, entry.operation), held: true }
   }
-  // Unpins only CIDs that this peer has pinned for the cluster. The removed pin counts too, in case the tracker's data was lost.
+  // Unpin only CIDs that this peer has pinned for the cluster. That includes a removed pin that was allocated to this
+  // peer but has no entry, because the tracker's database may have been lost.
   const ours = entry.held || entry.operation !== undefined || (change.type === 'unpin' && concerns(change.pin, peerId))
   return ours ? { operation: queuedOperation('unpin', change.pin, nowMs, entry.operation), held: true } : entry
 }
 
 /**
- * Returns the new entry of a CID after the pinset was compared with the IPFS node. The list of the node's pins may be outdated, so it is not
- * used while an operation is pending: the operation itself detects that nothing is left to do.
- * @param placeholder creates a pin for an unpin whose original pin is no longer known
- * @param hasLostIndex the node lacks its pins, but probably not their content
+ * Returns the new entry of a CID after the pinset was compared with the IPFS node.
+ *
+ * The node's list of pins may be out of date, so `ipfs` is ignored while an operation is pending. The operation will
+ * find out by itself if there is nothing left to do.
+ *
+ * @param placeholder - creates a stand-in pin for an unpin operation whose original pin is no longer known
+ * @param hasLostIndex - true if the node has lost its index, so that its pins are missing although it probably still
+ *   has their content
  */
 export function decideOnCompare(
   entry: Entry,
@@ -77,15 +94,18 @@ export function decideOnCompare(
     if (operation === undefined && ipfs === 'unknown') return entry
     if (operation === undefined && covers(ipfs, pin)) return held ? entry : { operation: undefined, held: true }
     if (operation === undefined && held && ipfs === 'absent' && !hasLostIndex) {
-      // As an error, so that the status, the alerts and `doctor` show the loss until it is repaired.
+      // Queue the pin in the error phase, so that the status, the alerts and `doctor` show the loss until it is
+      // repaired.
       return { operation: { ...queuedOperation('pin', pin, nowMs), phase: 'error', error: LOST }, held }
     }
-    // Its turn is where it would be if it had not been missed. Thousands of missed pins must not come before what a user has just pinned.
+    // A missed pin is scheduled at the time when it was created, where it would have been in the queue anyway. This
+    // keeps thousands of missed pins from being tried before a pin that a user has just made.
     const dueAtMs = Math.min(nowMs, pin.timestampMs)
     return { operation: { ...queuedOperation('pin', pin, nowMs), dueAtMs }, held: true }
   }
   if (operation?.kind === 'unpin') return entry
-  // If it is not held, any pin on the node was made outside the cluster. An absent pin is unpinned too, because the node may keep the rest of its blocks.
+  // If the CID is not held, any pin on the node was made outside the cluster and must stay. A held CID is unpinned even
+  // if the node reports its pin as absent, because the node may still be keeping some of its blocks.
   if (operation === undefined && (!held || ipfs === 'unknown')) return entry
   return { operation: queuedOperation('unpin', pin ?? operation?.pin ?? placeholder(), nowMs), held: true }
 }

@@ -1,4 +1,4 @@
-/** Lists the pins that a peer holds, for the worker that measures them in a Kubo daemon. */
+/** Lists the pins that a peer holds, for the background worker that measures their sizes in a Kubo daemon. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { HeldPins } from '@quorate/ipfs'
@@ -10,7 +10,7 @@ export function heldPins(pinset: Pick<PinRecordReader, 'pages'>, peer: PeerIdStr
   return async function* (afterCid, signal) {
     const after = afterCid === undefined ? undefined : idOfCid(cidToBytes(afterCid))
     for await (const page of pinset.pages({ after, signal })) {
-      // The list of a client always begins with the first pin.
+      // On a client, `pages` ignores `after` and starts at the first pin, so the earlier pins are filtered out here.
       yield page
         .filter(({ id }) => id > (after ?? ''))
         .map(({ record }) => decodePin(record).pin)

@@ -1,11 +1,14 @@
-/** Knows whether the IPFS node is unavailable, and polls it until it answers again. Used by `runner.ts`. */
+/**
+ * Tracks whether the IPFS node is unavailable, and polls an unavailable node until it responds again. Used by
+ * `runner.ts`.
+ */
 
 import type { Logger } from '@quorate/base'
 import { backoffMs, errorMessage } from '@quorate/base'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { pauseOn, type TrackerClock } from '../../node/clock.ts'
 
-/** A node that does not answer a simple question in this time hangs. */
+/** A node that does not answer a request for its ID within this time is considered hung. */
 const ANSWER_MS = 10_000
 const PROBE_FIRST_MS = 250
 const PROBE_MAX_MS = 10_000
@@ -17,7 +20,7 @@ export interface IpfsWatchComponents {
 }
 
 export class IpfsWatch {
-  /** The connection error of the IPFS node; undefined while it is available. */
+  /** The error message from the failed connection to the IPFS node. Undefined while the node is available. */
   error: string | undefined
   readonly #components: IpfsWatchComponents
   readonly #onBack: () => void
@@ -32,14 +35,14 @@ export class IpfsWatch {
     this.#stopping.abort()
   }
 
-  /** Tells that a call could not reach the node. */
+  /** Records that a call could not reach the IPFS node, and starts polling the node. */
   failed(error: unknown): void {
     if (this.error !== undefined || this.#stopping.signal.aborted) return
     this.error = errorMessage(error)
     void this.#poll(this.#stopping.signal)
   }
 
-  /** Whether the IPFS node answers at all. */
+  /** Returns true if the IPFS node answers a request for its ID within `ANSWER_MS`. */
   async answers(): Promise<boolean> {
     const { connector, clock } = this.#components
     const limit = new AbortController()
@@ -62,7 +65,7 @@ export class IpfsWatch {
       const answers = !signal.aborted && (await this.answers())
       if (signal.aborted) return
       if (answers) break
-      // Not logged earlier, because the node may just be starting.
+      // Warn only after the first poll has failed too, because the node may just have been starting.
       if (failures === 0) logger.warn({ reason: this.error }, 'the IPFS node cannot be reached: pins wait until it can')
     }
     this.error = undefined
@@ -71,12 +74,15 @@ export class IpfsWatch {
   }
 }
 
-/** Compares the name, because errors from another thread or process lose their class. */
+/**
+ * True if the error means that the IPFS node cannot be reached. Compares the error's name, because errors from another
+ * thread or process lose their class.
+ */
 export function isUnavailable(error: unknown): boolean {
   return error instanceof Error && error.name === 'IpfsUnavailableError'
 }
 
-/** Whether the IPFS node answers a request for its ID within the time limit. */
+/** Returns true if the IPFS node answers a request for its ID within `ms` milliseconds. */
 export async function answersWithin(
   node: Pick<IpfsConnector, 'id'>,
   ms: number,

@@ -1,8 +1,10 @@
 /**
- * Releases the content of removed pins that this peer has kept because of `cluster.keep_removed`. Owned by `tracker.ts`.
+ * Unpins the content of removed pins when its retention period (`cluster.keep_removed`) is over. Used by `tracker.ts`.
  *
- * `runner.ts` ends the unpin of such content without calling the IPFS node, and leaves a note with the time. So the content stays pinned there, but is
- * neither a copy nor a pending operation. When the time has come, or the trash has lost the entry, this queues the unpin again.
+ * When a pin is removed but its content must be retained, the runner completes the unpin operation without calling the
+ * IPFS node. It stores a *retention note* with the deadline instead. The content stays pinned on the IPFS node, but is
+ * reported neither as a copy nor as a pending operation. A *release pass* reads these notes, and queues the unpin again
+ * if the deadline has passed or the pin is no longer in the trash.
  */
 
 import { errorMessage, type Logger } from '@quorate/base'
@@ -14,12 +16,17 @@ import { queuedOperation } from './operation.ts'
 import type { OperationStore, Update } from './operation-store.ts'
 import { placeholderPin } from './reconcile.ts'
 
-/** On a client, each is a call to a server. */
+/** Maximum number of concurrent reads of the trash. On a client, each read is a call to a server. */
 const CONCURRENT_LOOKUPS = 32
-/** Each release reads all notes, so the pause after it is this many times its duration, and at least `SHORTEST_PAUSE_MS`. */
+/**
+ * A release pass reads all retention notes, so it is followed by a pause of this multiple of its duration. The pause is
+ * at least `SHORTEST_PAUSE_MS`.
+ */
 const PAUSE_FACTOR = 20
 const SHORTEST_PAUSE_MS = 1000
-/** Limits a wait, because the system clock may be set meanwhile. */
+/**
+ * Longest wait before the next release pass. The wait is limited because the system clock may be adjusted during it.
+ */
 const LONGEST_PAUSE_MS = 10 * 60_000
 const RETRY_MS = 10_000
 
@@ -27,22 +34,25 @@ export interface KeptCopiesComponents {
   readonly peerId: PeerIdString
   readonly store: OperationStore
   readonly lookUp: KeptLookUp
-  /** Writes updates, and starts their operations. Called within `OperationStore.exclusive`. */
+  /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
   readonly write: (updates: readonly Update[]) => Promise<void>
   readonly clock: TrackerClock
   readonly logger: Logger
   readonly stopping: AbortSignal
 }
 
-/** A deadline only decides when the trash is asked again. The answer decides whether the content is released. */
+/**
+ * Converts a deadline from the cluster's clock to the system clock. An inexact result is harmless: the deadline only
+ * decides when the trash is read again, and the trash decides whether the content is released.
+ */
 const bySystemClock = (deadlineMs: number): number => deadlineMs - clusterClock.offsetMs()
 
 export class KeptCopies {
   readonly #parts: KeptCopiesComponents
   #running: Promise<void> = Promise.resolve()
-  /** The release that begins after the running one. All callers share it. */
+  /** The release pass that will start after the running one. All calls made in the meantime share it. */
   #next: Promise<void> | undefined
-  /** Whether the next release also asks about content whose time has not come. */
+  /** Whether the next release pass also checks the notes whose deadline has not passed yet. */
   #checksAll = false
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
   #pauseMs = SHORTEST_PAUSE_MS
@@ -51,18 +61,21 @@ export class KeptCopies {
     this.#parts = components
   }
 
-  /** Must be called with all updates of the store. */
+  /** Schedules a release pass for each new retention note. Must be called after each write to the operation store. */
   written(updates: readonly Update[]): void {
     for (const { kept } of updates) if (kept) this.#wakeAt(bySystemClock(kept.untilMs))
   }
 
-  /** Queues the unpins of all content that the trash does not keep. Never rejects: a failure is retried. */
+  /**
+   * Checks every retention note against the trash, and queues an unpin for all content that no longer has to be
+   * retained. Never rejects, because a failed pass is retried later.
+   */
   releaseAll(): Promise<void> {
     this.#checksAll = true
     return this.#release()
   }
 
-  /** Call it after `stopping` has aborted. */
+  /** Waits for the running release pass to finish. Call it after the `stopping` signal has been aborted. */
   async stop(): Promise<void> {
     this.#timer?.cancel()
     await this.#running
@@ -103,7 +116,11 @@ export class KeptCopies {
     return this.#next
   }
 
-  /** @returns when the time of the next content comes */
+  /**
+   * Runs one release pass.
+   *
+   * @returns the earliest deadline of the remaining notes, or infinity if none remain
+   */
   async #releaseOnce(checksAll: boolean): Promise<number> {
     const { store, clock, stopping } = this.#parts
     let earliestMs = Number.POSITIVE_INFINITY
@@ -119,7 +136,12 @@ export class KeptCopies {
     return earliestMs
   }
 
-  /** An outdated answer does no harm, because each operation asks again. @returns as `#releaseOnce` */
+  /**
+   * Compares these retention notes with the trash, and updates or releases those that differ. An outdated answer from
+   * the trash is harmless, because each queued operation reads the trash again.
+   *
+   * @returns the earliest deadline of the notes that remain, or infinity if none remain
+   */
   async #check(notes: readonly (Retention & { readonly id: string })[]): Promise<number> {
     const { peerId, store, lookUp, write, clock, stopping } = this.#parts
     const answers = await Promise.all(
@@ -138,7 +160,8 @@ export class KeptCopies {
             const isHere = pin !== undefined && concerns(pin, peerId)
             if (kept !== undefined || before.operation !== undefined)
               return { id, before, after: before, kept: kept ?? false }
-            // The pin replaces the recursive one of the IPFS node, if it is direct.
+            // If the CID was pinned again in direct mode, a pin operation has to replace the recursive pin that the
+            // IPFS node retained.
             const operation = queuedOperation(isHere ? 'pin' : 'unpin', pin ?? placeholder, clock.now())
             const isSettled = before.held && !(isHere && pin.mode === 'direct')
             return { id, before, after: isSettled ? before : { operation, held: true }, kept: false }

@@ -1,7 +1,10 @@
 /**
- * The part of a repair that only Kubo needs, because it lists a pin whatever has become of its blocks. This reads the DAG, and lets Kubo fetch the blocks that
- * are missing. A damaged block fails the repair until an operator has healed it: Kubo neither overwrites a block that it has, nor deletes a pinned one.
- * Called by `runner.ts` and `own-copies.ts`.
+ * Repairs a copy that is stored in Kubo. Kubo reports a CID as pinned even if its blocks are missing or damaged, so
+ * pinning it again would repair nothing. Instead, the repair reads the whole DAG, which makes Kubo fetch the missing
+ * blocks. Called by `run.ts` and `own-copies.ts`.
+ *
+ * A damaged block makes the repair fail until an operator has fixed it, because Kubo neither overwrites an existing
+ * block nor deletes a pinned block.
  */
 
 import type { IpfsConnector, PinProgress, PinRoot } from '@quorate/ipfs'
@@ -11,7 +14,12 @@ import type { CID } from 'multiformats/cid'
 const CONCURRENT_BLOCKS = 4
 const MAX_REMEMBERED = 10_000
 
-/** Does nothing on the embedded node, which drops a damaged block when it finds one. @throws if a block is damaged */
+/**
+ * Makes Kubo fetch the missing blocks of a pin. Does nothing on the embedded node, which discards a damaged block as
+ * soon as it finds one.
+ *
+ * @throws if a block is damaged
+ */
 export type KuboRepair = (
   root: PinRoot,
   signal: AbortSignal,
@@ -19,7 +27,10 @@ export type KuboRepair = (
 ) => Promise<void>
 
 export function createKuboRepair(connector: IpfsConnector): KuboRepair {
-  /** The block at which the last attempt has failed, by root. It is read first, so that a retry does not read all others in vain. */
+  /**
+   * For each root, the damaged block that made the last attempt fail. A retry reads this block first, so that it fails
+   * early if the block is still damaged.
+   */
   const damaged = new Map<string, CID>()
   return async ({ cid, mode }, signal, onProgress) => {
     if (connector.embedded !== undefined) return

@@ -1,41 +1,42 @@
 /**
- * The first operations of one lane. They are read from the database many at a time, before their turn, because a read for each operation takes
- * longer than to start it. The queue is told of every change, so what it has in memory is always current. Created by `operation-store.ts`.
+ * A read-ahead cache for the head of one lane, which is one of the tracker's queues of operations on disk. Operations
+ * are read from the database in pages, because reading each one separately would take longer than starting it.
+ * `operation-store.ts` reports every change to the cache, so the cache is never stale.
  */
 
 import type { StoredOperation } from './operation.ts'
 
-/** How many operations are read at a time. */
+/** Number of operations that are read from the database at a time. */
 const PAGE = 64
-/** Higher than all keys of a lane. */
+/** A sentinel that sorts after every key of a lane. */
 const NONE = '~'
 
 export interface LaneReader {
-  /** Returns the keys in this range, both ends included, in order. */
+  /** Returns up to `limit` keys from `gte` to `lte` inclusive, in ascending order. */
   keys(range: { readonly gte: string; readonly lte: string; readonly limit: number }): Promise<readonly string[]>
-  /** Returns the operation of each key; undefined if it is missing or not readable. */
+  /** Returns the operation for each key, or undefined where the operation is missing or cannot be decoded. */
   operations(keys: readonly string[]): Promise<readonly (StoredOperation | undefined)[]>
 }
 
 export class LaneQueue {
   readonly #reader: LaneReader
-  /** All operations of the lane whose key is below `#from`, in order. */
+  /** The cache. It contains every operation of the lane whose key is below `#from`, in key order. */
   readonly #ahead = new Map<string, StoredOperation>()
-  /** The next read begins here. */
+  /** The key at which the next database read starts. */
   #from: string
-  /** No key of the lane is higher. */
+  /** An upper bound for the keys of the lane. */
   #last: string
-  /** The lowest key from `#from` on that has changed since the last read began. */
+  /** The lowest key at or above `#from` that has changed since the last read started, or `NONE`. */
   #changed = NONE
 
-  /** @param range - contains all keys of the lane, and no others */
+  /** @param range - a key range that contains all keys of the lane and no other keys */
   constructor(reader: LaneReader, range: { readonly first: string; readonly last: string }) {
     this.#reader = reader
     this.#from = range.first
     this.#last = range.last
   }
 
-  /** Returns the first operation for which `skip` is false. Call it again only after the last call has ended. */
+  /** Returns the first operation for which `skip` returns false. Calls must not overlap. */
   async next(skip: (id: string) => boolean): Promise<StoredOperation | undefined> {
     for (;;) {
       for (const stored of this.#ahead.values()) if (!skip(stored.id)) return stored
@@ -44,7 +45,11 @@ export class LaneQueue {
     }
   }
 
-  /** Must be called after each change in the database. @param stored - undefined if the key was deleted */
+  /**
+   * Updates the cache. Must be called after each change to the lane in the database.
+   *
+   * @param stored - the new operation, or undefined if the key was deleted
+   */
   changed(key: string, stored: StoredOperation | undefined): void {
     if (key >= this.#from) {
       if (key < this.#changed) this.#changed = key
@@ -52,7 +57,8 @@ export class LaneQueue {
     } else if (stored === undefined) this.#ahead.delete(key)
     else if (this.#ahead.has(key)) this.#ahead.set(key, stored)
     else {
-      // It comes before operations in memory. All are read again, in their order.
+      // The new key sorts before the end of the cache. Clear the cache, so that the operations are read again in the
+      // right order.
       const [first = key] = this.#ahead.keys()
       this.#from = first < key ? first : key
       this.#ahead.clear()
@@ -65,7 +71,7 @@ export class LaneQueue {
     const keys = await this.#reader.keys({ gte: from, lte: this.#last, limit: PAGE })
     const operations = await this.#reader.operations(keys)
     const end = keys.at(-1)
-    // If one of these keys has changed meanwhile, the caller reads them again.
+    // If one of these keys changed during the read, discard the result. `next` then reads the keys again.
     if (this.#from !== from || (end !== undefined && this.#changed <= end)) return
     for (const [at, stored] of operations.entries()) if (stored !== undefined) this.#ahead.set(keys[at]!, stored)
     if (end !== undefined) this.#from = `${end}\0`

@@ -1,9 +1,11 @@
 /**
- * Tells how the IPFS node has pinned many CIDs. Used by `reconcile.ts` and `status.ts`.
+ * Finds out, for many CIDs at a time, whether and in which mode the IPFS node has pinned them. Used by `reconcile.ts`
+ * and `status.ts`.
  *
- * The embedded node is asked for the CIDs of each page, so memory use does not depend on the number of pins. Kubo cannot tell which of several
- * CIDs it lacks. Its pins are listed first, and those that the tracker completes meanwhile are added. Without them, new pins would look missing, because a
- * list of a million pins takes time to read.
+ * The embedded node is queried one page of CIDs at a time, so memory use does not depend on the number of pins. Kubo
+ * cannot report which CIDs of a set it lacks, so its whole list of pins is read into memory first. Reading a million
+ * pins takes a while, so pins that the tracker completes in the meantime are added to that list. Otherwise they would
+ * appear to be missing.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -12,23 +14,30 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { ipfsDeadline } from '@quorate/ipfs'
 import type { IpfsPinState } from './decide.ts'
 
-/** After this many new pins, the IPFS node is asked for each CID that is missing from the list. */
+/**
+ * Maximum number of newly completed pins that a listing remembers. Once the limit is reached, the IPFS node is asked
+ * separately about each CID that is missing from the list.
+ */
 const MAX_PINNED_SINCE = 100_000
 
 export interface AskedPin {
-  /** Of the tracker. */
+  /** The tracker's key for the CID (see `idOf` in `operation-store.ts`). */
   readonly id: string
   readonly cid: CidString
   readonly mode: PinMode
 }
 
 export interface IpfsPins {
-  /** How the node has pinned the CID of each pin. @throws {IpfsUnavailableError | IpfsRequestError} */
+  /**
+   * Returns how the IPFS node has pinned the CID of each pin.
+   *
+   * @throws {IpfsUnavailableError | IpfsRequestError}
+   */
   states(pins: readonly AskedPin[]): Promise<readonly IpfsPinState[]>
   close(): void
 }
 
-/** Opens listings, and adds each completed pin to all open ones. */
+/** Opens listings of the IPFS node's pins, and keeps the open listings up to date as pins complete. */
 export class Listings {
   readonly #connector: IpfsConnector
   readonly #open = new Set<Listing>()
@@ -37,15 +46,16 @@ export class Listings {
     this.#connector = connector
   }
 
-  /** Called when a pin is completed. */
+  /** Adds a pin that has just completed to all open listings. */
   pinned(id: string): void {
     for (const listing of this.#open) listing.pinned(id)
   }
 
   /**
-   * The caller must close the result.
+   * Opens a listing of the IPFS node's pins. The caller must close it.
    *
-   * @param timeoutMs - how long the IPFS node may send nothing; 0: as long as the connector allows
+   * @param timeoutMs - how long the IPFS node may send no data before the call fails. With 0, only the connector's own
+   *   timeout applies
    * @throws {IpfsUnavailableError | IpfsRequestError}
    */
   async open(signal: AbortSignal | undefined, timeoutMs = 0): Promise<IpfsPins> {

@@ -1,17 +1,24 @@
-/** Joins sorted lists by ID, for example the pinset with the operations of the tracker, or the lists of all peers. None has to fit into memory. */
+/**
+ * Joins lists that are sorted by ID, for example the pinset with the tracker's operations, or the status lists of all
+ * peers. The lists are streamed, so none of them has to fit into memory.
+ */
 
 interface Item {
   readonly id: string
 }
 
-/** The items with one ID, in the order of the lists; undefined for a list without it. */
+/**
+ * The items that share one ID, with one element for each list. An element is undefined if its list does not contain the
+ * ID.
+ */
 type Row<Lists extends readonly unknown[]> = {
   readonly [At in keyof Lists]: Lists[At] extends AsyncIterable<readonly (infer T)[]> ? T | undefined : never
 }
 
 /**
- * Reads the lists page by page, because an `await` for each item of a long list would take longer than the work on it. The next page of a list is
- * requested when all rows before it were yielded.
+ * Joins the sorted lists, and yields one row for each ID. It works on whole pages, because an `await` for each item
+ * would take longer than processing the item. The next page of a list is requested only after all earlier rows have
+ * been yielded.
  */
 export async function* mergePages<const Lists extends readonly AsyncIterable<readonly Item[]>[]>(
   lists: Lists
@@ -52,5 +59,5 @@ export async function* mergePages<const Lists extends readonly AsyncIterable<rea
   }
 }
 
-/** An empty list, for a source that is not needed. */
+/** Returns an empty list, as a placeholder for an input of `mergePages` that is not needed. */
 export async function* noPages<T extends Item>(): AsyncGenerator<readonly T[]> {}

@@ -1,6 +1,7 @@
 /**
- * Describes what happens next with a copy that is not pinned, when, and what the user can do. `status.ts` returns the text together with
- * the status and the last error, and `pins/status/global-status.ts` does the same for peers that do not answer.
+ * Builds the `next` text of a status, which tells the user what will happen next to a copy that is not pinned, when it
+ * will happen, and what the user can do. `status.ts` uses it for the copies on this peer, and
+ * `pins/status/cluster-status.ts` for peers that do not respond.
  */
 
 import { formatTime, type TrackerStatus } from '@quorate/client/api'
@@ -15,9 +16,9 @@ export interface Attempt extends PinProgress {
 }
 
 export interface OperationSituation {
-  /** Undefined if the operation waits. */
+  /** The running attempt, or undefined if the operation is waiting. */
   readonly attempt: Attempt | undefined
-  /** The number of pending pins, or of pending unpins, on this peer, including this one. */
+  /** Number of pending operations of the same kind (pin or unpin) on this peer, including this operation. */
   readonly waitingCount: number
   readonly ipfsUnavailable: boolean
   readonly config: Pick<TrackerConfig, 'pinTimeoutMs' | 'concurrentPins'>
@@ -68,10 +69,10 @@ export function nextOfSettled(status: TrackerStatus): string {
 }
 
 /**
- * Describes the next step of a copy on a peer that does not answer.
+ * Describes the next step of a copy on a peer that does not respond.
  *
- * @param graceMs - after this time, other peers take over the pins of the peer; undefined: never
- * @param everywhere - all peers hold the pin, so no other peer can take it over
+ * @param graceMs - how long the peer may be down before its pins move to other peers, or undefined if they never move
+ * @param everywhere - true if the pin is allocated to all peers, so that no other peer can take it over
  */
 export function nextOfSilentPeer(graceMs: number | undefined, everywhere: boolean): string {
   const known = 'is known again when the peer answers'

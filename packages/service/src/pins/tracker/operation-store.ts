@@ -1,19 +1,24 @@
 /**
- * Stores the tracker's data on disk: the pending operations in the order of their next attempts, and the CIDs that this peer has pinned for
- * the cluster. Used by `tracker.ts`, `runner.ts`, `reconcile.ts` and `status.ts`.
+ * The tracker's database. It stores the pending operations, their schedule, and the CIDs that this peer has pinned for
+ * the cluster. The schedule is divided into queues called *lanes* (see `Lane` in `operation.ts`).
  *
- *   /o/<cid>                an operation (`operation.ts`). <cid> is the hex of the CID's bytes, so that operations sort like the pinset
- *   /s/<lane>/<due>/<cid>   the schedule: one key without a value for each operation
- *   /m/schedule             the settings that the schedule was made with, and whether all of it is on the disk
- *   /m/counts               the numbers of operations and held CIDs, written with each batch
- *   /h/<cid>                held: this peer has pinned the CID for the cluster, or has begun to. Only held CIDs are ever unpinned
- *   /k/<cid>                kept: the pin was removed, and the IPFS node keeps its content until a time (`kept-copies.ts`)
+ * In the keys below, <cid> is the CID's bytes in hex, so that keys sort in the same order as the pinset.
  *
- * Writes are not synced, because every start compares the pinset with the IPFS node and queues lost operations again. After a crash of the process
- * nothing is missing, because the kernel has all written data. After a crash of the system, some writes may be missing, and the schedule is rebuilt.
+ *   /o/<cid>                The pending operation.
+ *   /s/<lane>/<due>/<cid>   The schedule. It has one key with an empty value for each operation.
+ *   /m/schedule             The settings with which the schedule was built, and whether it was synced to disk.
+ *   /m/counts               The numbers of operations and of held CIDs. They are written with each batch.
+ *   /h/<cid>                The CID is *held*: this peer has pinned it for the cluster, or has started to.
+ *                           Only held CIDs are ever unpinned.
+ *   /k/<cid>                The CID is *kept*: its pin was removed, but the IPFS node retains the content until a
+ *                           deadline (see `kept-copies.ts`).
  *
- * LevelDB keeps deleted keys for a while, and each read from the head of a queue would scan them. `lane-queue.ts` therefore continues where its
- * last read ended. Memory use does not depend on the length of the queue.
+ * Writes are not synced to disk, because every start compares the pinset with the IPFS node and queues lost operations
+ * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
+ * writes, so the schedule is rebuilt after one.
+ *
+ * LevelDB keeps deleted keys for a while, and every read from the head of a lane would have to skip them.
+ * `lane-queue.ts` therefore continues where its last read ended. Memory use does not depend on the length of the queue.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -40,10 +45,13 @@ const HELD_PREFIX = '/h/'
 const KEPT_PREFIX = '/k/'
 const SCHEDULE_KEY = '/m/schedule'
 const COUNTS_KEY = '/m/counts'
-/** A random ID of this start of the system, on Linux. */
+/** On Linux, this file contains a random ID that changes at every boot. */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const MAX_RECENT = 500
-/** Entries that are kept in memory after they were written. Most are read again soon: to begin the operation, to complete it, and for its status. */
+/**
+ * Number of recently written entries that are cached in memory. Most entries are read again soon, to start the
+ * operation, to complete it and to report its status.
+ */
 const MAX_KNOWN = 2000
 const NOTHING = new Uint8Array(0)
 const lanes: readonly Lane[] = ['unpin', 'fresh-priority', 'fresh', 'retry-priority', 'retry']
@@ -51,23 +59,32 @@ const lanes: readonly Lane[] = ['unpin', 'fresh-priority', 'fresh', 'retry-prior
 interface ScheduleNote {
   readonly priorityPinMaxAgeMs: number
   readonly priorityPinMaxRetries: number
-  /** `closed` if the store was closed and synced, otherwise the start of the system during which it was opened. */
+  /**
+   * `closed` if the store was closed cleanly and synced to disk. Otherwise, the system's boot ID at the time when the
+   * store was opened.
+   */
   readonly boot: string
 }
 
 interface Counts {
   held: number
-  /** By `countKeys`. */
+  /** Number of operations for each kind and phase. The keys are the values of `countKeys`. */
   operations: Record<string, number>
 }
 
-/** Constants, because a string that is put together must be looked up before it can name a property. */
+/**
+ * The keys of `Counts.operations`. They are constants for speed: V8 has to intern a concatenated string each time it is
+ * used as a property name.
+ */
 const countKeys = {
   pin: { queued: 'pin queued', error: 'pin error' },
   unpin: { queued: 'unpin queued', error: 'unpin error' }
 }
 
-/** The stored data of one CID. */
+/**
+ * What the tracker stores for one CID: its pending operation, and whether this peer has pinned it for the cluster or
+ * has started to (`held`).
+ */
 export interface Entry {
   readonly operation: Operation | undefined
   readonly held: boolean
@@ -75,20 +92,27 @@ export interface Entry {
 
 /** The entry of a CID before and after a change. */
 export interface Update {
-  /** Notes that the IPFS node keeps removed content. `false` deletes the note. @default it stays as it is */
+  /**
+   * Stores a note that the IPFS node retains the content of a removed pin until a deadline. `false` deletes the note.
+   *
+   * @default the note is left unchanged
+   */
   readonly kept?: Retention | false | undefined
   readonly id: string
   readonly before: Entry
   readonly after: Entry
 }
 
-/** A change of the schedule. */
+/** A schedule key that a write has added, updated or deleted. */
 interface Move {
   readonly lane: Lane
   readonly key: string
-  /** Undefined if the key was deleted. */
+  /** The new operation, or undefined if the key was deleted. */
   readonly stored: StoredOperation | undefined
-  /** False for a pin that was missed: it belongs among the older ones. */
+  /**
+   * Whether the operation counts as one of the newest in its lane. False for a missed pin that a comparison has queued,
+   * because it belongs among the older operations.
+   */
   readonly isNew: boolean
 }
 
@@ -102,13 +126,15 @@ export function idOf(cid: string): string {
   return idOfCid(cidToBytes(cid))
 }
 
-/** Called after each write. */
+/** A function that is called after each write to the store. */
 export type UpdateListener = (updates: readonly Update[]) => void
 
 export class OperationStore {
-  /** Must not throw. */
+  /** Called after each successful write. Must not throw. */
   onWritten: UpdateListener = () => undefined
-  /** Called with the error when writes begin to fail, and without one when they succeed again. Must not throw. */
+  /**
+   * Called with the error when writes start to fail, and without an argument when they succeed again. Must not throw.
+   */
   onFailing: (error?: unknown) => void = () => undefined
   #isFailing = false
   readonly #store: LevelDatastore
@@ -116,9 +142,12 @@ export class OperationStore {
   readonly #config: TrackerConfig
   #counts: Counts = { held: 0, operations: {} }
   readonly #lock = new Lock()
-  /** The latest written entries, the oldest first. */
+  /** Cache of recently written entries, oldest first. */
   readonly #known = new BoundedMap<string, Entry>(MAX_KNOWN)
-  /** The latest operations of each lane, newest last, at most 2 × MAX_RECENT. Some may be done. */
+  /**
+   * IDs of the most recently queued operations in each lane, newest last, at most 2 × `MAX_RECENT` per lane. Some of
+   * these operations may have completed already.
+   */
   readonly #recent = new Map<Lane, string[]>()
   readonly #queues: ReadonlyMap<Lane, LaneQueue>
 
@@ -147,7 +176,7 @@ export class OperationStore {
     try {
       await store.#load()
     } catch (error) {
-      // Not `store.close()`, because it writes, and a damaged database may refuse that.
+      // Close the database directly, because `store.close()` also writes, and a damaged database may reject the write.
       await store.#store.close()
       throw error
     }
@@ -159,7 +188,7 @@ export class OperationStore {
     return Object.values(this.#counts.operations).reduce((sum, count) => sum + count, 0)
   }
 
-  /** The number of pins that failed and wait for the next attempt. */
+  /** The number of pins that have failed and are waiting for a retry. */
   get failedPinCount(): number {
     return this.operationCount('pin', 'error')
   }
@@ -178,12 +207,15 @@ export class OperationStore {
     return this.#counts.operations[countKeys[kind][phase]] ?? 0
   }
 
-  /** The number of held CIDs. Every operation belongs to one of them. */
+  /** The number of held CIDs. Every CID with a pending operation is held. */
   get heldCount(): number {
     return this.#counts.held
   }
 
-  /** Runs `work` after all earlier calls, one at a time, so that no other write comes between its reads and its writes. */
+  /**
+   * Runs `work` while holding the store's lock, so that no other write can happen between its reads and its writes.
+   * Calls run in the order in which they were made.
+   */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
     return this.#lock.run(work)
   }
@@ -205,9 +237,10 @@ export class OperationStore {
 
   async #readEntries(ids: readonly string[]): Promise<Entry[]> {
     const held = await this.#reads.getMany(ids.map((id) => HELD_PREFIX + id))
-    // Every operation belongs to a held CID, and most CIDs that are asked for are new.
+    // Read operations only for held CIDs. Other CIDs cannot have an operation, and most requested CIDs are new.
     const known = ids.filter((_id, at) => held[at] !== undefined)
-    // The operation is read before `held`: the batch that ends it also changes that.
+    // Read the `held` flag again after the operation, because the batch that completes an operation may also change the
+    // flag.
     const values = await this.#reads.getMany([
       ...known.map((id) => OPERATION_PREFIX + id),
       ...known.map((id) => HELD_PREFIX + id)
@@ -223,7 +256,7 @@ export class OperationStore {
     })
   }
 
-  /** Writes all updates in one batch. Call it within `exclusive`, with `before` as read there. */
+  /** Writes all updates in one batch. Call it inside `exclusive`, and read each `before` entry inside the same call. */
   async write(updates: readonly Update[]): Promise<void> {
     const batch = beginBatch(this.#store)
     const moved: Move[] = []
@@ -254,7 +287,10 @@ export class OperationStore {
     this.onWritten(updates)
   }
 
-  /** Replaces an operation and its key in the schedule. Adds the changes of the lanes to `moved`. */
+  /**
+   * Adds to the batch the writes that replace an operation and its schedule key. Appends the changed schedule keys to
+   * `moved`.
+   */
   #reschedule(
     batch: ReturnType<typeof beginBatch>,
     id: string,
@@ -287,19 +323,25 @@ export class OperationStore {
     this.#counts.held += isHeld ? 1 : -1
   }
 
-  /** Returns the first operation of a lane for which `skip` is false, even if it is not due yet. Only one call for a lane at a time. */
+  /**
+   * Returns the first operation of a lane for which `skip` returns false, even if the operation is not due yet. Calls
+   * for the same lane must not overlap.
+   */
   async next(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
     const stored = await this.#queues.get(lane)?.next(skip)
     if (stored === undefined) return undefined
     const { id, operation } = stored
-    // It is read again soon: to begin the operation, and to complete it.
+    // Cache the entry, because it will be read again to start the operation and to complete it.
     this.#known.set(id, { operation, held: true })
     return { id, dueAtMs: operation.dueAtMs }
   }
 
   /**
-   * Returns the newest operation of a lane, and each operation only once unless `giveBack` is called for it. Undefined does not mean that the
-   * lane is empty. The newest operations are kept in memory, because LevelDB would scan all deleted keys at the end of the range.
+   * Returns the newest operation of a lane. Each operation is returned only once, unless it is put back with
+   * `giveBack`.
+   *
+   * Only the newest operations are tracked, so the result can be undefined although the lane is not empty. They are
+   * tracked in memory, because LevelDB would have to skip all deleted keys at the end of the range.
    */
   async takeNewest(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
     const recent = this.#recent.get(lane)
@@ -311,19 +353,22 @@ export class OperationStore {
     return undefined
   }
 
-  /** Puts back an operation from `takeNewest` that could not be tried. */
+  /** Puts back an operation that could not be tried, so that `takeNewest` returns it next. */
   giveBack(id: string, operation: Operation): void {
     this.#remember(laneOf(operation, this.#config), id)
   }
 
-  /** Puts back an operation from `takeNewest`, so that `count` newer ones are taken before it, or all that are in memory. */
+  /**
+   * Puts back an operation so that `takeNewest` returns `count` other operations before it. If fewer are in memory, the
+   * operation comes last.
+   */
   giveBackAfter(count: number, id: string, operation: Operation): void {
     const recent = this.#recent.get(laneOf(operation, this.#config)) ?? []
     recent.splice(Math.max(0, recent.length - count), 0, id)
     this.#recent.set(laneOf(operation, this.#config), recent)
   }
 
-  /** All operations, sorted by CID, many at a time. */
+  /** Yields all operations in pages, sorted by CID. */
   async *operations({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly StoredOperation[]> {
     const range = after === undefined ? options : { ...options, after: OPERATION_PREFIX + after }
     for await (const page of scanPages(this.#store, OPERATION_PREFIX, range)) {
@@ -334,13 +379,13 @@ export class OperationStore {
     }
   }
 
-  /** All held CIDs, sorted, many at a time. */
+  /** Yields all held CIDs in pages, sorted by CID. */
   async *held(signal?: AbortSignal): AsyncGenerator<readonly { readonly id: string }[]> {
     for await (const page of scanPages(this.#store, HELD_PREFIX, signal === undefined ? {} : { signal }))
       yield page.map(([key]) => ({ id: key.slice(HELD_PREFIX.length) }))
   }
 
-  /** The CIDs whose removed content the IPFS node keeps, many at a time. */
+  /** Yields in pages the CIDs of removed pins whose content the IPFS node retains, each with its deadline. */
   async *kept(signal: AbortSignal): AsyncGenerator<readonly (Retention & { readonly id: string })[]> {
     for await (const page of scanPages(this.#store, KEPT_PREFIX, { signal }))
       yield page.map(([key, value]) => ({
@@ -372,7 +417,10 @@ export class OperationStore {
     await this.#recall()
   }
 
-  /** Whether the schedule has all operations, in the lanes of the current settings. */
+  /**
+   * Whether the stored schedule can be reused. This requires that no writes were lost in a system crash, and that the
+   * settings which assign operations to lanes are unchanged.
+   */
   #isComplete({ boot: noted, ...settings }: ScheduleNote, boot: string): boolean {
     if (noted !== 'closed' && (noted === '' || noted !== boot)) return false
     return JSON.stringify(settings) === JSON.stringify(this.#settings())
@@ -380,7 +428,8 @@ export class OperationStore {
 
   async #writeNote(boot: string): Promise<void> {
     const note: ScheduleNote = { ...this.#settings(), boot }
-    // Not with `put` of the datastore, which hides whether the database is damaged.
+    // Write to the database directly, because the datastore's `put` hides whether an error means that the database is
+    // damaged.
     await this.#store.db.put(SCHEDULE_KEY, Buffer.from(JSON.stringify(note)))
   }
 
@@ -392,7 +441,10 @@ export class OperationStore {
       await this.write(page.map(({ id, operation }) => ({ id, before, after: { operation, held: true } })))
   }
 
-  /** Reads the newest operations of each lane. Done only once, because later it would scan deleted keys. */
+  /**
+   * Loads the newest operations of each lane into `#recent`. This is done only at startup, because later the read would
+   * have to skip many deleted keys.
+   */
   async #recall(): Promise<void> {
     for (const lane of lanes) {
       const range = { gte: `/s/${lane}/`, lt: `/s/${lane}0`, reverse: true, limit: MAX_RECENT }
@@ -432,5 +484,8 @@ function formatDue(dueAtMs: number): string {
   return Math.max(0, Math.floor(dueAtMs)).toString(16).padStart(12, '0')
 }
 
-/** Undefined if another release wrote it. The comparison at the start queues the operation again. */
+/**
+ * Decodes an operation, or returns undefined if another release wrote it in a different format. The comparison at
+ * startup then queues the operation again.
+ */
 const readOperation = (bytes: Uint8Array): Operation | undefined => orUndefined(() => decodeOperation(bytes))

@@ -1,13 +1,15 @@
 /**
- * An operation pins or unpins one CID on the IPFS node. This file defines its states and the time of the next attempt, as pure functions.
- * `operation-store.ts` stores operations, `runner.ts` runs them, and `status.ts` shows them.
+ * An operation pins or unpins one CID on the IPFS node. This file has the pure functions that define its states and
+ * the time of its next attempt. `operation-store.ts` stores operations, `runner.ts` runs them, and `status.ts` reports
+ * their status.
  *
  *   queued ──► running ──► done (the record is deleted, and the status comes from the IPFS node)
  *     ▲           │
  *     └── error ◄─┘   waits until `dueAtMs`, with a delay that grows with each attempt
  *
- * `running` is not stored: after a restart, interrupted operations are queued again. IPFS Cluster (pintracker/optracker) loses operations at a
- * restart, uses the same delay for all attempts, and does not retry a failed unpin.
+ * The state `running` is not stored, so interrupted operations are still queued after a restart. In contrast, IPFS
+ * Cluster (pintracker/optracker) loses its operations at a restart, uses the same delay for all attempts, and does not
+ * retry a failed unpin.
  */
 
 import { ByteReader, ByteWriter, backoffMs } from '@quorate/base'
@@ -16,19 +18,28 @@ import { PARTS_UNTIL } from '../../state/marks.ts'
 import { decodePin, encodePin } from '../../state/pin-codec.ts'
 
 export interface TrackerConfig {
-  /** Limit of concurrent pins. @default 10 */
+  /** Maximum number of concurrent pin operations. @default 10 */
   readonly concurrentPins: number
-  /** Pins that are newer than this have priority over older ones. @default 24 h */
+  /** Pins that are younger than this age have priority over older pins. @default 24 h */
   readonly priorityPinMaxAgeMs: number
-  /** A pin loses its priority after more failed attempts than this. @default 5 */
+  /** A pin loses its priority when it has failed more than this many times. @default 5 */
   readonly priorityPinMaxRetries: number
-  /** A pin fails after this time without progress; 0: no limit. @default 2 min */
+  /** A pin attempt fails after this time without progress. 0 means no timeout. @default 2 min */
   readonly pinTimeoutMs: number
-  /** Timeout of an unpin; 0: no limit. @default 3 h */
+  /** Timeout of an unpin attempt. 0 means no timeout. @default 3 h */
   readonly unpinTimeoutMs: number
-  /** How often the pinset is compared with the IPFS node; also the longest delay between attempts. @default 12 min */
+  /**
+   * Interval between comparisons of the pinset with the IPFS node. It also caps the delay between retries.
+   *
+   * @default 12 min
+   */
   readonly recoverIntervalMs: number
-  /** A pin without progress for this time is stalled, and may be interrupted in favour of waiting pins. @default 5 s */
+  /**
+   * A pin that makes no progress for this time is considered stalled, and may be interrupted to make room for waiting
+   * pins.
+   *
+   * @default 5 s
+   */
   readonly stallGraceMs?: number
   /** Delay after the first failure. It doubles with each further failure. @default 5 s */
   readonly retryDelayMs?: number
@@ -38,7 +49,7 @@ const DEFAULT_RETRY_DELAY_MS = 5_000
 
 export type OperationKind = 'pin' | 'unpin'
 
-/** Immutable: each change of state creates a new object. */
+/** A pending pin or unpin of one CID. Operations are immutable: each change of state creates a new object. */
 export interface Operation {
   readonly kind: OperationKind
   /** The latest known version of the pin. */
@@ -46,23 +57,30 @@ export interface Operation {
   readonly phase: 'queued' | 'error'
   /** Number of failed attempts. */
   readonly attempts: number
-  /** Since when the operation is in this phase. Further failed attempts do not change it. */
+  /** When the operation entered its current phase. Further failed attempts do not change this time. */
   readonly changedAtMs: number
   /** Earliest time of the next attempt. */
   readonly dueAtMs: number
-  /** The last attempt fetched no data. */
+  /** True if the last attempt was aborted before it had fetched any block. */
   readonly stalled: boolean
   /** The error of the last failed attempt; empty if there was none. */
   readonly error: string
-  /** A check has found a damaged block, so the pin that the IPFS node lists is not enough. */
+  /**
+   * True if a check has found a damaged block. The content must then be repaired even though the IPFS node reports it
+   * as pinned.
+   */
   readonly isRepair?: boolean
-  /** The pin has failed because it contains an erased block. It is not retried until it is queued again. */
+  /**
+   * True if the pin has failed because it contains an erased block. Such a pin is not retried until it is explicitly
+   * queued again.
+   */
   readonly isErased?: boolean
 }
 
 /**
- * The queue of an operation. Retries come after new pins, except for the slots that `runner.ts` reserves for them, so that content without a
- * provider does not delay new pins. The runner takes nothing from the lane `erased`.
+ * The queue in which an operation waits. The `fresh` lanes contain pins that have not failed, and the `retry` lanes
+ * pins that have. Fresh pins run before retries, so that content without a source does not delay new pins. The
+ * exception is a few slots that `runner.ts` reserves for retries. Operations in the `erased` lane are never run.
  */
 export type Lane = 'unpin' | 'fresh-priority' | 'fresh' | 'retry-priority' | 'retry' | 'erased'
 
@@ -82,10 +100,13 @@ export function queuedOperation(kind: OperationKind, pin: Pin, nowMs: number, pr
 }
 
 /**
- * Returns the operation after a failed attempt. The next attempt is due after `retryDelayMs × 2^(attempts - 1)`, at most `recoverIntervalMs`,
- * times a random factor in [0.75, 1.25) that spreads the retries. With the defaults: about 5, 10, 20, 40 s, … 12 min.
+ * Returns the operation as it should be stored after a failed attempt.
  *
- * @param random in [0, 1)
+ * The delay until the next attempt is `retryDelayMs × 2^(attempts - 1)`, capped at `recoverIntervalMs`. It is then
+ * multiplied by a random factor in [0.75, 1.25) to spread out the retries. With the defaults, the delays are about 5,
+ * 10, 20, 40 s, and so on up to 12 min.
+ *
+ * @param random - a random number in [0, 1)
  */
 export function failedOperation(
   operation: Operation,
@@ -108,13 +129,19 @@ export function failedOperation(
   }
 }
 
-/** Returns the operation after an attempt that came too early: it is still queued, and the next attempt follows after the shortest delay. */
+/**
+ * Returns the operation as it should be stored after an attempt that was premature. The attempt is not counted as a
+ * failure, and the next attempt is due after `retryDelayMs`.
+ */
 export function postponedOperation(before: Operation, error: string, config: TrackerConfig, nowMs: number): Operation {
   const dueAtMs = nowMs + (config.retryDelayMs ?? DEFAULT_RETRY_DELAY_MS)
   return { ...before, error, dueAtMs }
 }
 
-/** Whether the time of the next attempt has come. A time beyond the longest delay was written before the system clock was set back. */
+/**
+ * Whether the next attempt is due. A due time that is further in the future than any possible retry delay is also
+ * treated as due, because the system clock must have been set back after it was written.
+ */
 export function isDue(dueAtMs: number, config: TrackerConfig, nowMs: number): boolean {
   const longestDelayMs = 2 * Math.max(config.recoverIntervalMs, config.retryDelayMs ?? DEFAULT_RETRY_DELAY_MS)
   return dueAtMs <= nowMs || dueAtMs > nowMs + longestDelayMs
@@ -131,15 +158,18 @@ export function hasPriority(operation: Operation, config: TrackerConfig, nowMs: 
 export function laneOf(operation: Operation, config: TrackerConfig): Lane {
   if (operation.kind === 'unpin') return 'unpin'
   if (operation.isErased === true) return 'erased'
-  // Uses the time of the last change, so that an operation does not change its lane while it waits.
+  // Priority is evaluated at `changedAtMs` instead of the current time, so that an operation does not change lanes
+  // while it waits.
   const priority = hasPriority(operation, config, operation.changedAtMs)
   if (operation.phase === 'error') return priority ? 'retry-priority' : 'retry'
   return priority ? 'fresh-priority' : 'fresh'
 }
 
 /**
- * True if a running attempt at `a` also completes `b`. The last part of a DAG needs a new attempt, because the running one has waited for the parts, and
- * may time out before it asks for their blocks again.
+ * True if a running attempt for operation `a` also completes operation `b`, so that it does not have to be restarted.
+ *
+ * When a DAG is uploaded as several CAR files, the arrival of the last file does require a restart. The running attempt
+ * has been waiting for the missing blocks, and may time out before it requests them again.
  */
 export function sameWork(a: Operation, b: Operation): boolean {
   return (
@@ -182,7 +212,11 @@ export function encodeOperation(operation: Operation): Uint8Array {
   return writer.finish()
 }
 
-/** @throws if another release wrote it. The comparison at the start creates the operation again */
+/**
+ * Decodes an operation that `encodeOperation` has encoded.
+ *
+ * @throws if another release wrote the operation in a different format. The comparison at startup then queues it again
+ */
 export function decodeOperation(bytes: Uint8Array): Operation {
   const reader = new ByteReader(bytes)
   if (reader.u8() !== OPERATION_VERSION) throw new TypeError('unknown version of an operation')

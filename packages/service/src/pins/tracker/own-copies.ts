@@ -1,4 +1,7 @@
-/** What `copy-checks.ts` does with a copy on this peer: ask for its state, read it, repair it, or take it over from a peer that is drained. */
+/**
+ * The actions that `copy-checks.ts` performs on this peer's copies: reading the status of a copy, verifying it,
+ * repairing it, and taking over the content of a removed pin from a peer that is being drained.
+ */
 
 import { type AbortOptions, Deadline, type Logger } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
@@ -12,7 +15,10 @@ import type { KuboRepair } from './kubo-repair.ts'
 import { queuedOperation } from './operation.ts'
 import { idOf, type OperationStore, type Update } from './operation-store.ts'
 
-/** Removed content comes from a member that answers, so it does not get the time that a pin has to find a provider. */
+/**
+ * Fetching the content of a removed pin fails after this time without progress. This is shorter than the default
+ * timeout of a pin, because the content comes from a member that is known to be up.
+ */
 const STALL_MS = 30_000
 
 export interface OwnCopiesComponents {
@@ -23,7 +29,7 @@ export interface OwnCopiesComponents {
   readonly lookUp: KeptLookUp
   readonly status: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
   readonly recover: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
-  /** Writes updates, and starts their operations. Called within `OperationStore.exclusive`. */
+  /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
   readonly write: (updates: readonly Update[]) => Promise<void>
   readonly repairInKubo: KuboRepair
   readonly clock: TrackerClock
@@ -74,7 +80,10 @@ async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSi
   return check
 }
 
-/** The result is what `runner.ts` leaves of a copy whose pin is removed: a pin in the IPFS node, and a note for `kept-copies.ts`. */
+/**
+ * Fetches and verifies the content of a removed pin, so that this peer retains it. The result is the same as if this
+ * peer had held the pin when it was removed: a pin on the IPFS node, and a retention note for `kept-copies.ts`.
+ */
 async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
   const { connector, store, lookUp, write, repairInKubo } = parts
   const { cid } = root
@@ -82,7 +91,10 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
   if (kept === undefined || !covers(kept.mode, root)) return { isWhole: false, detail: 'the trash does not keep it' }
   const { mode } = kept
   const id = idOf(cid)
-  /** @returns whether each block was fetched or read */
+  /**
+   * Pins the content and stores its retention note. Returns true if every block was fetched or read, so that no further
+   * verification is needed.
+   */
   const fetch = async (isRepair: boolean): Promise<boolean> => {
     using deadline = new Deadline(STALL_MS, signal, () => new Error('no peer sends its blocks'))
     let last: PinProgress | undefined
@@ -95,7 +107,8 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
       await connector.pin(cid, { mode, signal: deadline.signal, onProgress })
     await store.exclusive(async () => {
       const [entry] = await store.entries([id])
-      // If it was purged or restored meanwhile, the note is due at once.
+      // If the pin was purged from the trash or restored in the meantime, store a note whose deadline has already
+      // passed.
       const now = await lookUp(cid, { signal }).catch(() => ({ kept }))
       await write([{ id, before: entry!, after: entry!, kept: now.kept ?? { mode, untilMs: 0 } }])
     })

@@ -1,10 +1,10 @@
 /**
- * Compares the pinset, the pins of the IPFS node and the CIDs that this peer holds for the cluster, and queues the missing pins and unpins.
- * `tracker.ts` calls this at the start, every `pin_recover_interval`, after a snapshot has replaced the state, and when the IPFS node is
- * available again.
+ * Compares the pinset with the pins of the IPFS node and with the CIDs that this peer has pinned for the cluster, and
+ * queues the pins and unpins that are missing. `comparisons.ts` runs it at startup, every `pin_recover_interval`, after
+ * a snapshot has replaced the state, and when the IPFS node becomes available again.
  *
- * Pins that were made on the node without the cluster are never removed. Pins that were made for the cluster are removed when they are no
- * longer in the pinset, even if this peer missed the change.
+ * Pins that were made directly on the IPFS node are never removed. Pins that were made for the cluster are removed when
+ * they are no longer in the pinset, even if this peer missed the change.
  */
 
 import { defaultPinOptions, type PeerIdString, type Pin } from '@quorate/client/api'
@@ -20,14 +20,21 @@ export interface ReconcileComponents {
   readonly pinset: PinRecordReader
   readonly listings: Listings
   readonly store: OperationStore
-  /** The node has lost its index since the last comparison, so a pin that it lacks is no loss of content. */
+  /**
+   * True if the IPFS node has lost its index since the last comparison. A missing pin then does not mean that its
+   * content was lost.
+   */
   readonly hasLostIndex?: boolean
   readonly now: () => number
-  /** Called for each change, before any other write. */
+  /** Called for each update right after it is written, while the store is still locked. */
   readonly onUpdate: (update: Update) => void
 }
 
-/** Returns the number of queued operations. @throws {IpfsUnavailableError | IpfsRequestError} if the node cannot list its pins */
+/**
+ * Runs one comparison, and returns the number of operations that it queued.
+ *
+ * @throws {IpfsUnavailableError | IpfsRequestError} if the IPFS node cannot list its pins
+ */
 export async function reconcile(components: ReconcileComponents, signal: AbortSignal): Promise<number> {
   const { pinset, listings, store } = components
   const ipfs = await listings.open(signal)
@@ -54,7 +61,8 @@ async function settle(
   const { peerId, pinset, store, now } = components
   return await store.exclusive(async () => {
     const entries = await store.entries(rows.map((row) => row.id))
-    // Within `exclusive`: an operation that ends now is still in its entry, and one that has ended is known to the node.
+    // Query the node while the store is locked, so that no pin appears lost by mistake. An operation that is just
+    // completing is then still in its entry, and a completed operation is already visible on the node.
     const states = await ipfs.states(rows.map(({ id, pin }) => ({ id, ...(pin ?? placeholderPin(id)) })))
     const updates: Update[] = []
     for (const [position, { id, pin: listed }] of rows.entries()) {
@@ -64,7 +72,7 @@ async function settle(
       const decide = (pin: Pin | undefined): Entry =>
         decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, now(), placeholder, components.hasLostIndex)
       if (decide(listed) === before) continue
-      // The listed pin may be outdated, so the decision is repeated with the current one.
+      // The pin from the list may be out of date, so decide again with the current pin.
       const after = decide(await pinset.get(listed?.cid ?? placeholder().cid))
       if (after !== before) updates.push({ id, before, after })
     }
@@ -75,7 +83,7 @@ async function settle(
   })
 }
 
-/** A pin of which only the CID is known. */
+/** Creates a stand-in `Pin` with default options, for a CID whose real pin is unknown. */
 export function placeholderPin(id: string): Pin {
   return {
     cid: cidFromBytes(Buffer.from(id, 'hex')),

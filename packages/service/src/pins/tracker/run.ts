@@ -1,3 +1,8 @@
+/**
+ * A single attempt to pin or unpin a CID on the IPFS node. It makes the calls, tracks their progress, and enforces the
+ * timeouts. `runner.ts` creates the attempts and records their results.
+ */
+
 import { errorMessage } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
@@ -7,21 +12,32 @@ import { awaitsParts, MIRRORED_FROM } from '../../state/marks.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
 
-/** A peer of the cluster sends the first block in a fraction of this time. */
+/**
+ * How long a trial attempt waits for its first block before it may be interrupted. A peer of the cluster that has the
+ * content sends the first block in a fraction of this time.
+ */
 export const TRIAL_MS = 500
 const MAX_ORIGINS = 10
-/** How long an aborted call may continue before its slot is used again. */
+/** How long to wait for an aborted call to return before its slot is reused anyway. */
 const ABORT_GRACE_MS = 5000
-/** Limit of an error message from the IPFS node, because it is stored for each failed pin. */
+/**
+ * Maximum length of an error message from the IPFS node. It is limited because the message is stored for each failed
+ * pin.
+ */
 const MAX_REASON_LENGTH = 500
 
-/** Why the runner aborted an attempt, or that it has failed. */
+/**
+ * Why an attempt ended without success. `superseded` means that its operation was replaced, `stopped` that the runner
+ * is shutting down, and `tried` that a trial attempt got no block and gave up its slot.
+ */
 type EndReason = 'superseded' | 'stalled' | 'timeout' | 'stopped' | 'tried' | 'failed'
 
 /**
- * Returns why a copy must stay for now, or for how long; undefined if it may be removed.
+ * Decides whether this peer may remove its copy of a CID.
  *
- * @param waitedMs - since the removal was queued
+ * @param waitedMs - the time since the removal was queued
+ * @returns undefined if the copy may be removed, a message if the removal must be postponed, or a `Retention` if the
+ *   content must be retained until a deadline
  */
 export type ReasonToKeep = (
   cid: CidString,
@@ -32,55 +48,64 @@ export type ReasonToKeep = (
 export interface RunComponents {
   readonly connector: IpfsConnector
   readonly clock: TrackerClock
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
-  /** Called if a pin has fetched or read each of its blocks, before it is completed. */
+  /** Called just before a pin completes, if the pin has fetched or read every one of its blocks. */
   readonly onFetched: (root: PinRoot) => void
   readonly reasonToKeep: ReasonToKeep
   readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
-  /** Adds a remedy to the message of a failure. */
+  /** Appends advice on how to fix the problem to an error message. */
   readonly advise: (message: string) => string
-  /** Grows whenever erased content may have been allowed again. */
+  /** Returns a counter that increases whenever erased content may have been allowed again. */
   readonly allowedCount: () => number
 }
 
 interface RunInit extends Pick<Run, 'id' | 'operation' | 'trial'> {
-  /** Called when another pin may take the slot. */
+  /** Called when the attempt has stalled, so that the runner can give its slot to another pin. */
   readonly onStalled: () => void
 }
 
-/** A copy must stay until other peers have theirs. The unpin is postponed and not counted as failed. */
+/**
+ * Thrown when a copy must be kept for now, for example until other peers have their copies. The unpin is postponed, and
+ * is not counted as failed.
+ */
 class CopyNeededError extends Error {}
 
-/** A pin without progress for this time is stalled. */
+/** Returns the grace period, which is the time without progress after which a pin is considered stalled. */
 export const graceMsOf = ({ stallGraceMs = 5000, pinTimeoutMs }: TrackerConfig): number =>
   Math.min(stallGraceMs, pinTimeoutMs)
 
-/** Its timer begins at once. The owner has to call `cancelTimer`. */
+/**
+ * One attempt to pin or unpin a CID. The constructor starts a timer, so the creator must call `cancelTimer` when the
+ * attempt is over.
+ */
 export class Run {
   readonly id: string
   operation: Operation
   readonly retry: boolean
-  /** It ends after `TRIAL_MS` without a block if other new pins wait. */
+  /**
+   * Whether this is a trial attempt. The runner may interrupt a trial attempt that has received no block after
+   * `TRIAL_MS`, if other new pins are waiting.
+   */
   readonly trial: boolean
   readonly beganAtMs: number
-  /** By `elapsed` of the clock. */
+  /** When the attempt last made progress, on the monotonic clock (`clock.elapsed()`). */
   progressAtMs: number
   blocks = 0
   bytes = 0
-  /** See `PinProgress`. */
+  /** True while the pin waits for the embedded node to rebuild its index. */
   isWaiting: boolean | undefined
   ended: EndReason | undefined
-  /** The IPFS node was left as it is, because it keeps removed content. */
+  /** Set if the attempt left the IPFS node unchanged, because the node must retain the content of a removed pin. */
   kept: Retention | undefined
-  /** The call has ended, and its result is being written. */
+  /** True once the call to the IPFS node has returned and its result is being written to the store. */
   settling = false
   cancelTimer = (): void => {}
   readonly #components: RunComponents
   readonly #config: TrackerConfig
   readonly #controller = new AbortController()
-  /** What the IPFS node says about the providers. */
+  /** The IPFS node's description of the providers that it has found, for use in an error message. */
   #providerReport: string | undefined
   #unreadBlocks: number | undefined
   readonly #allowedCount: number
@@ -101,12 +126,15 @@ export class Run {
       this.cancelTimer = clock.after(config.unpinTimeoutMs, () => this.end('timeout'))
   }
 
-  /** The time without progress. */
+  /** The time since the attempt last made progress. */
   get idleMs(): number {
     return this.#components.clock.elapsed() - this.progressAtMs
   }
 
-  /** Its result is not recorded. If it is superseded, the store has a newer operation or none. If it is stopped, the operation stays queued. */
+  /**
+   * True if the result of this attempt must not be recorded. Either its operation has been replaced or deleted, or the
+   * runner is stopping and the operation stays queued.
+   */
   get isObsolete(): boolean {
     return this.ended === 'superseded' || this.ended === 'stopped'
   }
@@ -115,7 +143,7 @@ export class Run {
     return this.operation.kind === 'pin' && (this.ended === 'timeout' || this.ended === 'stalled') && this.blocks === 0
   }
 
-  /** Whether no block has arrived for so long. */
+  /** True if the attempt is still running and has waited at least `forMs` for its first block. */
   waits(forMs: number): boolean {
     return this.ended === undefined && this.blocks === 0 && this.idleMs >= forMs
   }
@@ -126,7 +154,10 @@ export class Run {
     this.#controller.abort(new DOMException(`the attempt was ended: ${reason}`, 'AbortError'))
   }
 
-  /** Makes the calls. Rejects if an aborted call does not end within `ABORT_GRACE_MS`. */
+  /**
+   * Performs the pin or unpin on the IPFS node. After an abort, this rejects within `ABORT_GRACE_MS` even if the call
+   * to the node has not returned.
+   */
   perform(): Promise<void> {
     const { signal } = this.#controller
     const call = this.#call()
@@ -139,11 +170,11 @@ export class Run {
     })
   }
 
-  /** Returns the operation that replaces the stored one after this attempt has thrown `failure`. */
+  /** Returns the operation to store in place of `stored`, after this attempt has thrown `failure`. */
   nextOperation(stored: Operation, failure: unknown): Operation {
     const nowMs = this.#components.clock.now()
     const wasEnded = this.ended !== undefined
-    // Neither is a failure.
+    // Waiting for the node to rebuild its index, or for the remaining CAR files of a DAG, is not counted as a failure.
     if (wasEnded && (this.isWaiting === true || (stored.kind === 'pin' && awaitsParts(stored.pin, nowMs))))
       return postponedOperation({ ...stored, phase: 'queued' }, '', this.#config, nowMs)
     const error = this.#reason(failure)
@@ -151,7 +182,7 @@ export class Run {
     const outcome = { error, stalled: wasEnded && this.blocks === 0 }
     const failed = failedOperation(stored, outcome, this.#config, nowMs, this.#components.random())
     const isErased = stored.kind === 'pin' && failure instanceof IpfsRequestError && failure.code === 'denied'
-    // The block may have been allowed again while this attempt ran.
+    // Do not mark the pin as erased if the block may have been allowed again while this attempt ran.
     return isErased && this.#allowedCount === this.#components.allowedCount() ? { ...failed, isErased } : failed
   }
 
@@ -169,7 +200,10 @@ export class Run {
     return `no progress for ${formatSeconds(this.idleMs)}: ${found}${ended === 'stalled' ? ', and other pins waited' : ''}`
   }
 
-  /** Checks the progress of a pin when it may be stalled, and again when it may have timed out. */
+  /**
+   * Sets a timer that checks the progress of a pin. It calls `onStalled` if the pin has stalled, and aborts the attempt
+   * if the pin has timed out.
+   */
   #watch(afterMs: number, onStalled: () => void): void {
     this.cancelTimer = this.#components.clock.after(Math.max(1, afterMs), () => {
       if (this.ended !== undefined) return
@@ -225,7 +259,11 @@ export class Run {
     if (reason === undefined) await this.#components.connector.unpin(cid, { signal })
   }
 
-  /** The embedded node replaces a recursive pin by a direct one, which would release content that is still needed. Kubo keeps the recursive pin. */
+  /**
+   * True if a direct pin must be skipped, because the existing recursive pin of the same CID is still needed. The
+   * embedded node would replace the recursive pin with the direct pin and so release its content. Kubo keeps the
+   * recursive pin by itself.
+   */
   async #staysRecursive(): Promise<boolean> {
     const { connector, lookUp } = this.#components
     const { cid } = this.operation.pin

@@ -1,18 +1,25 @@
 /**
- * Runs operations on the IPFS node: chooses the next one, limits concurrency, and stores the result. Called by `tracker.ts`
- * (step 9 of `docs/design/architecture.md`). `run.ts` is one attempt.
+ * Runs the queued operations on the IPFS node. The runner chooses the next operation, limits concurrency, and stores
+ * the result. `run.ts` implements a single attempt. Used by `tracker.ts` (step 9 of "The life of a pin" in
+ * `docs/design/architecture.md`).
  *
- * There are `concurrentPins` slots for pins. Content without a provider must not delay other content:
- * - A pin without progress for `stallGraceMs` is stalled. If all slots are taken and a new pin waits, the pin that stalled first is interrupted
- *   and retried later.
- * - A quarter of the slots is exempt: there, a stalled pin may use the whole `pinTimeoutMs`, because some providers are slow to find.
+ * Pins run in `concurrentPins` slots. These rules keep content that has no source from delaying other content:
+ * - A pin that makes no progress for `stallGraceMs` is *stalled*. If all slots are taken and a new pin is waiting, the
+ *   pin that stalled first is interrupted and retried later.
+ * - Stalled pins may keep up to a quarter of the slots for the whole `pinTimeoutMs`, because some providers take long
+ *   to find.
  * - A quarter of the slots is reserved for retries, so that a long queue of new pins does not starve them.
- * - New pins are taken from both ends of the queue in turn, so that a pin made now does not wait for all older ones.
- * - A quarter of the slots tries the newest pins. There, a pin without a block goes back to the queue if others wait: after `TRIAL_MS`, so that available
- *   content is pinned at once, however many pins without a provider are in the queue. If `availability-probe.ts` finds such content, this happens later.
- * - A pin is tried before all others if a caller waits for it, or if `availability-probe.ts` has found its content.
+ * - New pins are taken alternately from both ends of the queue, so that a pin made now does not wait for all older
+ *   pins.
+ * - A quarter of the slots makes short *trial* attempts at the newest pins. If a trial gets no block within `TRIAL_MS`
+ *   and other pins are waiting, its pin goes back into the queue. Available content is therefore pinned promptly,
+ *   however many pins without a source are queued. With the embedded node, a trial may last longer, because
+ *   `availability-probe.ts` finds the available content instead.
+ * - A pin is *preferred*, which means tried before all others, if a caller is waiting for it or if
+ *   `availability-probe.ts` has found its content.
  *
- * While the IPFS node is unavailable, no operation is started and no attempt is counted. `ipfs-watch.ts` polls the node until it answers.
+ * While the IPFS node is unavailable, no operation is started and no attempt is counted as failed. `ipfs-watch.ts`
+ * polls the node until it responds.
  */
 
 import type { Logger } from '@quorate/base'
@@ -23,9 +30,12 @@ import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from '
 import type { OperationStore, Scheduled, Update } from './operation-store.ts'
 import { graceMsOf, Run, type RunComponents, TRIAL_MS } from './run.ts'
 
-/** Unpins at the same time share one sync to the disk. */
+/** Maximum number of concurrent unpins. Unpins that run together share one disk sync. */
 const CONCURRENT_UNPINS = 16
-/** How long no operation starts after a result could not be written. The same ones would start again, and fail again at once. */
+/**
+ * How long the runner pauses after it has failed to write a result. Without the pause, the same operations would start
+ * and fail again in a tight loop.
+ */
 const UNWRITTEN_PAUSE_MS = 10_000
 
 export interface RunnerComponents extends RunComponents {
@@ -33,7 +43,7 @@ export interface RunnerComponents extends RunComponents {
   readonly logger: Logger
   /** Called when the IPFS node is available again. */
   readonly onIpfsBack: () => void
-  /** Called when a pin is completed. */
+  /** Called when a pin has completed. */
   readonly onPinned: (id: string) => void
 }
 
@@ -46,14 +56,14 @@ export class Runner {
   #pumping = false
   #pumpAgain = false
   #newestNext = false
-  /** Waiting pins that are tried before all others. */
+  /** IDs of the waiting pins that are tried before all others. */
   readonly #preferred = new Set<string>()
   #cancelWake: (() => void) | undefined
-  /** No operation starts before this time, by `elapsed` of the clock. */
+  /** No operation starts before this time, on the monotonic clock (`clock.elapsed()`). */
   #pausedUntilMs = Number.NEGATIVE_INFINITY
   readonly #ipfs: IpfsWatch
   readonly #ended = new Set<Promise<void>>()
-  /** Successful attempts that are not recorded yet. */
+  /** Successful attempts whose results have not been written to the store yet. */
   #completed: Run[] = []
   #completing: Promise<void> = Promise.resolve()
 
@@ -71,7 +81,7 @@ export class Runner {
     })
   }
 
-  /** The connection error of the IPFS node; undefined while it is available. */
+  /** The error message from the failed connection to the IPFS node. Undefined while the node is available. */
   get ipfsError(): string | undefined {
     return this.#ipfs.error
   }
@@ -81,7 +91,7 @@ export class Runner {
     return this.#pumping || [...this.#runs.values()].some((run) => run.settling)
   }
 
-  /** The running pins that have had no block for the grace period, the oldest first. */
+  /** Returns the running pins that have stalled, longest stalled first. */
   stalled(): readonly StalledPin[] {
     return this.#running('pin')
       .filter((run) => run.ended === undefined && run.idleMs >= graceMsOf(this.#config))
@@ -89,7 +99,7 @@ export class Runner {
       .sort((a, b) => b.idleMs - a.idleMs)
   }
 
-  /** The attempt that runs now for a CID, if there is one. */
+  /** Returns the progress of the running attempt for a CID, or undefined if no attempt is running. */
   attemptOf(id: string): Attempt | undefined {
     const run = this.#runs.get(id)
     if (run === undefined || run.ended !== undefined) return undefined
@@ -107,7 +117,7 @@ export class Runner {
     this.poke()
   }
 
-  /** Aborts the running operations. They are queued at the next start. */
+  /** Aborts the running attempts. Their operations stay in the queue, and run again after the next start. */
   async stop(): Promise<void> {
     this.#active = false
     this.#cancelWake?.()
@@ -117,8 +127,11 @@ export class Runner {
   }
 
   /**
-   * Tells the runner that another part has changed an operation. Call it within the same `OperationStore.exclusive` as the write, so that the
-   * result of a running attempt never overwrites the change. A running attempt continues if it also completes the new operation.
+   * Notifies the runner that another component has changed an operation. A running attempt continues if it also
+   * completes the new operation, and is aborted otherwise.
+   *
+   * Call this inside the same `OperationStore.exclusive` call as the write, so that the result of a running attempt
+   * cannot overwrite the change.
    */
   changed(update: Update): void {
     const run = this.#runs.get(update.id)
@@ -128,30 +141,36 @@ export class Runner {
     else run.end('superseded')
   }
 
-  /** Tells the runner that another part could not reach the IPFS node. */
+  /** Notifies the runner that another component could not reach the IPFS node. */
   ipfsFailed(error: unknown): void {
     this.#ipfs.failed(error)
   }
 
-  /** The number of pins that wait to be tried before all others. */
+  /** The number of preferred pins that have not been tried yet. */
   get preferredCount(): number {
     return this.#preferred.size
   }
 
-  /** Whether pins wait for a slot because others wait for their content. */
+  /**
+   * True if all slots for pins are taken, and at least one of those pins has waited `TRIAL_MS` or longer for its first
+   * block.
+   */
   get isHeldUp(): boolean {
     const runs = this.#running('pin')
     return runs.length >= this.#config.concurrentPins && runs.some((run) => run.waits(TRIAL_MS))
   }
 
-  /** Tries a pin before all others if it waits for its turn, or for a provider. */
+  /**
+   * Moves a pin ahead of all others. This has no effect if the pin is already running, or if it last failed for a
+   * reason other than stalling.
+   */
   prefer(id: string): void {
     if (this.#runs.has(id)) return
     this.#preferred.add(id)
     this.poke()
   }
 
-  /** Starts operations that are due. Cheap if there are none. */
+  /** Starts the operations that are due. The call is cheap if there are none. */
   poke(): void {
     if (this.#pumping) {
       this.#pumpAgain = true
@@ -180,7 +199,7 @@ export class Runner {
     if (!this.#active || this.#ipfs.error !== undefined) return
     const wakeAtMs = await this.#nextDue()
     if (wakeAtMs === undefined || !this.#active) return
-    // The wait has a limit, because the system clock may have been set back since the due time was written.
+    // Cap the wait, because the system clock may have been set back since the due time was written.
     const delayMs = Math.max(pauseMs(), Math.min(Math.max(1, wakeAtMs - this.#now()), this.#config.recoverIntervalMs))
     this.#cancelWake = this.#components.clock.after(delayMs, () => this.poke())
   }
@@ -213,9 +232,10 @@ export class Runner {
     return (await this.#startFresh(trial)) || (await this.#startRetry())
   }
 
-  /** Interrupts a pin without progress if another one waits. */
+  /** Interrupts a pin that is making no progress, if another pin is waiting for a slot. */
   async #freeSlot(runs: readonly Run[], reserved: number): Promise<void> {
-    // Checks memory before the disk, because this runs after every change and every attempt.
+    // Check the conditions in memory before those that read the disk, because this runs after every change and every
+    // attempt.
     const tried = runs.find((run) => run.trial && run.waits(this.#trialMs()))
     const interrupted = tried ?? this.#stalledLongest(runs, reserved)
     if (interrupted !== undefined && (this.#preferred.size > 0 || (await this.#peekFresh())))
@@ -267,7 +287,7 @@ export class Runner {
   async #start(scheduled: Scheduled | undefined, trial: boolean): Promise<boolean> {
     if (scheduled === undefined || !isDue(scheduled.dueAtMs, this.#config, this.#now())) return false
     const operation = await this.#components.store.get(scheduled.id)
-    // It was completed or changed meanwhile.
+    // The operation was completed or changed in the meantime.
     if (operation === undefined || operation.dueAtMs !== scheduled.dueAtMs || operation.isErased === true) return true
     if (!this.#active || this.#runs.has(scheduled.id)) return false
     this.#begin(scheduled.id, operation, trial)
@@ -289,7 +309,11 @@ export class Runner {
     return earliest
   }
 
-  /** Each attempt costs all members processor time, so there are fewer of them if `availability-probe.ts` finds the content that members have. */
+  /**
+   * Returns how long a trial attempt may wait for its first block. Every attempt costs CPU time on all members. With
+   * the embedded node, `availability-probe.ts` finds the available content, so trials are long and rare unless a
+   * preferred pin needs the slot.
+   */
   #trialMs(): number {
     return this.#components.connector.embedded === undefined || this.#preferred.size > 0
       ? TRIAL_MS
@@ -299,7 +323,7 @@ export class Runner {
   /** Returns the pin that stalled first, if more than `exempt` pins are stalled. Only one pin is interrupted at a time. */
   #stalledLongest(runs: readonly Run[], exempt: number): Run | undefined {
     const graceMs = graceMsOf(this.#config)
-    // A pin that is being aborted frees its slot soon.
+    // An attempt that is already being aborted will free its slot soon.
     if (runs.some((run) => run.ended !== undefined)) return undefined
     const stalled = runs.filter((run) => run.idleMs >= graceMs).sort((a, b) => a.progressAtMs - b.progressAtMs)
     return stalled.length > exempt ? stalled[0] : undefined
@@ -327,7 +351,8 @@ export class Runner {
     try {
       await run.perform()
     } catch (failure) {
-      // If the IPFS node hangs, no pin makes progress, whether or not its content has a provider.
+      // A pin that got no block may lack a source, or the IPFS node may be hung. Ask the node to tell these cases
+      // apart.
       const hangs = run.hasEndedWithoutBlock && !(await this.#ipfs.answers())
       run.settling = true
       return await this.#components.store.exclusive(() => this.#recordFailure(run, failure, hangs))
@@ -342,7 +367,7 @@ export class Runner {
     const [entry] = await store.entries([run.id])
     if (entry?.operation === undefined) return
     if (run.ended === 'tried') {
-      // The first block may only have been slow, so a pin that was just made is tried again soon.
+      // The first block may just have been slow to arrive, so a recently queued pin is tried again soon.
       const soon = this.#now() - entry.operation.changedAtMs < graceMsOf(this.#config)
       store.giveBackAfter(soon ? 1 : Number.POSITIVE_INFINITY, run.id, entry.operation)
       return
@@ -353,14 +378,18 @@ export class Runner {
       return
     }
     const after = run.nextOperation(entry.operation, failure)
-    // Callers who wait are told as soon as it is written.
+    // Mark the attempt as ended before the write, because the write wakes waiting status requests, which must not see
+    // it as running.
     run.ended ??= 'failed'
     await store.write([{ id: run.id, before: entry, after: { operation: after, held: entry.held } }])
     const log = { cid: run.operation.pin.cid, attempt: after.attempts, reason: after.error }
     logger.debug(log, `cannot ${run.operation.kind}${after.isErased === true ? '' : ', will retry'}`)
   }
 
-  /** Records a successful attempt, together with all others that end before the store is free. */
+  /**
+   * Records a successful attempt. All attempts that complete while this call waits for the store's lock are written in
+   * the same batch.
+   */
   #complete(run: Run): Promise<void> {
     this.#completed.push(run)
     if (this.#completed.length > 1) return this.#completing

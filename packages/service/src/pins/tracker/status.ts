@@ -1,9 +1,10 @@
 /**
- * Reports the status of the copies on this peer, with the status names of IPFS Cluster. Each status is computed on request: from the pending
- * operation if there is one, otherwise from the pinset, otherwise from the IPFS node. Called by `tracker.ts`.
+ * Reports the status of the copies on this peer, using the status names of IPFS Cluster. A status is computed on
+ * request. It comes from the pending operation if there is one. Otherwise it comes from the pinset, and the IPFS node
+ * is asked if the pin is allocated to this peer. Used by `tracker.ts`.
  *
- * Differences from IPFS Cluster (`pintracker/stateless`): a direct pin is checked against the node's direct pins, lists always include unpins,
- * and a filter never changes the status that is shown.
+ * This differs from IPFS Cluster (`pintracker/stateless`) in three ways. A direct pin is checked against the node's
+ * direct pins. Lists always include pending unpins. A filter never changes the status that is shown.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -31,7 +32,7 @@ export interface StatusComponents {
   readonly store: OperationStore
   readonly runner: Runner
   readonly config: TrackerConfig
-  /** Whether the last comparison with the IPFS node succeeded, and no change was lost since. */
+  /** True if the last comparison with the IPFS node succeeded and the tracker has dropped no pinset change since. */
   readonly isCompared: () => boolean
   readonly now: () => number
 }
@@ -42,21 +43,27 @@ interface CopyStatus {
   readonly state: Pick<PinInfo, 'status' | 'error' | 'next' | 'attemptCount' | 'priorityPin'>
 }
 
-/** A pin of a list. */
+/** One pin of a status list that is being built. */
 interface Row extends AskedPin {
   readonly record: Uint8Array
   readonly timestampMs: number
-  /** Undefined if the IPFS node must be asked. */
+  /** The status of the copy, or undefined if the IPFS node must be asked for it. */
   readonly copy: CopyStatus | undefined
 }
 
 const MAX_SHARED_COPIES = 1000
-/** A status is for a user who waits, so it says that the IPFS node does not answer, long before the time limit for requests ends. */
+/**
+ * How long a status request waits for the IPFS node. A user is waiting for the status, so this is much shorter than the
+ * normal request timeout.
+ */
 const IPFS_ANSWER_MS = 4000
-/** A node that answers a small request within this time is only slow. Other peers wait five seconds for a status. */
+/**
+ * After `IPFS_ANSWER_MS` has run out, a node that answers a small request within this time is considered slow instead
+ * of down. Both timeouts together must fit into the five seconds that other peers wait for a status.
+ */
 const IPFS_SIGN_MS = 500
 
-/** Statuses that need a request to the IPFS node. */
+/** Statuses that can only be determined by asking the IPFS node. */
 const askedOfIpfs: readonly TrackerStatus[] = ['pinned', 'unexpectedly_unpinned', 'cluster_error']
 /** Statuses of CIDs without a pending operation. */
 const withoutOperation: readonly TrackerStatus[] = [...askedOfIpfs, 'remote', 'sharded', 'unpinned']
@@ -70,7 +77,11 @@ export class StatusReader {
     this.#peer = Buffer.from(components.peerId)
   }
 
-  /** @param isMade - whether the IPFS node has just reported that the pin is made, so that it need not be asked */
+  /**
+   * Returns the status of one CID on this peer.
+   *
+   * @param isMade - true if the IPFS node has just completed the pin, so that it does not have to be asked again
+   */
   async one(cid: CidString, options: AbortOptions, isMade = false): Promise<PinInfo> {
     const { pinset, store } = this.#components
     const id = idOf(cid)
@@ -134,16 +145,19 @@ export class StatusReader {
   }
 
   /**
-   * The copies whose status does not follow from their pins.
+   * Yields the *unsettled* copies, whose status cannot be derived from the pinset alone. These are the copies whose
+   * status is not `pinned`, `remote` or `sharded`.
    *
-   * @param isCompared - every pin that the IPFS node lacks has an operation, so that nothing else needs to be read
+   * @param isCompared - true if every pin that is missing from the IPFS node has a pending operation, so that reading
+   *   the operations is enough
    */
   async *unsettled(isCompared: boolean, options: PageOptions): AsyncGenerator<readonly UnsettledCopy[]> {
     if (!isCompared) {
       const settled: ReadonlySet<TrackerStatus> = new Set(settledStatuses)
       for await (const page of this.pages(undefined, options)) {
         const copies: UnsettledCopy[] = page.filter(({ copy }) => !settled.has(copy.status))
-        // The last copy tells the reader how far this list has come. Otherwise it could show no pin until the IPFS node was asked for all.
+        // Always include the last copy of the page, to tell the receiver how far the list has advanced. Otherwise the
+        // receiver might be unable to show any pin until the IPFS node had been asked about all pins.
         const last = page.at(-1)
         if (last !== undefined && last !== copies.at(-1))
           copies.push({ id: last.id, copy: last.copy, timestampMs: last.timestampMs })
@@ -160,7 +174,10 @@ export class StatusReader {
       })
   }
 
-  /** Only the beginning of the record is read, because that is enough for most pins of a long list. */
+  /**
+   * Builds the row for one CID. It decodes only the first fields of the pin's record, because they are enough for most
+   * pins of a long list.
+   */
   #row(stored: PinRecord | undefined, operation: Operation | undefined): Row {
     if (operation !== undefined) {
       const { id, record } = stored ?? { id: idOf(operation.pin.cid), record: encodePin(operation.pin) }
@@ -173,7 +190,10 @@ export class StatusReader {
     return { id, cid, mode, record, timestampMs, copy: status && settled(status, timestampMs) }
   }
 
-  /** Prepares to ask the IPFS node for many pins. Kubo takes long to list its pins, so it does that only when it cannot confirm a page. */
+  /**
+   * Prepares to ask the IPFS node about many pins. Kubo is slow to list all its pins, so the full list is requested
+   * only when Kubo cannot confirm that it has every pin of a page.
+   */
   #openIpfs(signal: AbortSignal | undefined) {
     const { listings, store, connector } = this.#components
     let ipfs: IpfsPins | undefined
@@ -207,10 +227,12 @@ export class StatusReader {
   }
 
   /**
-   * Tells how the IPFS node has pinned CIDs after it did not list its pins in time. A node with many pins or a busy disk may need longer than a user
-   * waits. If it answers another request, the result of the last comparison is used.
+   * Provides a fallback for when the IPFS node has not listed its pins in time. A node with many pins or a busy disk
+   * may need longer than a user will wait. If the node still answers a small request, the result of the last comparison
+   * is used instead.
    *
-   * @returns a function that throws `error` if the pins are not known
+   * @returns a function that returns the states of the given pins, or throws `error` if the fallback cannot be used for
+   *   them
    */
   async #withoutList(
     error: unknown,
@@ -252,8 +274,8 @@ export class StatusReader {
   }
 
   /**
-   * The status of a copy whose pin has moved to other peers. This peer has the copy until the tracker has removed it. For a moment, the removal is not
-   * queued yet. Undefined if there is no copy.
+   * Returns the status of a copy whose pin has moved to other peers, or undefined if this peer has no copy. The copy
+   * exists until the tracker has removed it. If the unpin is about to be queued, it is reported as queued already.
    */
   #ofMoved(id: string, entry: Entry | undefined, pin: () => Pin): CopyStatus | undefined {
     if (entry?.operation !== undefined) return this.#fromOperation(id, entry.operation)
@@ -267,7 +289,11 @@ export class StatusReader {
     return concerns(pin, this.#components.peerId) ? undefined : settled('remote', pin.timestampMs)
   }
 
-  /** @param ask - returns how the IPFS node has pinned each of the pins */
+  /**
+   * Asks the IPFS node for the status of these pins. If the request fails, every pin gets the status `cluster_error`.
+   *
+   * @param ask - returns how the IPFS node has pinned each of the pins
+   */
   async #fromIpfs(
     pins: readonly Pick<Pin, 'mode' | 'timestampMs'>[],
     ask: () => Promise<readonly IpfsPinState[]>
@@ -286,7 +312,10 @@ export class StatusReader {
     }
   }
 
-  /** Adds the names of this peer to the states of a list. Equal states become one object, so that each is encoded once. */
+  /**
+   * Returns a function that adds this peer's name and IPFS addresses to a status. The function returns the same object
+   * for equal statuses, so that each is encoded only once when the list is sent.
+   */
   #labelled(): (state: CopyStatus['state']) => ListedCopy['copy'] {
     const label = this.label()
     const copies = new Map<string, ListedCopy['copy']>()
@@ -329,7 +358,7 @@ export class StatusReader {
   }
 }
 
-/** For callers that read few copies. */
+/** Expands an item of a status list into a full `PinInfo`. It decodes the whole pin, so it is meant for short lists. */
 export function pinInfoOf(peer: PeerIdString, { record, copy, timestampMs }: ListedCopy): PinInfo {
   const { cid, name, allocations, origins, timestampMs: createdMs, metadata } = decodePin(record).pin
   return { cid, name, peer, allocations, origins, createdMs, metadata, ...copy, timestampMs }

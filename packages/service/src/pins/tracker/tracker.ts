@@ -1,13 +1,19 @@
 /**
- * Makes this peer's IPFS node match the pinset (step 8 of `docs/design/architecture.md`). For each change of the pinset that concerns this peer, the
- * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
+ * The pin tracker makes this peer's IPFS node match the pinset (step 8 of "The life of a pin" in
+ * `docs/design/architecture.md`). For each pinset change that affects this peer, it queues a pin or unpin operation and
+ * keeps the operation on disk until it is done. It also reports the status of each copy.
  *
- * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,
- * `runner.ts` runs the operations, `comparisons.ts` finds missed changes, `kept-copies.ts` releases removed content,
- * `copy-checks.ts` reads copies for other peers, and `status.ts` reports.
+ * This file receives the changes and connects the components:
+ * - `decide.ts` chooses the operation.
+ * - `operation-store.ts` is the queue on disk.
+ * - `runner.ts` runs the operations.
+ * - `comparisons.ts` finds missed changes by comparing the pinset with the IPFS node.
+ * - `kept-copies.ts` unpins removed content after its retention period.
+ * - `copy-checks.ts` verifies copies on request from other peers.
+ * - `status.ts` reports the statuses.
  *
- * Consensus never waits for the tracker's disk. Changes wait in a queue in memory with a limit. If a crash or the limit loses some of them, the
- * next comparison with the IPFS node finds them.
+ * Consensus never waits for the tracker's disk writes. Changes are buffered in a bounded queue in memory, the *inbox*.
+ * If changes are lost in a crash or because the inbox overflows, the next comparison finds them.
  */
 
 import { type AbortOptions, errorMessage, type Logger, Wakeup } from '@quorate/base'
@@ -54,16 +60,22 @@ import type { ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 
-/** Limit of changes in one batch on disk. */
+/** Maximum number of changes that are written to disk in one batch. */
 const DRAIN_CHANGES = 500
 /**
- * Pause between batches, unless a caller waits for one. Under load it collects more changes in each batch, because the batch itself costs more than its
- * changes.
+ * Pause between two batches, which is skipped if a request is waiting for a change. Under load, the pause makes the
+ * batches larger. That is cheaper, because the fixed cost of a batch exceeds the cost of its changes.
  */
 const DRAIN_PAUSE_MS = 50
-/** Limit of waiting changes, about 100 MB. Beyond it, all are dropped and a comparison finds them. */
+/**
+ * Maximum number of changes in the inbox (about 100 MB). On overflow, the whole inbox is dropped and a comparison finds
+ * the changes instead.
+ */
 const MAX_INBOX_CHANGES = 100_000
-/** The statuses before a copy is made, beginning with those of a pin that has just arrived in the pinset, or not yet. */
+/**
+ * The statuses that a copy can have on its way to `pinned`. They include `unpinned` and `unexpectedly_unpinned`, which
+ * appear just before and just after a new pin reaches this peer's pinset.
+ */
 const toBeMade: ReadonlySet<TrackerStatus> = new Set(['unpinned', 'unexpectedly_unpinned', 'pin_queued', 'pinning'])
 
 export interface TrackerComponents {
@@ -74,26 +86,41 @@ export interface TrackerComponents {
   /** The tracker's data folder. It is created if it does not exist. */
   readonly folder: string
   readonly logger: Logger
-  /** The ID of the IPFS node, if known. It is part of each status. */
+  /** Returns the ID and addresses of the IPFS node, if known. They are included in every status. */
   readonly ipfsId?: () => IpfsId | undefined
-  /** Called before a copy is removed. Returns why it must stay for now, or for how long. @default it may always be removed */
+  /**
+   * Called before a copy is removed, to decide whether the removal must be postponed or the content retained.
+   *
+   * @default every copy may be removed
+   */
   readonly reasonToKeep?: ReasonToKeep
-  /** @default no removed content is kept */
+  /**
+   * Reads the pin of a CID, and how long the trash retains its content.
+   *
+   * @default no removed content is retained
+   */
   readonly lookUp?: KeptLookUp
-  /** Adds a remedy to the message of a failed pin. @default none */
+  /**
+   * Appends advice on how to fix the problem to the error message of a failed pin.
+   *
+   * @default the message is left unchanged
+   */
   readonly advise?: (message: string) => string
-  /** Called when the first pin fails, when the last one is repaired, and after a comparison has queued operations. */
+  /**
+   * Called when the number of failed pins rises from zero or returns to zero, and after a comparison has queued
+   * operations.
+   */
   readonly onProblemsChanged?: () => void
-  /** @default the system's */
+  /** @default the system clock */
   readonly clock?: TrackerClock
-  /** In [0, 1). @default Math.random */
+  /** Returns a random number in [0, 1). @default Math.random */
   readonly random?: () => number
 }
 
-/** The status of this peer's copy of a pin has changed. */
+/** A notification that this peer's copy of a pin has a new status. */
 export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
 
-/** The parts that exist between `start` and `stop`. */
+/** The components that `start` creates. */
 interface Parts {
   readonly store: OperationStore
   readonly runner: Runner
@@ -104,7 +131,7 @@ interface Parts {
   readonly comparisons: Comparisons
 }
 
-/** Makes the pins of the IPFS node follow the pinset. `start` opens its files. */
+/** Keeps the pins of the IPFS node in sync with the pinset. Its database is opened by `start`. */
 export class LocalPinTracker implements PinTracker {
   readonly #components: TrackerComponents
   readonly #config: TrackerConfig
@@ -113,17 +140,26 @@ export class LocalPinTracker implements PinTracker {
   readonly #stopping = new AbortController()
   #parts: Parts | undefined
   #inbox: PinChange[] = []
-  /** Number of changes received, and number of changes written or dropped. The others are in the inbox or in the current batch. */
+  /**
+   * `#received` counts all changes received, and `#drained` those that were written or dropped. The difference is the
+   * number of changes in the inbox or in the current batch.
+   */
   #received = 0
   #drained = 0
   #draining: Promise<void> | undefined
-  /** Between two batches. A real pause, not the tracker's clock, so that tests need not advance it. */
+  /**
+   * The pause between two batches. It uses real time instead of the tracker's clock, so that tests do not have to
+   * advance the clock for it.
+   */
   readonly #pause = new Wakeup()
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
-  /** Whether a caller waits for changes in the inbox. */
+  /** True if a request is waiting for changes that are still in the inbox. */
   #isHurried = false
-  /** The number of calls of `retryErased`. */
+  /**
+   * How often `retryErased` has been called. A running attempt uses it to detect that erased content may have been
+   * allowed again.
+   */
   #allowedCount = 0
 
   constructor(components: TrackerComponents, config: TrackerConfig) {
@@ -136,7 +172,8 @@ export class LocalPinTracker implements PinTracker {
 
   async start(): Promise<void> {
     const { connector, logger, folder, peerId, peername, pinset, ipfsId = () => undefined } = this.#components
-    // If its operations are lost, the comparison with the IPFS node finds them again.
+    // A damaged database is replaced with an empty one. The comparison with the IPFS node then queues the lost
+    // operations again.
     const store = await openRenewable(folder, logger, () => OperationStore.open(folder, this.#config))
     store.onFailing = (error) => logWriteState(logger, error)
     const now = (): number => this.#clock.now()
@@ -219,7 +256,7 @@ export class LocalPinTracker implements PinTracker {
   async stop(): Promise<void> {
     const parts = this.#parts
     if (parts === undefined || this.#stopping.signal.aborted) return
-    // The comparison at the next start finds the changes that are not written yet.
+    // Changes that are still in the inbox are dropped. The comparison at the next start finds them.
     this.#stopping.abort()
     this.#pause.wake()
     await this.#draining
@@ -231,7 +268,11 @@ export class LocalPinTracker implements PinTracker {
     await parts.store.close()
   }
 
-  /** Calls `listener` with each copy that gets another status from now on. It must not throw. @returns stops the calls */
+  /**
+   * Calls `listener` whenever the status of a copy changes. The listener must not throw.
+   *
+   * @returns a function that stops the notifications
+   */
   follow(listener: (copy: CopyChange) => void): () => void {
     this.#followers.add(listener)
     return () => void this.#followers.delete(listener)
@@ -251,25 +292,34 @@ export class LocalPinTracker implements PinTracker {
     }
   }
 
-  /** Compares the pinset with the IPFS node now. */
+  /** Starts a comparison of the pinset with the IPFS node. */
   compare(): void {
     this.#parts?.comparisons.compare()
   }
 
-  /** The removed pins whose content the IPFS node keeps, and those whose removal is pending, many at a time. */
+  /**
+   * Yields in pages the removed pins whose content is still pinned on the IPFS node, either because the unpin is
+   * pending or because the content is being retained.
+   */
   async *keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]> {
     const { store, comparisons } = this.#started()
-    // A comparison finds the pins that were removed while this peer was down.
+    // Wait for a running comparison, because it finds the pins that were removed while this peer was down.
     await comparisons.running
     await this.#caughtUp()
-    // These come first, because an unpin that ends meanwhile leaves a note.
+    // List the pending unpins first. An unpin that turns into a retention note in the meantime is then still found by
+    // the second loop.
     for await (const page of store.operations({ signal }))
       yield page.flatMap(({ operation: { kind, pin } }) => (kind === 'unpin' ? [{ cid: pin.cid, mode: pin.mode }] : []))
     for await (const page of store.kept(signal))
       yield page.map(({ id, mode }) => ({ cid: cidFromBytes(Buffer.from(id, 'hex')), mode }))
   }
 
-  /** Reads this peer's copy, and repairs it if it is damaged. Answers within a few seconds. @param isStoring - the caller only stores */
+  /**
+   * Verifies this peer's copy of a pin, and queues a repair if it is damaged. Returns within a few seconds, with the
+   * state `checking` if the check is still running.
+   *
+   * @param isStoring - true if the request comes from a storing member
+   */
   async check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer> {
     return await this.#started().checks.check(request, isStoring, options)
   }
@@ -280,7 +330,7 @@ export class LocalPinTracker implements PinTracker {
     return entry?.held === true
   }
 
-  /** Queues the unpins of removed content whose entries were purged from the trash. */
+  /** Queues an unpin for retained content whose entry has been purged from the trash. */
   async releaseKept(): Promise<void> {
     await this.#started().kept.releaseAll()
   }
@@ -290,20 +340,20 @@ export class LocalPinTracker implements PinTracker {
     return this.#parts?.store.pinCount ?? 0
   }
 
-  /** The number of pins that failed on this peer and wait for a retry. */
+  /** The number of pins that have failed on this peer and are waiting for a retry. */
   failedPinCount(): number {
     return this.#parts?.store.failedPinCount ?? 0
   }
 
-  /** The running pins that get no blocks. They have not failed yet. */
+  /** Returns the running pins that have stopped receiving blocks, but have not failed yet. */
   stalledPins(): readonly StalledPin[] {
     return this.#parts?.runner.stalled() ?? []
   }
 
-  /** For tests: resolves when all work is done that needs neither a timer nor an answer of the IPFS node. */
+  /** For tests. Resolves when the tracker is idle, except for work that is waiting for a timer or for the IPFS node. */
   async settled(): Promise<void> {
     const { runner, comparisons, availability } = this.#started()
-    // Several turns of the event loop, because there may be an idle turn between two steps.
+    // Require several idle turns of the event loop in a row, because a single idle turn can occur between two steps.
     for (let quietTurns = 0; quietTurns < 3; quietTurns++) {
       this.#pause.wake()
       await new Promise((resolve) => setImmediate(resolve))
@@ -315,7 +365,7 @@ export class LocalPinTracker implements PinTracker {
   onChange(change: PinsetChange): void {
     if (this.#stopping.signal.aborted) return
     if (change.type === 'restored' || this.#inbox.length >= MAX_INBOX_CHANGES) {
-      // The waiting changes are outdated or too many. The comparison replaces them.
+      // The buffered changes are either outdated by a snapshot or too many. Drop them, and run a comparison instead.
       this.#giveUpInbox()
       this.compare()
       return
@@ -401,7 +451,7 @@ export class LocalPinTracker implements PinTracker {
       const { operation } = before
       let after: Entry = before
       if (operation?.phase === 'error') {
-        // Queued as a new operation and not as a retry, because a user asked for it.
+        // Queue the operation like a new one, without the retry delay, because a user asked for it.
         after = {
           operation: queuedOperation(operation.kind, operation.pin, this.#clock.now(), operation),
           held: before.held
@@ -421,17 +471,20 @@ export class LocalPinTracker implements PinTracker {
       try {
         yield await this.recover(cid, options)
       } catch (error) {
-        // It was unpinned meanwhile.
+        // Skip a CID that was unpinned in the meantime.
         if (!(error instanceof PinNotFoundError)) throw error
       }
     }
   }
 
-  /** Queues the pins that have failed because of an erased block. Call it when such a block may have been allowed again. */
+  /**
+   * Queues again the pins that have failed because of an erased block. Call it when such a block may have been allowed
+   * again.
+   */
   async retryErased(signal: AbortSignal): Promise<void> {
     const { store, runner } = this.#started()
     this.#allowedCount++
-    // Within `exclusive`, because a failure may be being written.
+    // Read the count under the store's lock, because a failure may be in the middle of being written.
     if ((await store.exclusive(async () => store.failedPinCount)) === 0) return
     for await (const page of store.operations({ signal })) {
       const ids = page.flatMap(({ id, operation }) => (operation.isErased === true ? id : []))
@@ -462,7 +515,6 @@ export class LocalPinTracker implements PinTracker {
     }
   }
 
-  // --- changes
 
   #drain(): void {
     const parts = this.#parts
@@ -485,7 +537,7 @@ export class LocalPinTracker implements PinTracker {
 
   async #drainBatch({ store, runner }: Parts): Promise<void> {
     await store.exclusive(async () => {
-      // One change for each CID is enough, because the earlier ones were never started.
+      // Merge the changes of each CID into one, because no operation has been started for the earlier changes.
       const latest = new Map<string, PinChange>()
       const changes = this.#inbox.splice(0, DRAIN_CHANGES)
       for (const change of changes) {
@@ -504,7 +556,7 @@ export class LocalPinTracker implements PinTracker {
       await this.#pause.wait(DRAIN_PAUSE_MS)
   }
 
-  /** Ends the current pause, or omits the next one. */
+  /** Cuts the current pause between batches short, or skips the next pause. */
   #hurry(): void {
     this.#isHurried = true
     this.#pause.wake()
@@ -523,7 +575,7 @@ export class LocalPinTracker implements PinTracker {
     return updates
   }
 
-  /** Resolves when all changes received before the call are written. */
+  /** Resolves when all changes that were received before the call have been written or dropped. */
   async #caughtUp(): Promise<void> {
     const received = this.#received
     while (this.#drained < received && this.#draining !== undefined) {
@@ -532,7 +584,7 @@ export class LocalPinTracker implements PinTracker {
     }
   }
 
-  /** The next comparison finds these changes. */
+  /** Drops all changes in the inbox. The next comparison finds them. */
   #giveUpInbox(): void {
     this.#parts?.comparisons.loseChanges()
     this.#drained += this.#inbox.length
@@ -540,7 +592,7 @@ export class LocalPinTracker implements PinTracker {
   }
 }
 
-/** @param error - undefined when a write succeeds again */
+/** Logs that writes to the database have started to fail, or that they succeed again if `error` is undefined. */
 function logWriteState(logger: Logger, error: unknown): void {
   const failure = 'cannot write the database of pending pins: pins and unpins wait until this is possible'
   if (error === undefined) logger.info('the database of pending pins can be written again')
