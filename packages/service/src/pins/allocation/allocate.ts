@@ -1,24 +1,27 @@
 /**
- * Chooses the peers that hold a pin (step 4 of `docs/design/architecture.md`), from what `candidates.ts` knows about the members.
+ * Chooses the peers that hold a pin (step 4 of "The life of a pin" in `docs/design/architecture.md`). `candidates.ts`
+ * supplies the information about the members.
  *
- * The rules are those of IPFS Cluster (`cluster_config.go`, `allocate.go`), except where its code and manual disagree or its choice is random:
- * - New peers are added up to the maximum, even if the current ones satisfy the minimum.
- * - If a pin has too many holders, the best ones stay.
+ * The algorithm follows IPFS Cluster (`cluster_config.go`, `allocate.go`). These rules apply where its code and its
+ * manual disagree, or where its choice is random:
+ * - Peers are added up to the maximum replication factor, even if the current holders satisfy the minimum.
+ * - If a pin has too many holders, the best ones are kept.
  * - A holder with a full disk remains a holder.
- * - Peers that the user names are chosen in the order of the user.
+ * - Peers that the user names are chosen in the order in which the user lists them.
  * - An unreachable holder keeps its allocation until another peer can replace it.
- * - Members that only store may lie about their disks, so they never get all copies (`chooseWithStoring`).
+ * - Storing members could lie about their disks, so they do not get all copies of a pin unless the user asks for that
+ *   (`chooseWithStoring`).
  */
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { balancedOrder, type Candidate, compareNumbers } from './balanced-order.ts'
 
-/** Limit of peers in an error message. */
+/** Maximum number of peers that an error message lists. */
 const MAX_NAMED_PEERS = 20
 
 export interface AllocationInput {
-  /** Both are -1 for every peer. Otherwise `1 <= min <= max`. */
+  /** The minimum and the maximum are both -1 if every peer should hold the pin. Otherwise `1 <= min <= max`. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
   /** Metric names, most important first. */
@@ -30,16 +33,19 @@ export interface AllocationInput {
   readonly userAllocations: readonly PeerIdString[]
   /** Peers that must not hold the pin. */
   readonly excluded?: ReadonlySet<PeerIdString> | undefined
-  /** The minimum of the pin, for a caller that lowers `replicationFactorMin` to get whatever is available. */
+  /**
+   * The pin's real minimum replication factor. Set it when `replicationFactorMin` has been lowered in order to accept
+   * however many peers are available.
+   */
   readonly wantedMin?: number | undefined
 }
 
 export type AllocationResult =
-  /** Empty if every peer holds the pin. */
+  /** On success, `allocations` is empty if every peer should hold the pin. */
   | { readonly ok: true; readonly allocations: readonly PeerIdString[] }
   | {
       readonly ok: false
-      /** Minimum number of peers to add to the reachable holders. */
+      /** How many peers are needed in addition to the reachable holders to reach the minimum. */
       readonly needed: number
       readonly wanted: number
       readonly available: number
@@ -47,7 +53,10 @@ export type AllocationResult =
       readonly reasons: ReadonlyMap<PeerIdString, string>
     }
 
-/** Chooses the holders of a pin. Only the order of `allocateBy` and `userAllocations` matters, not that of `candidates` and `current`. */
+/**
+ * Chooses the holders of a pin. The result depends on the order of `allocateBy` and `userAllocations`, but not on the
+ * order of `candidates` and `current`.
+ */
 export function chooseAllocations(input: AllocationInput): AllocationResult {
   const { replicationFactorMin: min, replicationFactorMax: max, excluded, userAllocations } = input
   if (min < 0 && max < 0) return { ok: true, allocations: [] }
@@ -63,7 +72,7 @@ export function chooseAllocations(input: AllocationInput): AllocationResult {
   const [needed, wanted] = [min - here.length, max - here.length]
   const complete = allowed.filter((candidate) => candidate.isComplete && !holders.includes(candidate))
   const alive = complete.filter(({ isAlive }) => isAlive)
-  // A peer that is disconnected for a moment is only chosen if there are not enough others.
+  // A peer that is briefly disconnected is chosen only if there are not enough connected peers.
   const available = alive.length >= wanted ? alive : complete
   if (available.length < needed) {
     const reasons = whyNot(input, new Set([...here, ...available]))
@@ -78,10 +87,14 @@ const isFullMember = ({ storing }: Candidate): boolean => storing === undefined
 const isCounted = ({ storing }: Candidate): boolean => storing !== 'uncounted'
 
 /**
- * Fills the places in three steps: the first with a full member, those up to the minimum with members whose copies count, and the rest with any. Each
- * step keeps the current holders before it adds others.
+ * Chooses the holders in a cluster that has storing members. It works in three steps, each of which prefers current
+ * holders to new ones:
  *
- * @param here - the reachable holders
+ * 1. The first copy goes to a full member, which is a member that is not a storing member.
+ * 2. Further copies up to the minimum go to members whose copies count towards the minimum.
+ * 3. The remaining copies go to any members.
+ *
+ * @param here - the current holders that are reachable
  */
 function chooseWithStoring(
   input: AllocationInput,
@@ -104,7 +117,7 @@ function chooseWithStoring(
     chosen.push(...spread(ranked(alive.length >= wanted ? alive : open, userAllocations), chosen, wanted))
   }
   const preferred = named([...here, ...complete], userAllocations).filter(isCounted)
-  // The user may choose only storing members.
+  // Skip the first step if the user has named enough peers for all copies, and all of them are storing members.
   if (preferred.length < max || preferred.some(isFullMember)) fill(1, isFullMember)
   fill(wantedMin, isCounted)
   if (chosen.length < min) {
@@ -112,14 +125,14 @@ function chooseWithStoring(
     const reasons = whyNot(input, new Set(chosen))
     return { ok: false, needed: min - present, wanted: max - present, available: chosen.length - present, reasons }
   }
-  // The missing places of the minimum stay free for holders that may return.
+  // If the minimum was not reached, leave that many allocations free for unreachable holders that may return.
   fill(max - Math.max(0, wantedMin - chosen.length), () => true)
   const away = holders.filter((holder) => !here.includes(holder))
   const waitedFor = [...away.filter(isCounted), ...away.filter((holder) => !isCounted(holder))]
   return { ok: true, allocations: idsOf([...chosen, ...waitedFor].slice(0, max)) }
 }
 
-/** Why each of the others cannot get the pin. */
+/** Explains, for each candidate that is not in `usable`, why it cannot hold the pin. */
 function whyNot(
   { candidates, allocateBy, excluded }: AllocationInput,
   usable: ReadonlySet<Candidate>
@@ -140,13 +153,13 @@ function whyNot(
 
 const byPeer = (a: Candidate, b: Candidate): number => (a.peer < b.peer ? -1 : 1)
 
-/** The candidates with these IDs, in the same order, each once. */
+/** Returns the candidates with these IDs, in the order of `ids` and without duplicates. */
 const named = (candidates: readonly Candidate[], ids: readonly PeerIdString[]): readonly Candidate[] =>
   [...new Set(ids)].flatMap((id) => candidates.find(({ peer }) => peer === id) ?? [])
 
 const idsOf = (candidates: readonly Candidate[]): PeerIdString[] => candidates.map(({ peer }) => peer)
 
-/** Sorts from best to worst: first the peers that the user names. */
+/** Sorts candidates from best to worst. The peers that the user has named come first. */
 function ranked(candidates: readonly Candidate[], userAllocations: readonly PeerIdString[]): readonly Candidate[] {
   const preferred = named(candidates, userAllocations)
   const others = preferred.length === 0 ? candidates : candidates.filter((one) => !preferred.includes(one))
@@ -157,8 +170,8 @@ function ranked(candidates: readonly Candidate[], userAllocations: readonly Peer
 }
 
 /**
- * Takes `count` of the ranked peers so that all copies, including those of `holders`, are spread over the values of each tag. Two copies share a
- * zone only if every zone has one.
+ * Picks `count` peers from the ranking so that all copies, including the copies on `holders`, are spread over the zones
+ * that the peers' tags define. Two copies share a zone only if every zone already has a copy.
  */
 function spread(ranking: readonly Candidate[], holders: readonly Candidate[], count: number): readonly Candidate[] {
   if (ranking.every(({ zone }) => zone === ranking[0]!.zone)) return ranking.slice(0, count)
@@ -167,7 +180,7 @@ function spread(ranking: readonly Candidate[], holders: readonly Candidate[], co
   const taken: Candidate[] = []
   while (taken.length < count && zones.size > 0) {
     const copies = [...holders, ...taken]
-    // Within a zone, the order of the ranking counts.
+    // Take the best-ranked candidate of each zone, and pick the one with the fewest copies nearby.
     const [best] = [...zones]
       .map(([zone, [candidate]]) => ({ zone, candidate: candidate!, near: neighbours(candidate!, copies) }))
       .sort((a, b) => compareNumbers(a.near, b.near) || rank.get(a.candidate)! - rank.get(b.candidate)!)
@@ -179,7 +192,10 @@ function spread(ranking: readonly Candidate[], holders: readonly Candidate[], co
   return taken
 }
 
-/** The number of copies in the same region as the candidate, then in the same zone of that region, and so on. */
+/**
+ * Counts the copies near a candidate, with one number for each tag. With the tags region and rack, `[2, 1]` means that
+ * two copies are in the candidate's region, and one of these is in its rack.
+ */
 function neighbours({ metrics }: Candidate, copies: readonly Candidate[]): readonly number[] {
   let near = copies
   return metrics.flatMap((metric, position) => {
@@ -190,13 +206,15 @@ function neighbours({ metrics }: Candidate, copies: readonly Candidate[]): reado
 }
 
 /**
- * Returns the chosen peers.
- * @throws {NotEnoughAllocationsError} with the counts, and the reason for each skipped peer
+ * Like `chooseAllocations`, but throws if there are not enough peers.
+ *
+ * @throws {NotEnoughAllocationsError} whose message says how many peers were needed and available, and why each other
+ *   peer was skipped
  */
 export function allocate(input: AllocationInput): readonly PeerIdString[] {
   const result = chooseAllocations(input)
   if (result.ok) return result.allocations
-  // Starts like the message of IPFS Cluster, because callers may match on it.
+  // The message starts like IPFS Cluster's message, because callers may match on its text.
   const counts = `Needed at least: ${result.needed}. Wanted at most: ${result.wanted}. Available candidates: ${result.available}.`
   const reasons = [...result.reasons]
     .slice(0, MAX_NAMED_PEERS)

@@ -10,29 +10,37 @@
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { Metric } from '@quorate/ports'
 
-/** A member that may hold a pin. */
+/** A member that could be chosen to hold a pin. */
 export interface Candidate {
   readonly peer: PeerIdString
-  /** Its valid metrics, in the order of `allocateBy`. */
+  /**
+   * The member's metrics, in the order of `allocateBy`. An element is undefined if that metric is missing or not valid.
+   */
   readonly metrics: readonly (Metric | undefined)[]
-  /** Whether it has all of them. */
+  /** Whether the member has a valid value for every metric. */
   readonly isComplete: boolean
-  /** Whether its IPFS node has no space for another block. Its free space is then not a valid metric. */
+  /**
+   * Whether the member's IPFS node has no space for another block. Its `freespace` metric is then treated as missing.
+   */
   readonly isFull: boolean
-  /** The same text for peers that share the values of all tags. */
+  /** A key that is equal for peers that have the same value for every tag. */
   readonly zone: string
-  /** Whether it has sent a `ping` metric that is still valid. */
+  /** Whether the member has sent a `ping` metric that has not expired yet. */
   readonly isHeard: boolean
-  /** Whether it answers now. A metric stays valid for a while after its peer has failed. */
+  /**
+   * Whether the member is currently reachable. Its metrics cannot show this, because they stay valid for a while after
+   * a peer has failed.
+   */
   readonly isAlive: boolean
-  /** See `Member`. */
+  /** For a storing member, whether its copies count towards the minimum. Undefined for any other member. */
   readonly storing?: StoringCopies | undefined
 }
 
 /**
- * Returns the candidates from best to worst. The order of the input does not matter.
- * @param candidates - without duplicates; each has all metrics
- * @param level - the first metric that counts
+ * Sorts the candidates from best to worst. The order of the input does not affect the result.
+ *
+ * @param candidates - distinct candidates, each of which has all metrics
+ * @param level - index of the first metric to sort by
  */
 export function balancedOrder(candidates: readonly Candidate[], level = 0): readonly Candidate[] {
   const [first] = candidates
@@ -40,7 +48,7 @@ export function balancedOrder(candidates: readonly Candidate[], level = 0): read
   if (level === first.metrics.length) return [...candidates].sort((a, b) => compareText(a.peer, b.peer))
   const buckets = bucketsOf(candidates, level)
   if (buckets.length === 1) return balancedOrder(candidates, level + 1)
-  // Each pin comes here, so the texts and sums are made before sorting.
+  // This runs for every pin, so the sort keys are computed once instead of in the comparator.
   const weighed = buckets.map((peers) => ({
     peers,
     weights: weightsOf(peers, level),
@@ -67,14 +75,14 @@ function bucketsOf(candidates: readonly Candidate[], level: number): readonly (r
   return [...buckets.values()]
 }
 
-/** The total weight of a bucket by this metric and by the next ones. */
+/** Returns the total weight of a bucket for each metric, starting with the metric at index `level`. */
 function weightsOf(peers: readonly Candidate[], level: number): readonly number[] {
   const weights: number[] = []
   for (let at = level; at < peers[0]!.metrics.length; at++) {
     let sum = 0
     for (const { metrics } of peers) {
       const weight = metrics[at]?.weight ?? 0
-      // Metrics come from other peers.
+      // Metrics come from other peers, so their weights may be invalid.
       if (Number.isFinite(weight)) sum += weight
     }
     weights.push(sum)
@@ -82,7 +90,7 @@ function weightsOf(peers: readonly Candidate[], level: number): readonly number[
   return weights
 }
 
-/** Compares two lists by the first numbers that differ. A number that the shorter list lacks counts as 0. */
+/** Compares two lists of numbers lexicographically. A number that is missing from `b` is treated as 0. */
 export function compareNumbers(a: readonly number[], b: readonly number[]): number {
   const differs = a.findIndex((number, position) => number !== (b[position] ?? 0))
   return differs < 0 ? 0 : a[differs]! - (b[differs] ?? 0)
@@ -91,7 +99,7 @@ export function compareNumbers(a: readonly number[], b: readonly number[]): numb
 export const zoneOf = (metrics: Candidate['metrics']): string =>
   metrics.map((metric) => (metric?.partitionable === true ? `=${metric.value}` : '')).join('\0')
 
-/** The first of each list, then the second of each, and so on. */
+/** Interleaves the lists: it takes the first element of each list, then the second of each, and so on. */
 function inTurn(lists: readonly (readonly Candidate[])[]): readonly Candidate[] {
   const taken: Candidate[] = []
   for (let round = 0, before = -1; taken.length > before; round++) {

@@ -1,6 +1,8 @@
 /**
- * Allocates pins to the members (`allocate.ts`), and counts the copies that each has got since it measured its disk. Otherwise, all pins of a burst
- * would go to the peer that had the most free space before the burst. Used by `agent/server/parts.ts`.
+ * Collects the members' metrics, and allocates pins with `allocate.ts`. Used by `agent/server/parts.ts`.
+ *
+ * It reserves disk space for each copy that a member is given, until the member next reports its disk usage. Otherwise
+ * all pins of a burst would be allocated to the peer that had the most free space before the burst.
  */
 
 import type { PeerIdString, Pin } from '@quorate/client/api'
@@ -10,34 +12,46 @@ import type { Rights } from '../../cluster/access/trust.ts'
 import { type AllocationInput, allocate } from './allocate.ts'
 import { type Candidate, zoneOf } from './balanced-order.ts'
 
-/** Metrics in bytes that fall when a peer gets another copy. */
+/** Metrics whose weight is in bytes and decreases when a peer stores another copy. */
 const SPACE_METRICS: ReadonlySet<string> = new Set(['freespace', 'reposize'])
-/** With many members, reading their metrics takes far longer than the choice. So this is done at most so often. */
+/**
+ * How long the collected metrics are cached. With many members, reading their metrics takes much longer than choosing
+ * among them.
+ */
 const COLLECT_INTERVAL_MS = 100
 
 interface Reserved {
-  /** Arrival of the `copysize` metric after which the copies were allocated. */
+  /**
+   * When the peer's last `copysize` metric arrived. The reservation covers the copies that were allocated since then.
+   */
   readonly receivedAtMs: number
   readonly bytes: number
 }
 
 export interface CandidatesComponents {
   readonly monitor: Pick<PeerMonitor, 'current' | 'lastOf'>
-  /** The members that get pins. The same array until one comes or goes. */
+  /** Returns the members that can be given pins. It must return the same array object until these members change. */
   readonly members: () => readonly PeerIdString[]
-  /** The same set until a peer comes or goes. Then the members are looked at again. */
+  /**
+   * Returns the connected peers. It must return the same set object until a peer connects or disconnects, because a new
+   * object invalidates the cached metrics.
+   */
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Whether a peer answers now. */
+  /** Whether a peer is currently reachable. */
   readonly isAlive: (peer: PeerIdString) => boolean
-  /** @default all have full rights */
+  /**
+   * Returns whether a peer is a full member or a storing member.
+   *
+   * @default all members have full rights
+   */
   readonly rightsOf?: (peer: PeerIdString) => Rights | undefined
-  /** Milliseconds of a monotonic clock. @default performance.now */
+  /** Returns the time of a monotonic clock, in milliseconds. @default performance.now */
   readonly now?: () => number
 }
 
 export interface AllocationRequest extends Pick<AllocationInput, 'userAllocations' | 'excluded' | 'wantedMin'> {
   readonly pin: Pin
-  /** The stored pin; undefined if the pin is new. */
+  /** The current pin of the same CID, or undefined if the pin is new. */
   readonly existing: Pin | undefined
 }
 
@@ -55,14 +69,18 @@ export class Candidates {
   readonly #reserved = new Map<PeerIdString, Reserved>()
   #collected: Collected | undefined
 
-  /** @param allocateBy - the metrics that count, the most important first */
+  /** @param allocateBy - names of the metrics by which peers are ranked, most important first */
   constructor(components: CandidatesComponents, allocateBy: readonly string[]) {
     this.#parts = components
     this.#allocateBy = allocateBy
     this.#now = components.now ?? performance.now.bind(performance)
   }
 
-  /** Returns the peers for a pin, and reserves the space of its new copies. @throws {NotEnoughAllocationsError} */
+  /**
+   * Chooses the holders of a pin, and reserves disk space for its new copies.
+   *
+   * @throws {NotEnoughAllocationsError} if too few peers are available
+   */
   allocate({ pin, existing, userAllocations, excluded, wantedMin }: AllocationRequest): readonly PeerIdString[] {
     const current = existing?.allocations ?? []
     const { replicationFactorMin, replicationFactorMax } = pin
@@ -107,7 +125,10 @@ export class Candidates {
     }
   }
 
-  /** A valid metric, without the space that is reserved. A full disk counts as if it had none. */
+  /**
+   * Returns a peer's current metric, with the reserved space subtracted. Returns undefined for the `freespace` metric
+   * of a peer whose disk is full.
+   */
   #metric(name: string, peer: PeerIdString): Metric | undefined {
     if (name === 'freespace' && this.#isFull(peer)) return undefined
     const metric = this.#parts.monitor.current(name, peer)
@@ -115,7 +136,10 @@ export class Candidates {
     return metric === undefined || bytes === 0 ? metric : { ...metric, weight: metric.weight - bytes }
   }
 
-  /** The embedded IPFS node refuses a block that exceeds its limit, so some space always stays free. */
+  /**
+   * A disk is full if a block of the maximum size would not fit. Free space rarely reaches zero, because the embedded
+   * IPFS node rejects any block that would exceed its storage limit.
+   */
   #isFull(peer: PeerIdString): boolean {
     return Number(this.#parts.monitor.current('freespace', peer)?.value) < MAX_BLOCK_BYTES
   }
@@ -130,7 +154,10 @@ export class Candidates {
     if (position >= 0) candidates[position] = this.#candidate(peer)
   }
 
-  /** The metrics of a disk arrive together, and include the copies that were allocated before. */
+  /**
+   * Returns the space that is reserved on a peer. A new `copysize` metric resets it to 0, because all disk metrics
+   * arrive together and include the copies that were allocated earlier.
+   */
   #reservedBytes(peer: PeerIdString): number {
     const reserved = this.#reserved.get(peer)
     return reserved?.receivedAtMs === this.#parts.monitor.lastOf('copysize', peer)?.receivedAtMs

@@ -1,8 +1,9 @@
 /**
- * Confirms that the cluster needs no content of a member that is down. Called by `retirement.ts`.
+ * Confirms that a member which is down can be removed without losing content. Called by `retirement.ts`.
  *
- * Nobody knows what that member has, because its pins are allocated to others once it is lost, even if they cannot fetch them. So this checks one copy of
- * every pin, and of all content that the trash keeps.
+ * The pinset does not show what that member stores. Once a member is considered lost, its pins are allocated to other
+ * peers, even if they cannot fetch the content. This file therefore verifies one copy of every pin, and one copy of all
+ * removed content that the trash retains.
  */
 
 import { type AbortOptions, each, errorMessage } from '@quorate/base'
@@ -14,22 +15,33 @@ import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
 
 const CONCURRENT_PINS = 8
 
-/** Repeats a step until it returns undefined. Rejects only if the work is aborted. */
+/**
+ * Repeats a step until the step returns undefined, which means that it is confirmed. Rejects only if the work is
+ * aborted.
+ */
 export type RetryUntilConfirmed = (step: () => Promise<UnconfirmedCopy | undefined>) => Promise<void>
 
 export interface AllCopiesInit {
   readonly lost: PeerIdString
-  /** It must have fetched its own pins. */
+  /** The peer that replaces the lost member. It must have fetched all pins that are allocated to it. */
   readonly successor: PeerIdString
-  /** Gets each peer that has confirmed a copy. The result is void if one of them fails. */
+  /**
+   * Collects the peers that have confirmed a copy. The confirmation becomes invalid if one of these peers goes down.
+   */
   readonly witnesses: Set<PeerIdString>
   readonly retryUntilConfirmed: RetryUntilConfirmed
   readonly onPin: () => void
-  /** Called when the pins are done. Content of the trash that no peer has takes long to fail, because each peer tries to fetch it. */
+  /**
+   * Called when all pins are confirmed and the check of the trash starts. That check can take long if no peer has some
+   * content, because every peer tries to fetch it.
+   */
   readonly onTrash: () => void
 }
 
-/** Resolves only when everything is confirmed, which may be never. */
+/**
+ * Resolves when every pin and all retained content of the trash has a verified copy on another member. It keeps
+ * retrying, so it may never resolve.
+ */
 export async function confirmAllCopies(
   components: HandOverComponents & { readonly pins: Pick<PinsetReader, 'get'> },
   { lost, successor, witnesses, retryUntilConfirmed, onPin, onTrash }: AllCopiesInit,
@@ -37,7 +49,8 @@ export async function confirmAllCopies(
 ): Promise<void> {
   const { members, pins, statusAt } = components
   const checkAt: HandOverComponents['checkAt'] = async (peer, request, call) => {
-    // A drain accepts the status of a peer that refuses the check as unknown to its release. Here that is a failure.
+    // If a peer runs an older release that cannot verify copies, a drain accepts its status instead. That is not enough
+    // here, so every error is treated as a failed check.
     const answer = await components.checkAt(peer, request, call).catch((error: unknown) => {
       call.signal?.throwIfAborted()
       return { state: 'failed', detail: errorMessage(error) } as const
@@ -49,7 +62,8 @@ export async function confirmAllCopies(
   const sinceMs = performance.now()
 
   async function confirmPin(cid: CidString): Promise<UnconfirmedCopy | undefined> {
-    // The pin may have moved since it was listed. If it was removed, the check of the trash covers it.
+    // Read the pin again, because it may have moved since it was listed. If it was removed, the check of the trash
+    // covers it.
     const pin = await pins.get(cid)
     if (pin === undefined || pin.type === 'meta-pin') return undefined
     const holders = stayingPeers(members, lost).filter((peer) => concerns(pin, peer))
@@ -66,7 +80,8 @@ export async function confirmAllCopies(
     onPin()
   })
   onTrash()
-  // For a peer that is down, a drain checks nothing. So this treats the member as one that runs and may keep every entry.
+  // `HandOver` verifies nothing for a peer that is down. So pretend that the lost member is running, and that it may
+  // store the content of every trash entry.
   const trash = new HandOver({ ...parts, contentAt: async () => [] }, lost, false)
   await retryUntilConfirmed(async () => {
     let count = 0

@@ -1,6 +1,7 @@
 /**
- * Asks peers to read and check their copies (`pins/tracker/copy-checks.ts` answers), and decides whether one of them replaces a copy that is about to go.
- * Used by `copies-confirmed.ts`, `hand-over.ts` and `content/upload/repair-copies.ts`.
+ * Asks peers to verify their copies of a pin, to confirm that an intact copy remains before another copy is removed.
+ * `pins/tracker/copy-checks.ts` answers these requests. Used by `copies-confirmed.ts`, `hand-over.ts`, `all-copies.ts`
+ * and `content/upload/repair-copies.ts`.
  */
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
@@ -8,22 +9,31 @@ import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 
-/** Calls to any member, also to this one. */
+/** The calls that ask a member about its copy of a pin. The member may be this peer. */
 export interface CopyCalls {
   readonly checkAt: (peer: PeerIdString, request: CheckRequest, options: AbortOptions) => Promise<CheckAnswer>
   readonly statusAt: (peer: PeerIdString, cid: CidString, options: AbortOptions) => Promise<Pick<PinInfo, 'status'>>
 }
 
-/** @param sinceMs - by `performance.now()`: when the reason to ask arose. Earlier checks do not count */
+/**
+ * A request to verify a copy. `sinceMs` is the time at which the check became necessary, as a value of
+ * `performance.now()`. A check that finished before that time is not accepted.
+ */
 export type CheckQuery = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: number }
 
-/** `old`: the peer runs a release that cannot check. */
+/** The result of `askCheck`. The state `old` means that the peer runs an older release that cannot verify copies. */
 export type Answer = CheckAnswer | { readonly state: 'old'; readonly detail: string }
 
-/** A peer refuses a method that it does not know, like one that the caller may not use. */
+/**
+ * True if the error may mean that the peer does not know the RPC method. A peer can reject an unknown method with the
+ * same code as a forbidden method.
+ */
 const isRefusal = (error: unknown): boolean => errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method'
 
-/** Rejects only with the reason of the signal. */
+/**
+ * Asks one peer to verify its copy. An error is returned as the state `failed`, so this rejects only if the signal is
+ * aborted.
+ */
 export async function askCheck(
   { checkAt, statusAt }: CopyCalls,
   peer: PeerIdString,
@@ -37,7 +47,8 @@ export async function askCheck(
   try {
     const answer = await ask()
     if (answer !== undefined) return answer
-    // A peer also refuses while it starts. One that refuses after it has told a status does not know the call.
+    // A peer also rejects the call while it is starting. Ask for its status, and then repeat the call. If the peer
+    // reports a status but still rejects the call, it runs an older release.
     const { status } = await statusAt(peer, cid, options)
     if (status === 'pinned' || reason === 'removed') return (await ask()) ?? { state: 'old', detail: OLD }
     return { state: status === 'pinning' || status === 'pin_queued' ? 'fetching' : 'failed', detail: status }
@@ -49,26 +60,31 @@ export async function askCheck(
 
 const OLD = 'its release cannot check a copy'
 
-/** The same order for every caller, so that they share one check, and another order for each CID, so that the holders share the work. */
+/**
+ * Returns the order in which to ask the holders of a CID for a check. All requesters use the same order, so that they
+ * share one check. The order differs between CIDs, so that the work is spread over the holders.
+ */
 export function inOrderFor(cid: CidString, holders: readonly PeerIdString[]): readonly PeerIdString[] {
   const sorted = holders.toSorted()
   const first = [...cid].reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % sorted.length
   return [...sorted.slice(first), ...sorted.slice(0, first)]
 }
 
-/** Why no checked copy is known. */
+/** Explains why a pin has no verified copy yet. */
 export interface UnconfirmedCopy {
-  /** A holder is reading or fetching its copy. */
+  /** True if a holder is still verifying or fetching its copy. */
   readonly isPending: boolean
   readonly reason: string
 }
 
 /**
- * Lets one holder after the other check its copy, until one is intact. The status of a holder of an older release counts only if no other holder
- * is on its way to a checked copy.
+ * Asks the holders one at a time to verify their copies, until one copy is found intact.
  *
- * @param holders - full members that keep the pin
- * @returns undefined if one of them has a checked copy
+ * A holder that runs an older release cannot verify its copy. Its status `pinned` is accepted instead, but only if no
+ * other holder is still verifying or fetching its copy.
+ *
+ * @param holders - the holders to ask. They must not be storing members
+ * @returns undefined if a copy is confirmed, and otherwise the reason why none is
  */
 export async function confirmCopy(
   calls: CopyCalls,
@@ -90,7 +106,10 @@ export async function confirmCopy(
   return pending ?? (hasOld ? undefined : failed)
 }
 
-/** The same for a pin that has moved. If one of the holders has just fetched all of it, none has to read it. */
+/**
+ * Like `confirmCopy`, for a pin that has moved. It first asks all holders for an existing result. If one of them has
+ * just fetched the whole content, no holder has to read its copy.
+ */
 export async function confirmMovedCopy(
   calls: CopyCalls,
   holders: readonly PeerIdString[],

@@ -1,7 +1,10 @@
 /**
- * Decides whether this peer may remove its copy of a pin that was unpinned, or moved to other peers. It must wait until they have their copies, and one
- * of them has checked its own, because this may be the only intact one (decision 0062).
- * With `cluster.keep_removed`, it also keeps removed content, whether or not the pin was allocated to it. The tracker calls this before each removal.
+ * Decides whether this peer may remove its copy of a pin that was unpinned or moved to other peers. The tracker calls
+ * it before each removal.
+ *
+ * If the pin was moved, this copy may be the only intact copy. It is therefore kept until the new holders have their
+ * copies, and one of them has verified its copy (decision 0062). If the pin was removed and `cluster.keep_removed` is
+ * set, the content is retained for that period, whether or not the pin was allocated to this peer.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -20,16 +23,32 @@ export interface CopiesConfirmedComponents {
   /** False on a client that has `pin_content` turned off. */
   readonly holdsPins: boolean
   readonly lookUp: KeptLookUp
-  /** Resolves once `lookUp` has all changes that were committed before this peer started. @throws if no leader answers */
+  /**
+   * Resolves once `lookUp` reflects all changes that were committed before this peer started.
+   *
+   * @throws if no leader responds
+   */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
-  /** See `Member`. @default no member only stores */
+  /**
+   * For a storing member, returns whether its copies count towards the minimum. Returns undefined for any other member.
+   *
+   * @default there are no storing members
+   */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
   readonly statusAt: CopyCalls['statusAt']
-  /** Called last, when all holders say that they have the pin. Returns why their word is not enough yet. */
+  /**
+   * The last check, which runs when all holders report the pin as pinned. Returns a reason to keep the copy if no
+   * holder has verified its own copy yet.
+   */
   readonly unchecked: (pin: Pin, signal: AbortSignal) => Promise<string | undefined>
 }
 
-/** @returns why the copy must stay for now, or for how long; undefined if it may be removed */
+/**
+ * Decides whether this peer must keep its copy of a CID.
+ *
+ * @returns undefined if the copy may be removed, a message if the removal must be postponed, or a `Retention` if the
+ *   content must be retained until a deadline
+ */
 export async function reasonToKeep(
   { id, holdsPins, lookUp, caughtUp, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
   cid: CidString,
@@ -37,18 +56,21 @@ export async function reasonToKeep(
 ): Promise<string | Retention | undefined> {
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
-    // A peer that has joined again, or lost its state, holds pins that are not in its pinset yet.
+    // Wait for the pinset to catch up. A peer that has rejoined or has lost its state stores content whose pins are not
+    // in its pinset yet.
     await caughtUp({ signal: limited })
   } catch {
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
-  // No peer holds the root of sharded content, so this copy is that of a removed pin.
+  // The root of sharded content (`meta-pin`) has no holders, so a copy of that CID must be left over from a removed
+  // pin.
   if (pin === undefined || pin.type === 'meta-pin' || kept !== undefined) return kept
-  // Either the pin has moved back, and the tracker learns of it soon, or the leader still has to move it away.
+  // Either the pin has moved back here and the tracker will see that change soon, or the leader has yet to move it
+  // away.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
-  // A storing member may claim a copy that it does not have.
+  // A storing member is not trusted, because it could report a copy that it does not have.
   if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
     return 'this copy is kept because all peers that the pin is allocated to only store'
   const missing = await Promise.all(
@@ -66,9 +88,10 @@ export async function reasonToKeep(
 }
 
 /**
- * `unchecked` for a copy that this peer is about to remove.
+ * Implements `CopiesConfirmedComponents.unchecked`. Returns a reason to keep this peer's copy until another holder has
+ * verified its copy, or undefined if this copy may be removed.
  *
- * @param sinceMs - by `performance.now()`: when the removal was queued
+ * @param sinceMs - when the removal was queued, as a value of `performance.now()`
  */
 export async function reasonToAwaitCheck(
   {
@@ -82,12 +105,13 @@ export async function reasonToAwaitCheck(
   signal: AbortSignal
 ): Promise<string | undefined> {
   const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
-  // A client that holds no pins any more drops those that every peer holds. It must not wait for content that it has never got.
+  // A client that has stopped holding pins also removes the pins that are allocated to all peers. If it never got the
+  // complete content, it has nothing to protect and must not wait.
   if (pin.allocations.length === 0 && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined
   const holders = others
     .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
     .map((member) => member.id)
-  // The word of one storing member replaces that of another.
+  // A storing member may rely on the unverified status of other storing members.
   if (onlyStores(members, id) && holders.length === 0) return undefined
   const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs }, { signal })
   return open && `this copy is kept until another peer has checked its own. ${open.reason}`

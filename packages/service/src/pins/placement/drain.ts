@@ -1,7 +1,9 @@
 /**
- * Reports the progress while a peer is drained. The leader moves the pins (`repair.ts`), and the peer removes its copies once the other peers have
- * theirs. This file counts what remains, and then lets `hand-over.ts` deal with the content that does not move. It can be interrupted and repeated.
- * Called by `api/operations/peers.ts`.
+ * Reports the progress of a drain, which moves all content off a peer. Called by `api/operations/peers.ts`.
+ *
+ * The leader moves the pins (`repair.ts`), and the drained peer removes each copy once the new holders have theirs.
+ * This file counts what remains, and then runs `hand-over.ts` for the content that does not move. A drain can safely be
+ * interrupted and repeated.
  */
 
 import { type AbortOptions, pauseOrThrow, Wakeup } from '@quorate/base'
@@ -11,25 +13,38 @@ import { holdersIn, onlyStores } from '../holders.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 
 const INTERVAL_MS = 500
-/** The pause is this many times as long as the count before it, so that counting many pins takes at most a tenth of the time. */
+/**
+ * After counting the remaining pins, pause for this multiple of the time that the counting took. Counting a large
+ * pinset then uses at most a tenth of the time.
+ */
 const PAUSE_PER_COUNT = 9
-/** If nothing has changed for this time, the other peers may be unable to hold the remaining pins. */
+/**
+ * If the number of remaining copies has not fallen for this time, the drain checks whether the other peers can take
+ * them at all.
+ */
 const STUCK_AFTER_MS = 10_000
 
-/** A peer with one of these does not get the content soon. */
+/** Statuses which mean that a peer will not get the content soon. */
 const FAILED: ReadonlySet<TrackerStatus | undefined> = new Set(['pin_error', 'cluster_error'])
 
 export interface DrainComponents {
   readonly members: Members
   readonly pins: Pick<PinsetReader, 'list'>
-  /** The number of copies that the peer still has to remove, because of any change that was committed before. */
+  /**
+   * Returns the number of copies that the drained peer still has to remove. It takes into account every change that was
+   * committed before the call.
+   */
   readonly keptCopies: (options: AbortOptions) => Promise<number>
-  /** All pins with their copies at all peers. */
+  /** Lists all pins, each with the status of its copy on every peer. */
   readonly statuses: (options: AbortOptions) => AsyncIterable<readonly GlobalPinInfo[]>
   readonly handOver?: Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved'> | undefined
 }
 
-/** Ends when no other peer needs the copies of this one, or can take them. In the second case `stuck` counts those without another copy. */
+/**
+ * Yields the progress of a drain. It ends when the other peers no longer need the copies of `peer`, or when they cannot
+ * take the remaining copies. In the second case, `stuck` in the last item is the number of pins that have no other
+ * copy.
+ */
 export async function* watchDrain(
   { members, pins, keptCopies, statuses, handOver }: DrainComponents,
   peer: PeerIdString,
@@ -49,7 +64,8 @@ export async function* watchDrain(
     }
     const stopped = performance.now() - fewestAtMs >= STUCK_AFTER_MS
     let needed: Needed = { copying: 0, failed: 0, moved: new Set() }
-    // Nothing moves the pins that every peer holds, but the others may still be copying them from this one.
+    // Pins that are allocated to all peers are never moved, but the other peers may still be copying them from the
+    // drained peer.
     if (stopped || (left === 0 && everywhere > 0))
       needed = await countNeeded(statuses(options), peer, successorsOf(peer, members))
     const { copying, failed, moved } = needed
@@ -85,8 +101,8 @@ async function countPins(
 }
 
 function successorsOf(peer: PeerIdString, members: Members): ReadonlySet<PeerIdString> {
-  // A member that is drained too may leave before the others have copied its pins.
-  // The word of a storing member does not replace the copy of a full one.
+  // Other drained members are excluded, because they may leave before their pins have been copied. A storing member is
+  // not trusted, so it can only succeed another storing member.
   const isStoring = onlyStores(members, peer)
   const others = holdersIn(members).filter(
     ({ id, draining, storing }) => id !== peer && !draining && (isStoring || storing === undefined)
@@ -97,7 +113,11 @@ function successorsOf(peer: PeerIdString, members: Members): ReadonlySet<PeerIdS
 const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
   removed === 0 ? progress : { ...progress, kept: progress.kept + removed, removed }
 
-/** Reports the progress of `handOver`. @param last - the result of the moves */
+/**
+ * Runs the hand-over, which is the last step of the drain, and yields its progress.
+ *
+ * @param last - the progress at the time when no more pins were moving
+ */
 async function* finish(
   handOver: NonNullable<DrainComponents['handOver']>,
   keptCopies: DrainComponents['keptCopies'],
@@ -111,14 +131,15 @@ async function* finish(
   let leftCopies = last.kept
   const done = new Wakeup()
   const work = async (): Promise<void> => {
-    // Pins that are stuck already would be counted twice.
+    // Skip this step if pins are already stuck, because it would count them a second time.
     if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
-    // This comes last, because a pin may be removed while it moves.
+    // Removed pins are handled last, because a pin may be removed while it is being moved.
     await handOver.passRemoved((isSafe) => (isSafe ? removed-- : stuckRemoved++), call)
-    // The peer may have removed a copy after it was counted. That pin is then not among the moved ones.
+    // Count again. The peer may have removed a copy after it was counted, and that pin is then not in `moved`.
     if (leftCopies > 0 && last.stuck === 0) leftCopies = await keptCopies(call)
     if (moved.size === 0 || stuckPins > 0) return
-    // The peer removes the copies that have waited for a check at its next attempt.
+    // Wait for the peer to remove the copies that were waiting for verification. It does so when it next retries their
+    // unpins.
     for (let untilMs = performance.now() + STUCK_AFTER_MS; leftCopies > 0 && performance.now() < untilMs; ) {
       await pauseOrThrow(INTERVAL_MS, call.signal)
       const count = await keptCopies(call)
@@ -149,11 +170,17 @@ async function* finish(
 interface Needed {
   readonly copying: number
   readonly failed: number
-  /** Pins that other peers have, and whose copies the peer keeps until one of those is checked. */
+  /**
+   * Pins that have moved and are pinned on another peer. The drained peer keeps its copy until one of the new copies is
+   * verified.
+   */
   readonly moved: ReadonlySet<CidString>
 }
 
-/** Counts the copies of a peer that `others` still need: those that they are copying, and those that none of them has or can get. */
+/**
+ * Counts the copies on `peer` that the `others` still need. `copying` is the number of pins that they are still
+ * fetching, and `failed` the number of pins that none of them has or can fetch.
+ */
 async function countNeeded(
   pages: AsyncIterable<readonly GlobalPinInfo[]>,
   peer: PeerIdString,
@@ -166,10 +193,10 @@ async function countNeeded(
     for (const { cid, allocations, peerMap } of page) {
       const own = peerMap[peer]?.status
       const holders = allocations.length === 0 ? [...others] : allocations.filter((id) => others.has(id))
-      // A peer that is down may have the only copy.
+      // If the drained peer is down, its status is unknown, but it may have the only copy.
       if (!HELD.has(own) && !(own === 'cluster_error' && holders.length === 0)) continue
       const statuses = holders.map((id) => peerMap[id]?.status)
-      // A peer that does not list the pin has not read the change yet.
+      // A holder with no status for the pin has not applied the change yet, so it is treated as still copying.
       const isCopying = statuses.some((status) => status !== 'pinned' && !FAILED.has(status))
       const isMoved = own !== 'pinned'
       if (statuses.includes('pinned') && !(isMoved && isCopying)) {

@@ -1,6 +1,9 @@
 /**
- * Ends the claims that have expired, and those of sharded roots that are gone. Only the leader does this, every `state_sync_interval` and when it becomes leader, so that each claim is ended once and
- * no particular peer has to be running. The unpin is a normal operation in the log.
+ * The background worker `expiry`. It removes claims that have expired, and claims on shards whose root is no longer
+ * pinned. Each removal is a normal unpin command in the log.
+ *
+ * Only the leader runs it, so that each claim is removed once and no particular peer has to be up. A *sweep* of the
+ * pinset is attempted every `state_sync_interval`, and when a server becomes the leader.
  */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
@@ -15,7 +18,7 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims, ShardNeeds } from '../shards/shard-claims.ts'
 
-/** The root of sharded content is committed after its shards. A shard without a root is left alone for this time. */
+/** How long a shard may exist without its root before it is removed. An upload commits the root after its shards. */
 const ROOT_MS = 60 * 60 * 1000
 
 export interface ExpiryComponents {
@@ -25,16 +28,28 @@ export interface ExpiryComponents {
     readonly owners: Pick<PinsetState['owners'], 'having' | 'onPending'>
   }
   readonly shards: Pick<ShardClaims, 'settle' | 'prepare' | 'finish' | 'isPinned'>
-  /** Calls the listener with every change of the pinset. @returns stops the calls */
+  /**
+   * Calls the listener for every change of the pinset.
+   *
+   * @returns a function that stops the notifications
+   */
   readonly follow: (listener: PinsetListener) => () => void
   /**
-   * The time on which the members agree, in milliseconds since the Unix epoch. The clock of the leader alone may be hours ahead, and an unpin cannot be
-   * undone once the content is deleted.
+   * Returns the current time as agreed by the members, in milliseconds since the Unix epoch. The leader's own clock
+   * could be hours ahead, and an unpin cannot be undone once the content has been deleted.
    */
   readonly commonTime: (options: AbortOptions) => Promise<number>
-  /** Why no pin may be removed at the moment. @default never */
+  /**
+   * Returns the reason why expiry is paused, or undefined if it is not.
+   *
+   * @default expiry is never paused
+   */
   readonly pausedFor?: () => string | undefined
-  /** Whether a claim is the copy of a mirror that ends when the other datacenter removes its pin. @default none is */
+  /**
+   * Whether a claim was made by a mirror, and is to be removed only when the source datacenter removes its pin.
+   *
+   * @default false for every claim
+   */
   readonly followsSource?: (claim: Claim) => boolean
   readonly logger: Logger
   /** Milliseconds since the Unix epoch. @default the cluster's clock */
@@ -45,12 +60,18 @@ export class Expiry extends LoopWorker {
   readonly #parts: ExpiryComponents
   readonly #intervalMs: number
   #isSweeping = false
-  /** No pin expires before this time. A sweep reads every pin, which takes long in a large pinset, so most sweeps are left out. */
+  /**
+   * No claim expires before this time, so sweeps are skipped until then. This matters because a sweep reads every pin,
+   * which is slow in a large pinset.
+   */
   #earliestMs = 0
-  /** Whether the cluster had claims at the last sweep. The first sweep with them derives the claims of sharded roots. */
+  /**
+   * Whether the cluster supported claims at the last sweep. When it starts to support them, a sweep has to create the
+   * claims of existing roots on their shards.
+   */
   #hadClaims = false
 
-  /** @param intervalMs - `state_sync_interval` */
+  /** @param intervalMs - the interval between sweeps (`state_sync_interval`) */
   constructor(components: ExpiryComponents, intervalMs: number) {
     super('expiry')
     this.#parts = components
@@ -71,7 +92,7 @@ export class Expiry extends LoopWorker {
     else if (change.type === 'pin') {
       for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
       if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
-      // The copies of its shards follow those of a root.
+      // A changed root may have new replication factors. Force a sweep, which applies them to its shards.
       if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
     } else if (change.pin.type === 'meta-pin') this.#expiresAt(this.#now())
   }
@@ -113,13 +134,13 @@ export class Expiry extends LoopWorker {
     this.activity.begin('pins checked', pinset.count())
     let unpinned = 0
     const sweptAtMs = await commonTime({ signal })
-    // Raised before the list is opened: later changes lower it again.
+    // Reset the earliest expiry before the pinset is read, so that changes made during the sweep can lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
     this.#hadClaims = consensus.hasClaims()
     let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
       this.activity.advance()
-      // Before any shard loses a claim.
+      // Make sure that every root has its claims on its shards before any claim on a shard is removed.
       if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
       if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
       if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
@@ -129,7 +150,12 @@ export class Expiry extends LoopWorker {
     this.activity.finish(`${unpinned} unpinned`)
   }
 
-  /** The pins of owners that are pending or have failed are not in the pinset. @returns how many were ended */
+  /**
+   * Removes the expired pin requests of owners. Pending and failed requests are not in the pinset, so they need their
+   * own scan.
+   *
+   * @returns the number of removed requests
+   */
   async #endRequests(nowMs: number, signal: AbortSignal): Promise<number> {
     const { pinset, consensus } = this.#parts
     let count = 0
@@ -144,16 +170,20 @@ export class Expiry extends LoopWorker {
     return count
   }
 
-  /** @returns how many claims were ended */
+  /**
+   * Removes those claims on a CID that have expired or whose root is gone.
+   *
+   * @returns the number of removed claims
+   */
   async #end(cid: CidString, nowMs: number, needs: ShardNeeds | undefined): Promise<number> {
     const { pinset, consensus, shards, logger } = this.#parts
     const call = { signal: this.tasks.signal, by: 'expiry' }
     const hasClaims = consensus.hasClaims()
-    // It may have been pinned again while the list was read.
+    // Read the claims again, because the CID may have been pinned again during the sweep.
     const claimed = await pinset.claims(cid)
     const ended = await this.#ended(claimed?.claims ?? [], nowMs, needs)
     if (claimed === undefined || ended.length === 0) return 0
-    // Below feature level 8, only the whole pin can be removed.
+    // Below feature level 8, the cluster cannot remove single claims, only the whole pin.
     if (!hasClaims && ended.length < claimed.claims.length) return 0
     const former = claimed.pin.type === 'meta-pin' ? await shards.prepare(claimed.pin, call) : undefined
     let count = 0
@@ -182,9 +212,10 @@ export class Expiry extends LoopWorker {
     needs: ShardNeeds | undefined
   ): Promise<string | undefined> {
     if (pin.protected === true && !isOfOwner({ claimant })) return undefined
-    // The other datacenter may have protected the pin or extended its expiry, and the mirror may not know it yet.
+    // The source datacenter may have protected the pin or extended its expiry without the mirror knowing it yet.
     if (this.#parts.followsSource?.({ claimant, pin }) === true) return undefined
-    // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
+    // A shard that the operators claim comes from an import or an earlier release. Its expiry and its `shard-of`
+    // metadata may belong to one root although another root still needs the shard.
     const isGiven = isPart(pin) && claimant === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined
     const root = isGiven ? pin.metadata[SHARD_OF] : idIn(claimant, 'root')

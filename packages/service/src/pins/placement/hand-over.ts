@@ -1,9 +1,11 @@
 /**
- * The last step of a drain (`drain.ts`). It covers the content that the peer still has although no pin is left to move, and that goes with the peer if it
- * is removed (decision 0062):
+ * The last step of a drain (`drain.ts`). When no pin is left to move, the drained peer can still have content that
+ * would be lost if the peer were removed (decision 0062). This file makes sure that a *staying* peer, which is one that
+ * remains in the cluster, has that content:
  *
- * - Pins that every peer holds, or that could not move: a peer that stays reads and checks its copy.
- * - Removed pins whose content is kept: a peer that stays takes the content over, and keeps it until the same time.
+ * - For a pin that is allocated to all peers or could not be moved, a staying peer verifies its copy.
+ * - For a removed pin whose content is being retained, a staying peer fetches the content and retains it until the same
+ *   deadline.
  */
 
 import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/base'
@@ -16,10 +18,13 @@ import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy
 
 const CONCURRENT_PINS = 16
 const PAUSE_MS = 250
-/** A peer may not have applied the pin yet, or may be too busy to answer. */
+/**
+ * Number of attempts to confirm a copy. An attempt can fail because a peer has not applied the pin yet or is too busy
+ * to respond.
+ */
 const ATTEMPTS = 3
 
-/** A peer with one of these has the content. */
+/** Statuses which mean that a peer has the content. */
 export const HELD: ReadonlySet<TrackerStatus | undefined> = new Set([
   'pinned',
   'unpin_queued',
@@ -31,15 +36,15 @@ export interface HandOverComponents extends CopyCalls {
   readonly members: Members
   readonly pins: Pick<PinsetReader, 'list'>
   readonly lookUp: KeptLookUp
-  /** The entries of the trash whose time has not passed, with shards, and with those that were pinned again. */
+  /** Lists the trash entries whose retention period has not ended, including shards and CIDs that were pinned again. */
   readonly keptRoots: (options: AbortOptions) => AsyncIterable<readonly PinRoot[]>
-  /** Whether a peer has all blocks of each root. */
+  /** Asks a peer whether it has all blocks of each root. */
   readonly contentAt: (
     peer: PeerIdString,
     roots: readonly PinRoot[],
     options: AbortOptions
   ) => Promise<readonly ContentState[]>
-  /** Whether the IPFS node of a peer has each root pinned. */
+  /** Asks a peer whether its IPFS node has pinned each root. */
   readonly pinnedAt: (
     peer: PeerIdString,
     roots: readonly PinRoot[],
@@ -48,25 +53,31 @@ export interface HandOverComponents extends CopyCalls {
   readonly logger: Logger
 }
 
-/** Called for each CID that is done. */
+/**
+ * Called when the hand-over has finished with a CID. `isSafe` is false if the content could be lost with the drained
+ * peer.
+ */
 export type OnDone = (isSafe: boolean) => void
 
-/** Content of the trash that the drained peer may have. */
+/** A trash entry whose content the drained peer may have. */
 interface Removed extends PinRoot {
   /** Set if the CID was pinned again. The holders of that pin may still have to fetch it from the drained peer. */
   readonly pin: Pin | undefined
-  /** The peers that stay and have it pinned. */
+  /** The staying peers whose IPFS nodes have pinned this content. */
   readonly holders: readonly PeerIdString[]
 }
 
-/** The peers whose copies can replace those of `leaving`. Another drained peer may be removed first. */
+/**
+ * Returns the peers whose copies can replace the copies of `leaving`. They must be alive, and must not be storing
+ * members. Other drained peers are excluded too, because they may be removed first.
+ */
 export const stayingPeers = (members: Members, leaving: PeerIdString): readonly PeerIdString[] =>
   holdersIn(members)
     .filter(({ id, draining, storing }) => id !== leaving && !draining && storing === undefined)
     .filter(({ status }) => status === 'alive')
     .map(({ id }) => id)
 
-/** One drain of one peer. */
+/** The hand-over for one drain of one peer. */
 export class HandOver {
   readonly #parts: HandOverComponents
   readonly #peer: PeerIdString
@@ -79,16 +90,20 @@ export class HandOver {
     this.#isDown = isDown
   }
 
-  /** The number of removed pins whose content the peer may keep, and no peer that stays does. */
+  /** Counts the removed pins whose content the drained peer may be retaining and no staying peer has. */
   async countRemoved(options: AbortOptions): Promise<number> {
     let count = 0
     for await (const { pin, holders } of this.#removed(options)) if (pin === undefined && holders.length === 0) count++
     return count
   }
 
-  /** @param moved - pins that have moved, and whose copies the peer still has */
+  /**
+   * Confirms that a staying peer has a verified copy of each pin that the drained peer still holds.
+   *
+   * @param moved - pins that have moved, but whose copies the drained peer has not removed yet
+   */
   async confirmPins(moved: ReadonlySet<CidString>, onDone: OnDone, options: AbortOptions): Promise<void> {
-    // No copy can be repaired from it.
+    // Verification is pointless if the drained peer is down, because a damaged copy could not be repaired from it.
     if (this.#isDown) return
     const { pins, statusAt } = this.#parts
     await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
@@ -102,7 +117,12 @@ export class HandOver {
     })
   }
 
-  /** @param onDone - not called for content that was safe before */
+  /**
+   * Makes the staying peers take over the retained content of removed pins.
+   *
+   * @param onDone - called for content that had to be taken over or that is at risk, but not for content that was
+   *   already safe
+   */
   async passRemoved(onDone: OnDone, options: AbortOptions): Promise<void> {
     await each(this.#removed(options), CONCURRENT_PINS, async (removed) => {
       const { pin, holders } = removed
@@ -119,14 +139,18 @@ export class HandOver {
     return stayingPeers(this.#parts.members, this.#peer)
   }
 
-  /** @returns false if the drained peer has the pin, and no other peer gets a checked copy */
+  /**
+   * Waits until a staying peer has verified its copy of a pin.
+   *
+   * @returns false if the drained peer has the content and no other peer can provide a verified copy
+   */
   async #confirm(pin: Pin, isHeld: () => Promise<boolean>, options: AbortOptions): Promise<boolean> {
     const { members, logger } = this.#parts
     const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
     const isStoring = onlyStores(members, this.#peer)
     for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const holders = this.#staying().filter((id) => concerns(pin, id))
-      // The word of one storing member replaces that of another.
+      // A storing member may rely on the unverified status of other storing members.
       if (isStoring && holders.length === 0) return true
       const open: UnconfirmedCopy | undefined = await confirmCopy(this.#parts, holders, question, options)
       if (open === undefined) {
@@ -136,7 +160,8 @@ export class HandOver {
       }
       if (!(await isHeld())) return true
       if (open.isPending) continue
-      // If its own copy is damaged too, it does not count as held any more.
+      // Verify the drained peer's own copy. If it is damaged too, `isHeld` returns false at the next attempt, because
+      // there is nothing to lose.
       if (
         concerns(pin, this.#peer) &&
         (await askCheck(this.#parts, this.#peer, question, options)).state === 'checking'
@@ -148,7 +173,11 @@ export class HandOver {
     }
   }
 
-  /** @returns whether a peer that stays keeps the content, or the trash does not need it any more */
+  /**
+   * Asks the staying peers, one at a time, to take over the content of a removed pin.
+   *
+   * @returns true if a staying peer retains the content, or if the content no longer has to be retained
+   */
   async #pass({ cid, mode, holders }: Removed, options: AbortOptions): Promise<boolean> {
     const { lookUp, logger } = this.#parts
     const question = { cid, mode, reason: 'removed', sinceMs: this.#sinceMs } as const

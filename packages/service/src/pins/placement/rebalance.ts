@@ -1,11 +1,13 @@
 /**
- * Evens out the disks: moves pins from peers whose IPFS storage is fuller than the average to emptier ones. Called by `api/operations/peers.ts`.
+ * Evens out disk usage by moving pins from peers that are fuller than the average to emptier peers. Called by
+ * `api/operations/peers.ts`.
  *
- * Each move is a conditional operation in the log, and the previous holder keeps its copy until the new one is confirmed
- * (`copies-confirmed.ts`). So a rebalance can be interrupted at any time, and a repeated one continues with what the disks hold then.
+ * Each move is a conditional command in the log, and the previous holder keeps its copy until the new copy is confirmed
+ * (`copies-confirmed.ts`). A rebalance can therefore be interrupted at any time. The next rebalance starts from the
+ * disk usage that it finds.
  *
- * Blocks without a pin would count as used space and be moved for nothing. Therefore garbage is collected at the fuller peers before their
- * storage is measured, and again after their copies are gone.
+ * Unpinned blocks would inflate a peer's used space and cause needless moves. Garbage collection therefore runs on the
+ * fuller peers before the moves are planned, and again after their copies have been removed.
  */
 
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
@@ -13,40 +15,63 @@ import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@
 import type { Metric, PinsetReader } from '@quorate/ports'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
 
-/** A disk is even if it differs from the average by less than this part of its size. */
+/**
+ * A disk is considered balanced if its usage exceeds the average by no more than this fraction of its size. With an
+ * average of 50 %, that means up to 52 % full.
+ */
 const TOLERANCE = 0.02
-/** Limit of copies that wait for their removal. Beyond it, the moves pause, so that content is not copied to all places at once. */
+/**
+ * Moves pause while this many old copies are still waiting to be removed, so that not all content is being copied at
+ * the same time.
+ */
 const MAX_KEPT_COPIES = 1_000
 const INTERVAL_MS = 500
-/** If no copy was removed for this time, the copies that replace them cannot be made now. */
+/**
+ * The rebalance stops waiting if no old copy has been removed for this time, because the new copies apparently cannot
+ * be made now.
+ */
 const STUCK_AFTER_MS = 60_000
 
 export interface RebalanceComponents {
   readonly pins: Pick<PinsetReader, 'list'>
-  /** The storage of each peer that is alive and may hold pins, measured now. */
+  /** Measures the disk usage of each peer that is alive and may hold pins. */
   readonly measure: (options: AbortOptions) => Promise<readonly DiskUse[]>
-  /** The sizes of pins at one of their holders; 0 for unknown ones. */
+  /** Asks a holder for the sizes of these pins, in bytes. An unknown size is 0. */
   readonly sizesAt: (
     peer: PeerIdString,
     cids: readonly CidString[],
     options: AbortOptions
   ) => Promise<readonly number[]>
-  /** The number of copies that peers still have to remove, because of any change that was committed before. */
+  /**
+   * Returns the number of copies that peers still have to remove. It takes into account every change that was committed
+   * before the call.
+   */
   readonly keptCopies: (options: AbortOptions) => Promise<number>
-  /** Deletes the blocks that no pin needs. */
+  /** Runs garbage collection on a peer. */
   readonly collectGarbage: (peer: PeerIdString, options: AbortOptions) => Promise<void>
-  /** Moves a pin if its allocations are still `from`. @returns whether the pin was moved */
+  /**
+   * Changes the allocations of a pin to `to`, provided that they are still `from`.
+   *
+   * @returns whether the pin was moved
+   */
   readonly move: (
     cid: CidString,
     from: readonly PeerIdString[],
     to: readonly PeerIdString[],
     options: AbortOptions
   ) => Promise<boolean>
-  /** The metrics by which copies are spread over zones, the widest first: `partitionable` ones of the allocator. */
+  /**
+   * Returns the metrics that define the zones over which copies are spread, widest first (for example region, then
+   * rack). They are the allocator's `partitionable` metrics.
+   */
   readonly zones: () => readonly (readonly Metric[])[]
 }
 
-/** How many bytes each peer has more than its share (negative: fewer), if all disks were filled to the same part. */
+/**
+ * Returns for each peer how many bytes it stores beyond its fair share, which is negative if it stores less. With fair
+ * shares, all disks are equally full. For example, if the cluster is 50 % full, a 100 GB disk with 70 GB in use has an
+ * excess of 20 GB.
+ */
 export function excessOf(disks: readonly DiskUse[]): Map<PeerIdString, number> {
   const used = disks.reduce((sum, disk) => sum + disk.usedBytes, 0)
   const total = disks.reduce((sum, disk) => sum + disk.totalBytes, 0)
@@ -63,9 +88,10 @@ export function fullerPeers(disks: readonly DiskUse[]): readonly PeerIdString[] 
 }
 
 /**
- * Returns the peer that takes over a copy of `giver`: the one that lacks most. The copies are afterwards in at least as many zones as before.
+ * Chooses the peer to which `giver`'s copy of a pin should move. It picks the peer that is furthest below its fair
+ * share, among the peers that keep the copies in at least as many zones as before.
  *
- * @returns undefined if the move would not bring the disks closer to the average
+ * @returns undefined if no move would bring the disks closer to the average
  */
 export function chooseTaker(
   pin: Pick<Pin, 'allocations'>,
@@ -90,7 +116,7 @@ export function chooseTaker(
 const replaced = (holders: readonly PeerIdString[], from: PeerIdString, to: PeerIdString): readonly PeerIdString[] =>
   holders.map((peer) => (peer === from ? to : peer))
 
-/** Reports its progress until the disks are even, or nothing more can be moved. */
+/** Runs a rebalance and yields its progress. It ends when the disks are balanced or nothing more can be moved. */
 export async function* rebalance(parts: RebalanceComponents, options: AbortOptions): AsyncGenerator<RebalanceProgress> {
   let movedPins = 0
   let movedBytes = 0
@@ -102,7 +128,9 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
     keptCopies,
     disks
   })
-  /** Waits until fewer than `limit` copies have to be removed, or none was removed for a while. */
+  /**
+   * Waits until fewer than `limit` copies remain to be removed, or until none has been removed for `STUCK_AFTER_MS`.
+   */
   async function* untilRemoved(limit: number): AsyncGenerator<RebalanceProgress> {
     let fewest = Number.POSITIVE_INFINITY
     let fewestAtMs = performance.now()
@@ -124,7 +152,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
     disks = await parts.measure(options)
   }
 
-  // Copies of an interrupted rebalance still count as used space.
+  // Wait for the old copies from an interrupted rebalance to be removed, because they still use space.
   if (fullerPeers(disks).length > 0) yield* untilRemoved(1)
   yield* withoutGarbage(fullerPeers(disks))
 
@@ -138,7 +166,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
       const bytes = sizes[at] ?? 0
       const taker = chooseTaker(pin, bytes, giver, excess, parts.zones())
       if (taker === undefined) return
-      // Counted before the commit, because the next choice depends on it.
+      // Update the excess before the move is committed, because the choice for the next pin depends on it.
       const count = (sign: 1 | -1): void => {
         excess.set(giver, (excess.get(giver) ?? 0) - sign * bytes)
         excess.set(taker, (excess.get(taker) ?? 0) + sign * bytes)
@@ -152,7 +180,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
     })
     await Promise.all(moves)
   }
-  /** Goes through all pins once. A pin gives at most one of its copies away in each pass. */
+  /** Makes one pass over all pins. At most one copy of each pin is moved in a pass. */
   async function* pass(): AsyncGenerator<RebalanceProgress> {
     const waiting = new Map<PeerIdString, Pin[]>()
     for await (const pin of parts.pins.list(options)) {

@@ -1,11 +1,12 @@
 /**
- * Maintains the number of copies: the leader moves pins away from lost peers.
+ * The background worker `repair`. On the leader, it maintains the number of copies by moving pins away from lost peers.
  *
- * A peer is lost if it is no longer a member, is being drained, is a client that holds no pins any more, or has been down for the grace period. Its
- * pins are allocated to other peers, if there are enough. Each move is a conditional operation in the log (`reallocate`), so it cannot overwrite a
- * concurrent change by a caller or restore a pin that was removed meanwhile.
+ * A peer is *lost* if it is no longer a member, is being drained, is a client that has stopped holding pins, or has
+ * been down for the grace period. Its pins are allocated to other peers, if enough are available. Each move is a
+ * conditional command in the log (`reallocate`). It therefore cannot overwrite a concurrent change by a caller, or
+ * bring back a pin that was removed in the meantime.
  *
- * The previous peer keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
+ * The previous holder keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
@@ -15,43 +16,55 @@ import { isEverywhere } from '../requests/pin-request.ts'
 
 /** How often the leader checks for lost peers. */
 const CHECK_INTERVAL_MS = 1_000
-/** Delay before pins that had too few available peers are tried again. */
+/** Delay before retrying the pins for which too few peers were available. */
 const RETRY_INTERVAL_MS = 60_000
 /** Moves are committed in groups of this size with a pause after each, so that they do not delay other writes. */
 const GROUP_PINS = 64
 const GROUP_PAUSE_MS = 100
-/** Limit of changed pins that wait for a check. Beyond it, all pins are checked. */
+/** Maximum number of changed pins that are remembered for the next check. If there are more, all pins are checked. */
 const MAX_CHANGED_PINS = 10_000
 
 export interface RepairComponents {
   readonly members: Members
   readonly pinset: PinsetReader
-  /** Calls the listener with every change of the pinset. @returns stops the calls */
+  /**
+   * Calls the listener for every change of the pinset.
+   *
+   * @returns a function that stops the notifications
+   */
   readonly follow: (listener: PinsetListener) => () => void
   readonly isLeader: () => boolean
-  /** Whether a peer answers now. This one does. */
+  /** Whether a peer is currently reachable. Always true for this peer. */
   readonly isAlive: (peer: PeerIdString) => boolean
   /** Chooses the new holders of a pin without the `lost` peers. Returns fewer than the pin requires if there are not enough. */
   readonly choose: (pin: Pin, lost: ReadonlySet<PeerIdString>) => readonly PeerIdString[]
-  /** Moves a pin if its allocations are still `from`. @returns whether the pin was moved */
+  /**
+   * Changes the allocations of a pin to `to`, provided that they are still `from`.
+   *
+   * @returns whether the pin was moved
+   */
   readonly reallocate: (
     cid: CidString,
     from: readonly PeerIdString[],
     to: readonly PeerIdString[],
     options: AbortOptions
   ) => Promise<boolean>
-  /** Why no pin may be moved at the moment. @default never */
+  /**
+   * Returns the reason why repair is paused, or undefined if it is not.
+   *
+   * @default repair is never paused
+   */
   readonly pausedFor?: () => string | undefined
   readonly logger: Logger
-  /** Milliseconds of a monotonic clock. @default performance.now */
+  /** Returns the time of a monotonic clock, in milliseconds. @default performance.now */
   readonly now?: () => number
 }
 
 /**
- * Returns the new allocations of a pin.
+ * Computes the new allocations of a pin that has lost holders or has too few.
  *
- * @param chosen - reachable peers, best first
- * @returns undefined if the allocations stay the same
+ * @param chosen - the reachable peers that were chosen to hold the pin, best first
+ * @returns the new allocations, or undefined if they do not change
  */
 export function planMove(
   pin: Pin,
@@ -67,8 +80,9 @@ export function planMove(
 }
 
 /**
- * Whether a pin has no allocations, although only some peers are to hold it. `state import` makes such pins if its options limit the copies of pins that
- * every peer held. No peer holds the root of sharded content.
+ * True if a pin should be allocated to specific peers but has no allocations yet. `state import` creates such pins when
+ * its options set a replication factor for pins that all peers used to hold. The root of sharded content is exempt,
+ * because it never has holders.
  */
 const lacksAllocations = (pin: Pin): boolean =>
   pin.allocations.length === 0 && !isEverywhere(pin) && pin.type !== 'meta-pin'
@@ -76,28 +90,37 @@ const lacksAllocations = (pin: Pin): boolean =>
 export class Repair extends LoopWorker {
   readonly #parts: RepairComponents
   readonly #graceMs: number | undefined
-  /** The time since which each unreachable member has been down. */
+  /** For each unreachable member, when it was first seen to be down. */
   readonly #downSince = new Map<PeerIdString, number>()
-  /** The members and lost peers of the last complete pass; undefined if there was none since this peer became the leader. */
+  /**
+   * A fingerprint of the members and the lost peers at the last complete pass. When it changes, all pins are checked
+   * again. Undefined if no pass has completed since this peer became the leader.
+   */
   #settled: string | undefined
   #retryAtMs = Number.POSITIVE_INFINITY
   #incomplete = 0
   #lostPeers: ReadonlySet<PeerIdString> = new Set()
   #members: ReadonlySet<PeerIdString> = new Set()
   /**
-   * Pins that were allocated to a lost peer after the last pass, for example by a peer that did not know yet that it is down, or to a peer that is
-   * no member, as `state import` does with the pins of another cluster. Undefined if there are too many.
+   * Pins that have changed since the last pass and may need a repair. For example, a server may have allocated a pin to
+   * a peer without knowing that the peer is down, or `state import` may have added pins that are allocated to the peers
+   * of another cluster. Undefined if all pins must be checked, for example because too many have changed.
    */
   #changed: Set<CidString> | undefined = new Set()
 
-  /** @param graceMs - how long a peer may be down before its pins are moved; undefined: for any time */
+  /**
+   * @param graceMs - how long a peer may be down before its pins are moved. If undefined, pins are never moved because
+   *   a peer is down
+   */
   constructor(components: RepairComponents, graceMs: number | undefined) {
     super('repair')
     this.#parts = components
     this.#graceMs = graceMs
   }
 
-  /** The number of pins with too few copies at the last check; undefined if this peer is not the leader. */
+  /**
+   * Returns the number of pins that had too few copies at the last check, or undefined if this peer is not the leader.
+   */
   missingCopiesCount(): number | undefined {
     return this.#parts.isLeader() ? this.#incomplete : undefined
   }
@@ -114,7 +137,7 @@ export class Repair extends LoopWorker {
     if (change.type !== 'pin' || this.#changed === undefined) return
     const isGone = (peer: PeerIdString): boolean => this.#lostPeers.has(peer) || !this.#members.has(peer)
     const { allocations, replicationFactorMin } = change.pin
-    // A restore commits a pin with as many holders as it can get.
+    // A restore commits a pin even if it finds fewer holders than the minimum.
     const hasTooFew = allocations.length > 0 && allocations.length < replicationFactorMin
     if (!allocations.some(isGone) && !lacksAllocations(change.pin) && !hasTooFew) return
     if (this.#changed.size < MAX_CHANGED_PINS) this.#changed.add(change.pin.cid)
@@ -141,7 +164,10 @@ export class Repair extends LoopWorker {
     }
   }
 
-  /** Checks all pins if the situation is new or a retry is due, and otherwise only the changed ones. */
+  /**
+   * Checks all pins if the members or the lost peers have changed, or if a retry is due. Otherwise checks only the
+   * changed pins.
+   */
   async #repair(lost: ReadonlySet<PeerIdString>, signal: AbortSignal): Promise<void> {
     const { members, pinset, logger } = this.#parts
     const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
@@ -185,7 +211,7 @@ export class Repair extends LoopWorker {
     return new Set([...down, ...drained.map(({ id }) => id)])
   }
 
-  /** The members whose copies do not count towards the minimum. */
+  /** Returns the storing members whose copies do not count towards the minimum replication factor. */
   #uncounted(): ReadonlySet<PeerIdString> {
     return new Set(this.#parts.members.list().flatMap(({ id, storing }) => (storing === 'uncounted' ? [id] : [])))
   }
@@ -197,7 +223,10 @@ export class Repair extends LoopWorker {
     }
   }
 
-  /** Checks each of the pins once. */
+  /**
+   * Checks each of the pins once, and moves the pins that need it. Returns how many were moved, and how many still have
+   * too few holders.
+   */
   async #pass(
     lost: ReadonlySet<PeerIdString>,
     pins: AsyncIterable<Pin>
@@ -217,7 +246,7 @@ export class Repair extends LoopWorker {
     }
     for await (const pin of pins) {
       this.activity.advance()
-      // Without allocations, every peer holds the pin.
+      // A pin with no allocations is normally held by every peer, and needs no repair.
       const isUnallocated = lacksAllocations(pin)
       if (pin.allocations.length === 0 && !isUnallocated) continue
       const living = pin.allocations.filter((peer) => current.has(peer) && !lost.has(peer))

@@ -1,6 +1,9 @@
 /**
- * The worker `replacements`: on the leader, it ends each superseded claim when the pin that replaces it has its minimum of copies, or is gone
- * (decision 0071). The claims are in the replicated state, so the next leader continues.
+ * The background worker `replacements`, which runs on the leader (decision 0071).
+ *
+ * When a pin is replaced by another pin, its *successor*, the old pin is kept by a *superseded* claim. This worker
+ * removes that claim when the successor has reached its minimum number of copies, or has itself been removed. The
+ * claims are part of the replicated state, so a new leader continues the work.
  */
 
 import {
@@ -20,10 +23,16 @@ import { isOfOperators, ownerOf, successorOf } from '../../state/claims.ts'
 import { isListed } from '../../state/owned-content.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
-/** The pause between two rounds doubles from the first to the longest, and begins again with each new replacement. */
+/**
+ * The pause between two rounds starts at `FIRST_PAUSE_MS` and doubles up to `LONGEST_PAUSE_MS`. Each new replacement
+ * resets it.
+ */
 const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 2_000
-/** A round asks the holders about every waiting successor, so the pause is at least this many times its duration, up to a minute. */
+/**
+ * A round asks the holders about every pending successor, which can be slow. It is therefore followed by an extra pause
+ * of this multiple of its duration, capped at one minute.
+ */
 const PAUSE_FACTOR = 5
 const CONCURRENT_CLAIMS = 16
 
@@ -32,15 +41,21 @@ export interface ReplacementsComponents {
   readonly consensus: Pick<RaftConsensus, 'logUnpinUnchanged'>
   readonly follow: (listener: PinsetListener) => () => void
   readonly isLeader: () => boolean
-  /** Whether the pin of the operators, or of an owner, has its minimum of copies. */
+  /**
+   * Whether the pin of a CID has its minimum number of copies. It checks the pin of `owner`, or the operators' pin if
+   * `owner` is undefined.
+   */
   readonly hasCopies: (cid: CidString, owner: string | undefined, call: AbortOptions) => Promise<boolean>
   readonly logger: Logger
 }
 
-/** What has become of a successor. `gone`: it was removed or has expired, and nothing has replaced it. */
+/** The state of a successor. `gone` means that it was removed or has expired without being replaced in turn. */
 type Outcome = 'complete' | 'waiting' | 'gone'
 
-/** `steps`: how often the successor was itself replaced. */
+/**
+ * The outcome for a superseded claim. `steps` is the length of the longest chain of replacements from the claim to its
+ * newest successor.
+ */
 interface Progress {
   readonly outcome: Outcome
   readonly steps: number
@@ -63,7 +78,7 @@ export class Replacements extends LoopWorker {
     const { follow, isLeader } = this.#parts
     const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
     const wakeup = new Wakeup()
-    // Without it, an idle leader would read the state every two seconds.
+    // This flag keeps an idle leader from reading the state every two seconds.
     let mayHaveClaims = true
     using listeners = new DisposableStack()
     listeners.defer(
@@ -86,7 +101,11 @@ export class Replacements extends LoopWorker {
     }
   }
 
-  /** @returns the number of claims that are left */
+  /**
+   * Checks all superseded claims once, and removes the claims that are no longer needed.
+   *
+   * @returns the number of superseded claims that remain
+   */
   async #round(call: AbortOptions): Promise<number> {
     const known = new Map<string, Progress>()
     const due: (Claim & Progress)[] = []
@@ -97,14 +116,16 @@ export class Replacements extends LoopWorker {
         CONCURRENT_CLAIMS,
         async (claim) => {
           let progress = await this.#progressOf(claim, known, call)
-          // A replacement that is taken back between two reads of the chain makes it look like a circle.
+          // Check again before giving up on the successor. If a replacement is reverted while the chain is being read,
+          // the chain looks like a cycle with no pinned successor.
           if (progress.outcome === 'gone') progress = await this.#progressOf(claim, new Map(), call)
           if (progress.outcome === 'waiting') waiting++
           else due.push({ ...claim, ...progress })
         }
       )
     }
-    // The oldest versions go first. Otherwise one of them would find its successor gone, and a mirror would lose track of the newest.
+    // Remove the claims of the oldest versions first. Otherwise an older version would find its successor gone, and a
+    // mirror could no longer follow the chain to the newest version.
     const generations = [...Map.groupBy(due, ({ steps }) => steps)].sort(([a], [b]) => b - a)
     for (const [, claims] of generations)
       await each(claims, CONCURRENT_CLAIMS, async (claim) => {
@@ -116,16 +137,17 @@ export class Replacements extends LoopWorker {
   }
 
   /**
-   * Follows the successors to the newest version. A version that was replaced several times has several successors, and the claim waits for all.
+   * Follows the chain of successors from a claim to the newest version. A version that was replaced several times has
+   * several successors, and the claim waits for all of them.
    *
-   * @param known - the results of this round, by the holder that names the successor
+   * @param known - the results of this round so far, keyed by the claimant, whose name contains the successor's CID
    */
   async #progressOf(first: Claim, known: Map<string, Progress>, call: AbortOptions): Promise<Progress> {
     const { state, hasCopies } = this.#parts
     const owner = ownerOf(first.claimant)
     const distances = new Map([[first.claimant, 0]])
     const ends: Progress[] = []
-    // The loop also visits what it adds.
+    // This is a breadth-first traversal: the loop also visits the entries that it adds to `distances`.
     for (const [claimant, distance] of distances) {
       let end = known.get(claimant)
       if (end === undefined) {

@@ -1,9 +1,13 @@
 /**
- * The leader removes a lost member that a new peer has replaced (decision 0078). All of this must hold, and doubt keeps the member:
+ * The background worker `retirement`. On the leader, it removes a lost member after a new peer has replaced it
+ * (decision 0078). The member is removed only if all of these conditions are known to be true:
  *
- * - A full member with the same name and role reports that it replaces the lost one (`cluster/members/predecessors.ts`). It runs, is not drained, and votes if it is a server.
- * - This leader has seen that, and no sign of the lost member, for the whole grace period. A new leader begins the period again.
- * - All content has a checked copy on the members that stay (`all-copies.ts`).
+ * - Another member with the same name and role, the *successor*, reports that it replaces the lost member
+ *   (`cluster/members/predecessors.ts`). The successor is running, is not a storing member, and is not being drained.
+ *   If it is a server, it is a voter.
+ * - For the whole grace period, this leader has seen that report and no sign of the lost member. A new leader restarts
+ *   the grace period.
+ * - All content has a verified copy on the remaining members (`all-copies.ts`).
  */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
@@ -16,10 +20,13 @@ import { type HandOverComponents, stayingPeers } from './hand-over.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 const FIRST_PAUSE_MS = 250
-/** A step that fails this often in a row is shown in the status. Earlier failures are normal while pins are added or moved. */
+/**
+ * A step is shown in the worker's status only after it has failed more than this many times in a row. A few failures
+ * are normal while pins are being added or moved.
+ */
 const QUIET_ATTEMPTS = 3
 const LONGEST_PAUSE_MS = 30_000
-/** The longest pause while a peer is still reading or fetching. */
+/** Longest pause between attempts while a peer is still verifying or fetching a copy. */
 const PENDING_PAUSE_MS = 2_000
 
 export interface RetirementComponents {
@@ -27,20 +34,20 @@ export interface RetirementComponents {
   readonly content: Omit<HandOverComponents, 'members' | 'pins' | 'logger'>
   readonly pins: Pick<PinsetReader, 'list' | 'get'>
   readonly isLeader: () => boolean
-  /** Resolves when the state has everything that was committed before. */
+  /** Resolves when the local state contains everything that was committed before the call. */
   readonly readBarrier: (options: AbortOptions) => Promise<unknown>
-  /** Why no copy may be moved or removed at the moment. */
+  /** Returns the reason why no copy may be moved or removed at the moment, or undefined if there is none. */
   readonly pausedFor: () => string | undefined
-  /** The members that a peer reports to replace. */
+  /** Returns the members that a peer says it replaces. */
   readonly replacedBy: (peer: PeerIdString) => readonly PeerIdString[]
-  /** Whether this peer is connected to a member, or gossip lists it as alive. */
+  /** Whether this peer is connected to a member, or gossip lists the member as alive. */
   readonly isHeard: (peer: PeerIdString) => boolean
   readonly isVoter: (server: PeerIdString) => boolean
   readonly hasCaughtUp: (server: PeerIdString) => boolean
-  /** Rejects if too few of the other voters answer. */
+  /** Removes a member from the cluster. Rejects if too few of the other voters respond. */
   readonly remove: (peer: PeerIdString, options: AbortOptions) => Promise<void>
   readonly logger: Logger
-  /** Milliseconds of a monotonic clock. @default performance.now */
+  /** Returns the time of a monotonic clock, in milliseconds. @default performance.now */
   readonly now?: () => number
 }
 
@@ -48,7 +55,7 @@ interface Succession {
   readonly lost: PeerIdString
   readonly successor: PeerIdString
   readonly isServer: boolean
-  /** Since when this leader has seen it without a break. */
+  /** Since when this leader has continuously seen that `successor` replaces `lost`. */
   readonly sinceMs: number
 }
 
@@ -56,10 +63,13 @@ export class Retirement extends LoopWorker {
   readonly #parts: RetirementComponents
   readonly #graceMs: number | undefined
   readonly #intervalMs: number
-  /** An entry stays the same object for as long as its conditions hold. */
+  /**
+   * The lost members that have a successor. An entry keeps its object identity for as long as its conditions are met,
+   * which `#attempt` relies on.
+   */
   #successions: readonly Succession[] = []
 
-  /** @param graceMs - undefined: no member is removed */
+  /** @param graceMs - the grace period. If undefined, no member is ever removed */
   constructor(components: RetirementComponents, graceMs: number | undefined, intervalMs = CHECK_INTERVAL_MS) {
     super('retirement')
     this.#parts = components
@@ -108,7 +118,7 @@ export class Retirement extends LoopWorker {
     if (!isLeader()) this.activity.wait('standby', 'the leader does this')
     else if (reason !== undefined) this.activity.wait('off', reason)
     else if (next === undefined) {
-      // The member that could not be removed has returned, or was removed by hand.
+      // Clear the failure, because the member that could not be removed has returned or was removed manually.
       if (this.status().state === 'failing') this.activity.finish()
       this.activity.wait('idle', '')
     } else {
@@ -117,14 +127,16 @@ export class Retirement extends LoopWorker {
     }
   }
 
-  /** Ends early, without a removal, when a condition stops holding. */
+  /**
+   * Tries to remove the lost member. Gives up without removing it as soon as one of the conditions is no longer met.
+   */
   async #attempt(succession: Succession, stopping: AbortSignal): Promise<void> {
     const { members, logger } = this.#parts
     const { lost, successor } = succession
     const name = nameOfPeer(lost)
     const changed = new AbortController()
     const signal = AbortSignal.any([stopping, changed.signal])
-    /** The peers whose checked copies were counted. */
+    /** The peers whose verified copies the removal relies on. */
     const witnesses = new Set<PeerIdString>()
     const watch = (): void => {
       this.#observe()
@@ -186,7 +198,7 @@ export class Retirement extends LoopWorker {
       watch()
       signal.throwIfAborted()
       if (isServer && !hasCaughtUp(successor)) return { isPending: true, reason: 'its replacement has not caught up' }
-      // The removal itself ends the succession, which must not abort the call.
+      // Do not pass `signal`. The removal itself ends the succession, which would abort the call.
       await remove(lost, { signal: this.tasks.signal })
       return undefined
     })

@@ -1,6 +1,7 @@
 /**
- * Gives the embedded IPFS node what its `deletion-gate.ts` needs from the cluster: which pins are missing from its own list. The node asks at the
- * start of each garbage collection. This reads only, so it works on a full disk. Created by `agent/shared/peer.ts`.
+ * Tells the embedded IPFS node which pins the cluster needs on this peer although the node does not have them in its
+ * own list of pins. The node's `deletion-gate.ts` asks for them at the start of each garbage collection. No database is
+ * written, so this also works on a full disk. Used by `agent/shared/holder.ts`.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -19,11 +20,15 @@ export interface WantedPinsComponents {
   readonly holdsPins: boolean
   readonly folders: { readonly ipfs: string; readonly imports: string }
   readonly pinset: Pick<PinsetReader, 'list'>
-  /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
+  /**
+   * Resolves once `pinset` reflects all changes that were committed before this peer started.
+   *
+   * @throws if no leader responds
+   */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
-  /** Why a copy that is allocated to other peers must stay; undefined if they have theirs. */
+  /** Returns why this peer must keep a copy that is not allocated to it, or undefined if the copy may be removed. */
   readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Retention | undefined>
-  /** The removed pins whose content this peer keeps. */
+  /** Lists the removed pins whose content this peer retains. */
   readonly keptPins: (signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 }
 
@@ -62,7 +67,11 @@ export function createWantedPins(components: WantedPinsComponents): Embedder['mi
   }
 }
 
-/** @throws if the pinset may lack pins whose blocks the node has */
+/**
+ * Checks that the pinset is complete enough for garbage collection to rely on it.
+ *
+ * @throws if the pinset may be missing pins whose blocks the IPFS node stores
+ */
 async function assertComparable(
   { clusterId, folders, caughtUp }: WantedPinsComponents,
   signal: AbortSignal
@@ -71,6 +80,7 @@ async function assertComparable(
     throw new Error(`no leader has confirmed the pinset since this peer started: ${errorMessage(cause)}`, { cause })
   })
   if (await isStaged(folders.imports)) throw new Error('the pins of `state import` are not in the cluster yet')
-  // The node compares its clusters, so it must know this one.
+  // Record this cluster in the node's folder. The node uses that record to detect whether it also stores blocks of
+  // another cluster.
   await noteCluster(folders.ipfs, clusterId)
 }
