@@ -1,4 +1,4 @@
-/** The operations of the API on content: upload it and read it. */
+/** Implements the API operations that upload content (`add`) and read it (`cat`). */
 
 import { type AbortOptions, retry, threadTurns } from '@quorate/base'
 import {
@@ -29,30 +29,40 @@ import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
 
-/** An IPFS node that has answered is not asked again for this time before an upload. */
+/** An upload first checks that the IPFS node responds. The check is skipped for this long after it has succeeded. */
 const IPFS_TRUST_MS = 1_000
-/** For how many pins of one upload the copies are awaited at the same time. */
+/** Maximum number of pins of one upload whose copies are awaited concurrently. */
 const CONCURRENT_WAITS = 32
-/** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
+/**
+ * An upload yields to other requests after this many bytes, through the scheduler `threadTurns`. A smaller value would
+ * be costly, because each turn causes a write to the caller and a message to the IPFS node.
+ */
 const TURN_BYTES = 256 * 1024
 
 export interface ContentOperationsComponents {
   readonly pins: Pins
   readonly connector: IpfsConnector
   readonly denyList?: DenyListSource | undefined
-  /** An upload had this denied block. The blocks before it may have been stored. */
+  /**
+   * Called when an upload is rejected because it contains a denied block. The blocks before that block may already have
+   * been stored.
+   */
   readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
-  /** Returns the error, with a remedy in its message if there is one. */
+  /** Returns the error, with advice on how to fix the problem appended to its message if there is any. */
   readonly advised: (error: unknown) => unknown
 }
 
 export interface ContentOperationsInit {
   readonly id: PeerIdString
-  /** How long an upload waits for a leader before it begins. @default as long as a read */
+  /**
+   * How long an upload keeps retrying to reach a leader before it fails.
+   *
+   * @default no retries, so an upload waits only as long as a read does
+   */
   readonly waitForLeaderMs?: number
 }
 
@@ -86,7 +96,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #parts: ContentOperationsComponents
   readonly #init: ContentOperationsInit
   readonly #carParts: CarParts
-  /** Until when this peer's IPFS node counts as available, by `performance.now()`. */
+  /** Until when this peer's IPFS node is assumed to be available, as a value of `performance.now()`. */
   #ipfsTrustedUntilMs = 0
 
   constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
@@ -96,9 +106,12 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   }
 
   /**
-   * Imports files into this peer's IPFS node, which copies the blocks to other peers at the same time, and then pins the root. The root is the last
-   * item. It is sent only when the minimum number of copies is on disk, because callers then treat the upload as complete. The call fails
-   * before the first item if the IPFS node or the leader is unavailable.
+   * Imports files into this peer's IPFS node, and then pins the root. The node sends the blocks to other peers during
+   * the import.
+   *
+   * The last item that is yielded is the root. Callers treat it as the end of a successful upload, so it is held back
+   * until the minimum number of copies is on disk. If the minimum cannot be reached, the item has a `shortfall`. If the
+   * IPFS node or the leader is unavailable, the call fails before the first item.
    */
   async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AddCall = {}): AsyncIterable<AddedOutput> {
     try {
@@ -117,7 +130,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
     this.#parts.refuseFollower()
-    // `local`: this peer is the first choice for a copy.
+    // The option `local` makes this peer the preferred holder.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
     const { connector, copies, denyList } = this.#parts
     const files = inTurns(entries)
@@ -159,7 +172,10 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     }
   }
 
-  /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
+  /**
+   * Pins the uploaded content and waits for its copies. If the cluster already had the content, the existing copies are
+   * also verified and repaired.
+   */
   async #pinUpload(
     { root, others }: UploadRoots,
     { plan, car, pinRoot, handler, warn }: PinningOfUpload,
@@ -176,23 +192,30 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (handler !== undefined) shortfall = await handler.keep(roots, plan.pinOptions)
     else if (pinRoot !== undefined) {
       const pin = await pinRoot(root, plan.pinOptions)
-      // The cluster may have the content in shards already.
+      // If the cluster already stores this content in shards, the root has no copies of its own to wait for.
       if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
     } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call, warn)
     else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
     const damage = await repair?.()
-    // Its numbers are those of the cluster's pin, which would tell an owner about other holders.
+    // Do not report damaged copies to an owner. Their numbers describe the cluster's pin, and would reveal that others
+    // have pinned the same content.
     return handler === undefined ? worse(shortfall, damage) : shortfall
   }
 
-  /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */
+  /**
+   * Throws if the IPFS node is unavailable. A success is cached briefly, so that many small uploads do not each ask the
+   * node.
+   */
   async #askIpfs(call: AbortOptions): Promise<void> {
     if (performance.now() < this.#ipfsTrustedUntilMs) return
     await this.#parts.connector.id(call)
     this.#ipfsTrustedUntilMs = performance.now() + IPFS_TRUST_MS
   }
 
-  /** If blocks are missing, the upload is a part of a DAG. Its blocks get their copies, and the pins of its roots wait for the rest. */
+  /**
+   * Pins the roots of an uploaded CAR file. If blocks are missing, the file is only one part of a DAG. Its blocks are
+   * then pinned and replicated separately, and the pins of the roots stay pending until the other parts arrive.
+   */
   async #pinCar(
     roots: readonly CidString[],
     blocks: CarBlocks,
@@ -206,7 +229,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (hasParts) {
       const ofPart = await parts.keep(roots, blocks, plan, call)
       await this.#pinAll(roots, awaitingParts(plan.pinOptions), call)
-      // The other parts are read after this one is pinned. So if several arrive at the same time, the last one sees all.
+      // Look for the other parts only after this part is pinned. If several parts are uploaded concurrently, the last
+      // one to be pinned then sees all of them.
       const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
       if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
     }
@@ -234,7 +258,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (refusal !== undefined) throw refusal
   }
 
-  /** Pins everything at the top of an upload, and waits for the copies. */
+  /** Pins every top-level entry of an upload, and waits for their copies. */
   async #pinAdded(
     root: CidString,
     others: readonly CidString[],
@@ -260,7 +284,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { allowance, signal = new AbortController().signal } = call
     const guard = new ReadGuard(this.#parts.denyList)
     let sentBytes = 0
-    // Kubo reads the DAG in its own process, but does not know what is denied.
+    // The IPFS node's own `cat` is used only while the deny list is empty, because Kubo reads the DAG in its own
+    // process and does not know that list. Otherwise the blocks are read and checked one by one below.
     if (
       elsewhere === undefined &&
       (connector.embedded === undefined || allowance === undefined) &&
@@ -279,7 +304,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     yield* readFile(await resolveInBlocks(path, onPath.read, signal), read, signal, allowance, sentBytes)
   }
 
-  /** An upload is a write, so it waits for an election as other writes do. */
+  /** Waits until a leader is available. An upload is a write, so it waits through an election like other writes. */
   async #awaitLeader(call: AbortOptions): Promise<void> {
     await retry(() => this.#parts.pins.refresh('linearizable', call), {
       ...call,
@@ -290,7 +315,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   }
 }
 
-/** Needs neither the IPFS node nor a leader. */
+/** Computes the CIDs of an upload without storing anything. It needs neither the IPFS node nor a leader. */
 async function* hashOnly(
   entries: AsyncIterable<AddEntry>,
   options: AddOptions,
@@ -300,10 +325,10 @@ async function* hashOnly(
     if ('output' in event) yield { ...event.output, allocations: [] }
 }
 
-/** The same entries. Their content arrives when it is the turn of the upload. */
+/** Passes the entries through, but yields to other requests after every `TURN_BYTES` of content. */
 async function* inTurns(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
   let bytesLeft = 0
-  /** Counts the bytes, and returns true if they begin a new piece of work. */
+  /** Counts the bytes of a chunk, and returns true if the current turn's budget is used up. */
   const mustWait = ({ length }: Uint8Array): boolean => {
     bytesLeft -= length
     if (bytesLeft >= 0) return false

@@ -18,64 +18,87 @@ import { type Found, LocalBlocks, type LocalNode } from './local-blocks.ts'
 import { firstEvent, MemberRequest, type Wanted } from './member-request.ts'
 import { type ReadPolicy, readPolicies } from './read-policies.ts'
 
-/** How long a failing member is asked again, which is enough for a restart. See `docs/reference/http-api.md`. */
+/**
+ * How long a failing member is retried before its blocks are treated as missing. This is long enough for a restart. See
+ * `docs/reference/http-api.md`.
+ */
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250
 /**
- * After this time without a block, `WIDENING` times as many members are asked at once. The delay grows from the minimum
- * to the maximum if the member that sends blocks is slow.
+ * If no block arrives within the widening delay, the number of members that are asked concurrently is multiplied by
+ * `WIDENING` (1, 4, 16, …). The delay starts at the minimum, and grows towards the maximum if the member that sends
+ * blocks is slow.
  */
 const MIN_WIDENING_DELAY_MS = 400
 const MAX_WIDENING_DELAY_MS = 2000
 const WIDENING = 4
-/** How long a member is asked through the cluster network after its IPFS node has not answered. */
+/**
+ * After a direct read from a member's IPFS node has failed, the member is asked through the cluster network for this
+ * long.
+ */
 const INDIRECT_MS = 10_000
 /**
- * How many reads may use the connections of the embedded node at a time, once for downloads and once for all other
- * purposes. The node allows five (`remote-reader.ts`), so neither group can make the other wait for all of them.
+ * Maximum number of concurrent reads over the embedded node's direct connections. Downloads have one such limit, and
+ * all other purposes share another. The node allows five reads in total (`remote-reader.ts`), so neither group can take
+ * all of them.
  */
 const DIRECT_READS = 4
-/** How many blocks the requests of all other members together may load ahead of time. */
+/** Maximum number of blocks that are read ahead for the requests of other members, in total. */
 const MEMBERS_READ_AHEAD = 64
 
 export interface ClusterBlocksComponents {
   readonly members: Members
   readonly connector: LocalNode
   readonly rpc: PeerRpc
-  /** The ID of a member's IPFS node; undefined if unknown. */
+  /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly logger: Logger
 }
 
-/** The failures of a member since its last answer. The times are those of `performance.now()`. */
+/**
+ * Tracks a member that has been failing since its last successful response. The times are values of
+ * `performance.now()`.
+ */
 interface Absence {
   readonly sinceMs: number
-  /** When a read has last needed the member. */
+  /** When a read last needed the member. */
   neededAtMs: number
-  /** The callers that have given up on the member. Each of them has logged that once. */
+  /** The kinds of caller (`ReadPolicy.caller`) that have given up on the member. Each kind logs this only once. */
   readonly givenUpBy: Set<string>
 }
 
-/** A policy, and the resources that the reads for its purpose share. */
+/** The policy for one purpose, together with the resources that all reads for that purpose share. */
 interface Lane extends ReadPolicy {
   readonly local: LocalBlocks
   readonly directReads: Semaphore
   readCount: number
 }
 
-/** Creating it also registers the RPC method through which other members read the blocks of this peer. */
+/**
+ * Reads blocks from anywhere in the cluster. The constructor also registers the RPC method through which other members
+ * read this peer's blocks.
+ */
 export class ClusterBlocks implements BlockReader {
   readonly #parts: ClusterBlocksComponents
   readonly #self: PeerIdString
   readonly #absenceMs: number
   readonly #lanes = new Map<string, Lane>()
-  /** Shared by all reads, so that a backup with its many reads waits only once for each member. */
+  /**
+   * The members that are failing. All reads share this map, so that a backup with many reads waits only once for each
+   * member.
+   */
   readonly #absences = new Map<PeerIdString, Absence>()
-  /** Until this time, a member is asked through the cluster network, because its IPFS node has not answered. */
+  /**
+   * For each member whose IPFS node has failed a direct read, the time until which it is asked through the cluster
+   * network instead.
+   */
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
-  /** The member that has sent the last block. It probably has the next ones too. */
+  /** The member that sent the most recent block. It probably has the next blocks too. */
   #lastSource: PeerIdString | undefined
-  /** The members that have kept a read waiting. They may hang, so they are asked last until they answer again. */
+  /**
+   * The members that have kept a read waiting. They may be hung, so they are asked after the healthy members until they
+   * respond again.
+   */
   readonly #slow = new Set<PeerIdString>()
 
   constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
@@ -96,7 +119,7 @@ export class ClusterBlocks implements BlockReader {
   }
 
   async *read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<BlockAnswer> {
-    // Such a member may not ask the others, so it would report their blocks as missing.
+    // A storing member is not allowed to ask the other members, so it would wrongly report their blocks as missing.
     if (this.#parts.members.list().some(({ id, storing }) => id === this.#self && storing !== undefined))
       throw new ApiError('forbidden', 'this member only stores, and cannot read the whole cluster. Ask another member')
     const lane = this.#lanes.get(purpose)!
@@ -118,7 +141,7 @@ export class ClusterBlocks implements BlockReader {
     }
   }
 
-  /** Reads as many CIDs as fit into one request to a member. */
+  /** Reads one page of CIDs, which is small enough for a single request to a member. */
   async *#readPage(cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const asked: Wanted[] = []
     for (const cid of cids) {
@@ -134,7 +157,7 @@ export class ClusterBlocks implements BlockReader {
         yield { cid: stored[at]!, bytes }
       }
     } catch {
-      // This peer is asked again below, and awaited like any other member.
+      // Ignore a local error. `#locate` asks this peer again, and retries it like any other member.
       signal.throwIfAborted()
     }
     yield* this.#locate(wanted, lane, signal)
@@ -142,9 +165,11 @@ export class ClusterBlocks implements BlockReader {
   }
 
   /**
-   * Yields the blocks that the members have, and removes them from `wanted`. It asks one member after the other, and
-   * then again those that have failed and are still awaited. While no block arrives, more and more members are asked at
-   * the same time, so members that hang cannot hide the others. The first member that sends a block continues alone.
+   * Asks the members for the `wanted` blocks. Each block that arrives is yielded and removed from `wanted`.
+   *
+   * Members are asked one at a time, and a member that fails is queued again until it is given up on. While no block
+   * arrives, more and more members are asked concurrently, so that a hung member cannot block the read. As soon as one
+   * member sends a block, the other requests are cancelled.
    */
   async *#locate(wanted: Set<Wanted>, lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const queue = this.#order()
@@ -194,7 +219,8 @@ export class ClusterBlocks implements BlockReader {
             queue.push({ id: other.member.id, notBeforeMs: 0 })
           }
           width = 1
-          // On a slow link, the others would otherwise be asked for each block.
+          // Adapt the delay to the member's speed. Otherwise, on a slow link, the other members would be asked for
+          // every block.
           delayMs = Math.min(MAX_WIDENING_DELAY_MS, Math.max(delayMs, 2 * event.tookMs))
           yield { cid: event.block.cid, bytes: event.bytes }
           dueMs = performance.now() + delayMs
@@ -204,7 +230,8 @@ export class ClusterBlocks implements BlockReader {
     } finally {
       for (const request of running) {
         request.cancel()
-        // A call to a member that is down may outlast every request. Its absence would then never be noted.
+        // Record the failure here. A call to a member that is down may take longer to fail than any read lasts, and the
+        // member would then never be given up on.
         if (signal.aborted && request.member.status !== 'alive')
           this.#isAwaited(request.member, new Error(`it has ${request.member.status}`), lane)
       }
@@ -212,8 +239,9 @@ export class ClusterBlocks implements BlockReader {
   }
 
   /**
-   * The order in which members are asked. Members that have failed come last. This peer comes first if it uses Kubo. An
-   * embedded node was asked already and may have overlooked only a few blocks, so it comes after the healthy members.
+   * Returns the members in the order in which they are asked. Members that have failed come last. This peer comes first
+   * if it uses Kubo. With the embedded node it comes after the healthy members, because the quick local read has
+   * already found nearly all of its blocks.
    */
   #order(): readonly Member[] {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
@@ -226,19 +254,21 @@ export class ClusterBlocks implements BlockReader {
     const members = this.#parts.members.list()
     for (const byPeer of [this.#absences, this.#indirectUntilMs, this.#slow])
       for (const id of byPeer.keys()) if (!members.some((member) => member.id === id)) byPeer.delete(id)
-    // A client that holds no pins any more may still have the only copy of one.
+    // Clients that have stopped holding pins are asked too, because such a client may still have the only copy of a
+    // pin.
     return members.toSorted((a, b) => rank(a) - rank(b) || Number(b.holdsPins) - Number(a.holdsPins))
   }
 
   /**
-   * Records a failure of a member, and returns whether the member is still worth asking again.
+   * Records a failure of a member, and returns whether the member should be retried.
    *
-   * @throws {ApiError} if a member keeps refusing the call. It may have the blocks, so they must not count as missing
+   * @throws {ApiError} if a member keeps rejecting the call. That member may have the blocks, so they must not be
+   *   reported as missing
    */
   #isAwaited({ id, storing, holdsPins }: Member, error: unknown, { caller }: ReadPolicy): boolean {
     const nowMs = performance.now()
     const known = this.#absences.get(id)
-    // The member may have been back since an earlier read gave up on it.
+    // Discard an old record of failures, because the member may have recovered since an earlier read gave up on it.
     const isCurrent = known !== undefined && nowMs - known.neededAtMs < 10 * this.#absenceMs
     const absence = isCurrent ? known : { sinceMs: nowMs, neededAtMs: nowMs, givenUpBy: new Set<string>() }
     absence.neededAtMs = nowMs
@@ -260,12 +290,13 @@ export class ClusterBlocks implements BlockReader {
 
   async *#ask(member: Member, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     if (member.id === this.#self) return yield* lane.local.read(cids, true, signal)
-    // Each attempt would cost a timeout.
+    // Skip a member that is down and has been given up on, because every attempt would wait for a timeout.
     if (this.#absences.get(member.id)?.givenUpBy.size && member.status !== 'alive')
       throw new Error(`it has ${member.status}`)
     for await (const [at, bytes] of this.#readThere(member.id, cids, lane, signal)) {
       const cid = cids[at]
-      // A member that only stores may lie, and its answer would hide the right one.
+      // Verify the hash of each block from a storing member. It is not trusted, and a wrong block would prevent the
+      // right one from being fetched.
       if (cid === undefined || bytes.length > MAX_BLOCK_BYTES || (member.storing && !matchesCid(cid, bytes)))
         throw new Error('it has sent a wrong block')
       yield [at, bytes]
@@ -273,8 +304,9 @@ export class ClusterBlocks implements BlockReader {
   }
 
   /**
-   * Reads from another member. The connection between two embedded IPFS nodes is much faster than the cluster network,
-   * so it is tried first. The cluster network also works with Kubo. After a fallback, a block may arrive twice.
+   * Reads blocks from another member. A direct connection between two embedded IPFS nodes is much faster than the
+   * cluster network, so it is tried first. The fallback is the cluster network, which also works with Kubo. After a
+   * fallback, a block may be yielded twice.
    */
   async *#readThere(peer: PeerIdString, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     const { connector, ipfsNodeOf, rpc } = this.#parts

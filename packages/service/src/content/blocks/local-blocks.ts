@@ -1,12 +1,14 @@
-/** Reads many blocks from the disk of this peer's IPFS node, for the block reader of this peer or of another member. */
+/**
+ * Reads many blocks from the disk of this peer's IPFS node, on behalf of this peer's block reader or another member's.
+ */
 
 import { threadTurns } from '@quorate/base'
 import { type IpfsConnector, IpfsRequestError, isKuboRefusal } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 
-/** The most blocks that one request loads at a time. */
+/** Maximum number of blocks that one request loads concurrently. */
 const CONCURRENT_LOADS = 16
-/** How many CIDs are checked with `hasStored` at a time. The embedded node gets them in one message. */
+/** Number of CIDs that are checked with `hasStored` at a time. They are sent to the embedded node in one message. */
 const CHECKS_AT_ONCE = 256
 
 /** A block that was found, and the position of its CID in the request. */
@@ -15,12 +17,13 @@ export type Found = [at: number, bytes: Uint8Array]
 export type LocalNode = Pick<IpfsConnector, 'embedded' | 'getBlock'>
 
 /**
- * Several requests share one instance, and with it the limit on blocks that are loaded ahead of time. Each request may
- * always load one block, so requests whose callers have stopped reading can slow the others down but never stop them.
+ * Reads local blocks with a limited read-ahead. All requests that use the same instance share that limit. Each request
+ * may always load one block, so requests whose callers have stopped reading can slow the other requests down but never
+ * block them.
  */
 export class LocalBlocks {
   readonly #node: LocalNode
-  /** How many more blocks may be loaded ahead of time. */
+  /** Number of additional blocks that may still be read ahead. */
   #spare: number
 
   constructor(node: LocalNode, readAhead: number) {
@@ -29,20 +32,20 @@ export class LocalBlocks {
   }
 
   /**
-   * Yields the blocks that the node has, in the order of `cids`. A damaged block counts as missing.
+   * Yields the blocks that the node has, in the order of `cids`. A damaged block is treated as missing.
    *
-   * @param isThorough - if false, it reads only blocks for which the embedded node's `hasStored` is true. That may
-   *   overlook a block, but takes much less time for blocks that the node lacks
+   * @param isThorough - if false, only the blocks for which the embedded node's `hasStored` returns true are read. That
+   *   can miss a block, but is much faster when the node lacks many of the blocks
    */
   async *read(cids: readonly CID[], isThorough: boolean, signal: AbortSignal): AsyncGenerator<Found> {
     for (let from = 0; from < cids.length; from += CHECKS_AT_ONCE) {
       await threadTurns.next()
       signal.throwIfAborted()
       const page = cids.slice(from, from + CHECKS_AT_ONCE)
-      // `readStored` remembers the places that these calls find.
+      // These calls also cache the location of each block, which `readStored` then uses.
       const isStored = await Promise.all(page.map((cid) => this.#node.embedded?.hasStored?.(cid)))
       const positions = [...page.keys()].filter((at) => isThorough || isStored[at])
-      // Every load in this list, except for the first, has taken one from `#spare`.
+      // Every load in this list except the first uses one unit of `#spare`.
       const loads: Promise<Uint8Array | undefined>[] = []
       try {
         for (const [done, at] of positions.entries()) {
@@ -69,7 +72,8 @@ export class LocalBlocks {
     try {
       return stored ?? (await this.#node.getBlock(cid.toString(), { signal, isLocal: true }))
     } catch (error) {
-      // The node has answered, and lacks the block or has a damaged one. Kubo tells this only in words.
+      // These errors mean that the node works, but the block is missing or damaged. Kubo indicates this only in the
+      // text of its error message.
       if (
         error instanceof IpfsRequestError &&
         (error.code === 'corrupt' || error.code === 'not-found' || isKuboRefusal(error, 'missing-or-damaged'))

@@ -1,6 +1,6 @@
 /**
- * A request for blocks to one member. `cluster-blocks.ts` may have several such requests open, and waits for whichever
- * of them has an event first.
+ * A request for blocks to one member. `cluster-blocks.ts` may have several of these requests open at a time, and waits
+ * for the first one that delivers a block, ends or fails.
  */
 
 import { pauseOrThrow } from '@quorate/base'
@@ -8,7 +8,9 @@ import type { Member } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { Found } from './local-blocks.ts'
 
-/** A block that has not been found yet. It is an object, because a read may name the same CID twice. */
+/**
+ * A block that has not been found yet. The CID is wrapped in an object so that a read can request the same CID twice.
+ */
 export interface Wanted {
   readonly cid: CID
 }
@@ -19,7 +21,9 @@ type RequestEvent = { readonly request: MemberRequest } & (
   | { readonly kind: 'failure'; readonly error: unknown }
 )
 
-/** Whoever creates a request must call `cancel`, unless the request has ended or failed. */
+/**
+ * A running request for blocks to one member. Its creator must call `cancel`, unless the request has ended or failed.
+ */
 export class MemberRequest {
   readonly member: Member
   readonly #asked: readonly Wanted[]
@@ -28,7 +32,7 @@ export class MemberRequest {
   /** The next event of the request: a block, the end of the answer, or a failure. It never rejects. */
   event: Promise<RequestEvent>
 
-  /** @param notBeforeMs - the request is not sent before this time, by `performance.now()` */
+  /** @param notBeforeMs - the earliest time at which the request is sent, as a value of `performance.now()` */
   constructor(
     member: Member,
     wanted: Iterable<Wanted>,
@@ -44,7 +48,7 @@ export class MemberRequest {
     this.event = this.#next(notBeforeMs - performance.now())
   }
 
-  /** Waits for the next event. Call this after each event that has brought a block. */
+  /** Replaces `event` with a promise for the next event. Call it after each `block` event. */
   advance(): void {
     this.event = this.#next(0)
   }
@@ -71,8 +75,9 @@ export class MemberRequest {
 /**
  * Waits for the first event of any of the requests.
  *
- * @returns undefined if there is no event until `dueMs`, by `performance.now()`
- * @throws the reason of the signal
+ * @param dueMs - when to stop waiting, as a value of `performance.now()`
+ * @returns the event, or undefined if none occurred before `dueMs`
+ * @throws the abort reason of `signal`
  */
 export async function firstEvent(
   requests: Iterable<MemberRequest>,

@@ -1,10 +1,10 @@
 /**
- * How the block reader (`cluster-blocks.ts`) treats each kind of caller. The limits of one purpose are independent of
- * the others, so a backup cannot use up the slots of downloads, nor the reverse.
+ * The limits that the block reader (`cluster-blocks.ts`) applies to each purpose of a read. Each purpose has its own
+ * limits, so that a backup cannot use up the slots for downloads, or vice versa.
  *
- * The size of a block is unknown before it is read, so the limits count blocks, each of which has at most 2 MiB.
- * `maxReads` and `readAhead` of all rows add up to 256 blocks, or 512 MiB. `docs/decisions/0080-one-block-reader.md`
- * has the same table.
+ * The size of a block is unknown before it is read, so the limits are numbers of blocks. A block is at most 2 MiB. The
+ * `maxReads` and `readAhead` of all purposes add up to 256 blocks, or 512 MiB.
+ * `docs/decisions/0080-one-block-reader.md` has the same table.
  */
 
 import type { ReadPurpose } from '@quorate/ports'
@@ -14,14 +14,17 @@ export interface ReadPolicy {
   readonly caller: string
   /** How many reads for this purpose may run at a time. Further reads are refused with `too-many-streams`. */
   readonly maxReads: number
-  /** Each read may load one block from this peer's disk. Together, they may load this many more ahead of time. */
+  /**
+   * Each read may always load one block from this peer's disk. All reads for this purpose together may read ahead by
+   * this many more blocks.
+   */
   readonly readAhead: number
-  /** Whether a member that is down or fails is asked again for 30 seconds before its blocks count as missing. */
+  /** Whether a member that is down or failing is retried for 30 seconds before its blocks are treated as missing. */
   readonly waitsForDownMembers: boolean
   /**
-   * A read fails with `ipfs-timeout` after this time without an answer for any of its CIDs.
+   * A read fails with `ipfs-timeout` if it produces no result for this long.
    *
-   * @default no limit, because the caller has a deadline for its whole operation or must not leave anything out
+   * @default no timeout, because the caller either has a deadline for its whole operation or must not skip any block
    */
   readonly stallTimeoutMs?: number
 }

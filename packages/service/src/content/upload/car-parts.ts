@@ -1,8 +1,13 @@
 /**
- * Keeps the parts of a DAG that comes in several CAR files. The pin of the root protects only blocks that can be reached from it, and a part may come
- * before the blocks above it. So each part gets a pin of its own, on a list of its blocks, and has copies like other content. That pin is removed when
- * an upload completes the DAG, and otherwise expires. Only the pinset remembers the parts (`state/marks.ts`), so they may go to any peers.
- * Called by `content/operations.ts`.
+ * Protects the parts of a DAG that is uploaded as several CAR files, until the DAG is complete. Called by
+ * `content/operations.ts`.
+ *
+ * The pin of the root protects only the blocks that are reachable from it, and a part may arrive before the blocks that
+ * link to it. Each part therefore gets a list of its blocks, which is pinned and replicated like any other content.
+ * That pin is removed when an upload completes the DAG, and otherwise it expires.
+ *
+ * The parts are recorded only in the pinset, through metadata keys (`state/marks.ts`), so each part can be uploaded to
+ * a different peer.
  */
 
 import { decode, encode } from '@ipld/dag-cbor'
@@ -37,23 +42,28 @@ import { UPLOAD } from '../../state/claims.ts'
 import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
 import type { Copies, CopyPlan } from './copies.ts'
 
-/** Documented in `docs/reference/http-api.md`. */
+/** How long a part is kept while its DAG is incomplete. Documented in `docs/reference/http-api.md`. */
 const KEEP_PART_MS = 7 * 24 * 3_600_000
-/** The list of an upload takes 41 bytes of memory for each block. */
+/**
+ * Maximum number of blocks in one part. It limits the memory for the list of blocks, which takes 41 bytes per block.
+ */
 const MAX_PART_BLOCKS = 1_000_000
 const LINKS_PER_PAGE = 4096
-/** How many blocks of other parts an upload remembers. With more, it may not notice that the DAG is complete, and the pins of the parts expire. */
+/**
+ * Maximum number of blocks of other parts that an upload keeps track of. If there are more, the upload may not notice
+ * that the DAG is complete. The pins of the parts then stay until they expire.
+ */
 const MAX_LISTED_BLOCKS = 4_000_000
-/** Timeout for a block of another part, which another peer may hold. */
+/** Timeout for reading a block of another part, which may have to be fetched from another peer. */
 const OTHER_PART_MS = 5000
 const UNKNOWN_ROOT = 'unknown'
-/** Tools that split a CAR file give this root to the parts after the first. */
+/** The placeholder root that tools for splitting a CAR file put into every part after the first. */
 const EMPTY_ROOT = 'bafkqaaa'
 
-/** The blocks of one upload. */
+/** Records which blocks one uploaded CAR file contains. */
 export class CarBlocks {
   readonly all = new MultihashSet()
-  /** Nodes without links, which need not be read again. */
+  /** Nodes that have no links, so that a walk of the DAG does not have to read them. */
   readonly leaves = new NodeSet()
   readonly #pages: IpfsBlock[] = []
   #page: CID[] = []
@@ -66,7 +76,10 @@ export class CarBlocks {
     if (this.#page.push(CID.createV1(RAW, cid.multihash)) === LINKS_PER_PAGE) this.#closePage()
   }
 
-  /** A DAG that links to each block as raw bytes. Its root is last. */
+  /**
+   * Builds the list of this part's blocks, as a small DAG that links to each block with the `raw` codec. The root of
+   * that DAG is the last block returned.
+   */
   list(name: string): IpfsBlock[] {
     if (this.all.size > MAX_PART_BLOCKS) {
       const message = `a CAR file with a part of a DAG may have ${MAX_PART_BLOCKS} blocks, not ${this.all.size}`
@@ -103,9 +116,11 @@ export class CarParts {
   }
 
   /**
-   * Why an upload is only a part. Undefined if there are all blocks below its roots.
+   * Checks whether all blocks below the roots are available.
    *
-   * @param kept - the blocks that count although this peer may not have them, from `keptBlocks`
+   * @param kept - blocks of other parts, from `keptBlocks`. They are treated as available even if this peer does not
+   *   store them
+   * @returns a message that says why the upload is incomplete, or undefined if it is complete
    */
   async findGap(
     roots: readonly CidString[],
@@ -138,7 +153,7 @@ export class CarParts {
     for (const root of roots) {
       await walkDag({ root: parseCid(root), seen, visit, reread: read, signal: call.signal }).catch(
         (error: unknown) => {
-          // The pin fails on a block whose links cannot be read, and tells why.
+          // Ignore a block whose links cannot be decoded. The pin will fail on that block and report the reason.
           if (!(error instanceof IpfsRequestError)) throw error
         }
       )
@@ -176,7 +191,7 @@ export class CarParts {
     }
   }
 
-  /** The blocks of all parts in the cluster that may belong to these roots. A part that cannot be read is left out. */
+  /** Returns the blocks of all pinned parts that may belong to these roots. A part that cannot be read is skipped. */
   async keptBlocks(roots: readonly CidString[], call: AbortOptions): Promise<MultihashSet> {
     const kept = new MultihashSet()
     if (!hasRoot(roots)) return kept
@@ -196,7 +211,10 @@ export class CarParts {
     return kept
   }
 
-  /** Ends the claims on the parts of DAGs that have their copies. If that fails, they expire. */
+  /**
+   * Removes the claims on the parts of these DAGs. Call it once the complete DAGs have their copies. Errors are
+   * ignored, because the claims expire anyway.
+   */
   async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
     try {
       for await (const part of this.#partsOf(roots, call))
@@ -231,7 +249,9 @@ export class CarParts {
 
 const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
 
-/** The options for the pin of a root whose DAG is not complete. */
+/**
+ * Returns the options for pinning a root whose DAG is incomplete. They record until when further parts are expected.
+ */
 export const awaitingParts = (options: PinOptions): PinOptions => ({
   ...options,
   metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(clusterClock.after(KEEP_PART_MS)) }

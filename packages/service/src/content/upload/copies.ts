@@ -1,6 +1,8 @@
 /**
- * Manages the copies of added content: chooses the peers that get the blocks during the upload, and waits until enough of them have the content on
- * disk before the caller gets its answer. Called by `content/operations.ts` (`add`).
+ * Replicates uploaded content. It chooses the peers that receive the blocks during the upload, and delays the response
+ * until enough of them have the content on disk. Called by `add` in `content/operations.ts`.
+ *
+ * A *shortfall* is the report that tells the caller which copies are missing, and why.
  */
 
 import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
@@ -26,27 +28,42 @@ import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 import { PARTS_UNTIL } from '../../state/marks.ts'
 import { repairCopy } from './repair-copies.ts'
 
-/** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/reference/http-api.md`. */
+/**
+ * How long `add` keeps waiting once the minimum number of copies seems out of reach, because too many holders are
+ * unreachable or failing. Documented in `docs/reference/http-api.md`.
+ */
 const ABSENCE_MS = 5000
-/** A peer that has not started to pin by then counts as unreachable, because its IPFS node may be down or its queue long. */
+/**
+ * A peer that has not started to pin within this time is treated as unreachable. Its IPFS node may be down, or its
+ * queue may be long.
+ */
 const QUEUE_MS = 10_000
-/** So does a peer that gets no further block for this time. It would try again without end, also if the only node with the content is down. */
+/**
+ * A peer that receives no new block for this time is treated as unreachable. The peer itself would retry forever, even
+ * if the only node with the content is down.
+ */
 const STALL_MS = 60_000
-/** After this time without a block, the ports between the two peers are checked. If one is blocked, the peer counts as unreachable at once. */
+/**
+ * If a peer receives no block for this time, the ports between it and this peer are tested. If a port is blocked, the
+ * peer is treated as unreachable immediately.
+ */
 const SUSPECT_MS = 2000
 const CHECK_AGAIN_MS = 15_000
 const MAX_CAUSES = 5
 const CONCURRENT_REPAIRS = 16
-/** On a client, each is a call to a server. */
+/** Maximum number of concurrent reads of the pinset and the trash. On a client, each read is a call to a server. */
 const LOOKUPS_AT_ONCE = 32
 const FIRST_PAUSE_MS = 4
 const LONGEST_PAUSE_MS = 250
-/** Made once, because an error with the place where it was made costs as much as a call to another peer. */
+/**
+ * The abort reason for status requests that are no longer needed. It is created once, because capturing the stack trace
+ * of a new error costs as much as a call to another peer.
+ */
 const ENOUGH = new Error('there are enough copies')
 
-/** The decisions that are made before the content is read. */
+/** The replication plan for an upload, which is made before the content is read. */
 export interface CopyPlan {
-  /** The options for the pin of the root, which allocate it to the peers that got the blocks. */
+  /** The options for pinning the root. They allocate the pin to the peers that received the blocks. */
   readonly pinOptions: PinOptions
   /** The peers that should hold the content. */
   readonly holders: readonly PeerIdString[]
@@ -60,9 +77,9 @@ export interface CopiesComponents {
   readonly calls: CopyCalls
   readonly tracker: PinTracker
   readonly rpc: PeerRpc
-  /** The ID of a member's IPFS node; undefined if unknown. */
+  /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
-  /** Why blocks cannot get from this peer to another; undefined if no reason was found. */
+  /** Returns why blocks cannot be sent from this peer to another peer, or undefined if no reason is found. */
   readonly blockerTo?: AwaitCopiesInit['blockerTo']
   readonly logger: Logger
 }
@@ -76,7 +93,11 @@ export class Copies {
     this.#self = self
   }
 
-  /** Chooses the peers before the CID is known, so that they can get the blocks during the upload. @param maxCopies - 0: no limit */
+  /**
+   * Chooses the holders before the CID is known, so that they can receive the blocks during the upload.
+   *
+   * @param maxCopies - the maximum number of copies, or 0 for no limit
+   */
   async plan(options: AddOptions, call: AbortOptions, maxCopies = 0): Promise<CopyPlan> {
     const { members, pins, ipfsNodeOf } = this.#components
     const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
@@ -98,10 +119,11 @@ export class Copies {
   }
 
   /**
-   * Resolves when the minimum number of copies is on disk, or cannot be reached for now.
+   * Waits until the minimum number of copies is on disk, or until that number cannot currently be reached.
    *
-   * @returns what is missing, if there are fewer copies than the minimum, or if a peer that should have one is down
-   * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
+   * @returns a shortfall if there are fewer copies than the minimum or if a holder is down, and otherwise undefined
+   * @throws {NotEnoughAllocationsError} if there is no copy at all. Unless this peer is a holder, it may then delete
+   *   the uploaded blocks
    */
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members, pins, blockerTo, logger } = this.#components
@@ -112,17 +134,20 @@ export class Copies {
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
     const holders = holdersOf(pin, holderIds(members)).filter((peer) => storing.get(peer) !== 'uncounted')
     const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
-    /** Why a holder has no copy, by peer. */
+    /** For each holder that has no copy yet, a function that returns the reason. */
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
     const statusOf = copyStatusOf(cid, this.#self, this.#components)
-    /** The claim of an owner does not say that the cluster has the content in shards. */
+    /**
+     * Set if the cluster turns out to store this content in shards. If `pin` is an owner's claim, it does not show
+     * that.
+     */
     let isSharded = false
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
       async statusOf(peer, signal) {
         const answer = await statusOf(peer, signal)
-        // A peer may be behind, or lie.
+        // Confirm the status `sharded` against the pinset, because the peer may be out of date or lying.
         if (answer.status !== 'sharded' || (await pins.get(cid))?.type !== 'meta-pin') return answer
         isSharded = true
         return { ...answer, status: 'pinned' }
@@ -131,17 +156,19 @@ export class Copies {
     }
     let copies = await awaitCopies({ ...asking, holders, count })
     if (isSharded) return await this.#waitForShards(cid, call)
-    // Storing members may claim copies that they do not have, so their word alone is not enough.
+    // Storing members could report copies that they do not have, so at least one full member must confirm a copy too.
     const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
     if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
     if (pin.type === 'shard-pin') {
-      // The blocks of a shard are not sent along, so a holder may have used damaged ones that it had. It reads nothing if it has fetched all.
+      // Holders fetch the blocks of a shard themselves, so a holder may have reused damaged blocks that it already had.
+      // Ask each holder to verify its copy. A holder that fetched every block does not have to read anything.
       const done = fullMembers.filter((peer) => peer !== this.#self && !missing.has(peer))
       const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
       for (const [peer, cause] of damaged) missing.set(peer, () => cause)
       copies = Math.max(0, copies - damaged.size)
     }
-    // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
+    // Once the minimum is reached, the remaining copies are usually still being made. In that case, report only the
+    // holders that are down.
     const causes =
       copies < count
         ? [...missing].slice(0, MAX_CAUSES).map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause()}`)
@@ -167,13 +194,17 @@ export class Copies {
   }
 
   /**
-   * Call this before the roots of an upload are pinned, and its result after `wait`, while this peer still has the blocks. That repairs the copies of the
-   * roots that the cluster had before, and returns at once for new content.
+   * Prepares to verify and repair the existing copies of content that is uploaded again. Call it before the roots of
+   * the upload are pinned.
+   *
+   * @returns a function that performs the repair. Call it after `wait`, while this peer still has the uploaded blocks.
+   *   It returns immediately if the content is new
    */
   async repairer(roots: readonly CidString[], call: AbortOptions): Promise<() => Promise<Shortfall | undefined>> {
     const sinceMs = performance.now()
     const known = this.#known(roots, call)
-    // One round of reads is ahead of the commit, so the upload need not wait for it. If it is not, the holders only read once more.
+    // A single batch of reads normally finishes before the pins are committed, so the upload does not wait for it. If
+    // it finishes later, new content is mistaken for known content, which only costs the holders an extra verification.
     if (roots.length > LOOKUPS_AT_ONCE) await known
     else known.catch(() => undefined)
     return async () => {
@@ -198,7 +229,10 @@ export class Copies {
     return known
   }
 
-  /** The pins that have the blocks of these roots. */
+  /**
+   * Yields the pins that contain the blocks of these roots. For sharded content these are the shards, and otherwise the
+   * root's own pin.
+   */
   async *#withShards(roots: readonly CidString[]): AsyncGenerator<Pin> {
     for (const root of roots) {
       for (let next: CidString | undefined = root; next !== undefined; ) {
@@ -212,7 +246,7 @@ export class Copies {
   async #repair(pin: Pin, sinceMs: number, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members } = this.#components
     const holders = holdersOf(pin, holderIds(members))
-    // `wait` reports those that are down.
+    // Skip the holders that are down, because `wait` reports them.
     const alive = members.list().flatMap(({ id, status }) => (status === 'alive' && holders.includes(id) ? [id] : []))
     const damaged = await this.#repairAt(alive, { cid: pin.cid, mode: pin.mode, reason: 'upload', sinceMs }, call)
     if (damaged.size === 0) return undefined
@@ -223,7 +257,11 @@ export class Copies {
     return { copies, wanted: holders.length, causes, ...(copies < minimum && { minimum }) }
   }
 
-  /** @returns why a peer has no intact copy, by peer */
+  /**
+   * Makes each of the peers verify its copy, and repair it if necessary.
+   *
+   * @returns the peers that have no intact copy, each with the reason
+   */
   async #repairAt(
     peers: readonly PeerIdString[],
     question: CheckQuery,
@@ -243,7 +281,10 @@ export class Copies {
   }
 }
 
-/** Asks this peer or another one how far it is with a copy that a caller waits for. */
+/**
+ * Returns a function that asks a peer, which may be this peer, for the status of its copy. The request makes that peer
+ * prioritize the pin, and wait briefly for it to complete.
+ */
 export function copyStatusOf(
   cid: Pin['cid'],
   self: PeerIdString,
@@ -255,18 +296,21 @@ export function copyStatusOf(
       : rpc.call(peer, rpcMethods.tracker.status, { cid, isAwaited: true }, { signal, timeoutMs: STATUS_TIMEOUT_MS })
 }
 
-/** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
+/** Returns the shortfall with fewer copies. It is used to pick one shortfall for an upload that has several pins. */
 export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
   a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
 
 interface AwaitCopiesInit {
   readonly holders: readonly PeerIdString[]
   readonly count: number
-  /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
+  /** Requests the status of the pin from a peer. The peer may delay its response if it has no copy yet. */
   readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
-  /** Looks for a blocked port between this peer and one that gets no blocks. */
+  /**
+   * Looks for a blocked port between this peer and a peer that receives no blocks, and returns a description if it
+   * finds one.
+   */
   readonly blockerTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
-  /** Called after each answer. `cause` tells why the peer has no copy, and is undefined if it has one. */
+  /** Called after each response. `cause` returns why the peer has no copy, and is undefined if the peer has a copy. */
   readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
   readonly signal: AbortSignal
 }
@@ -280,7 +324,7 @@ const unreachable = (error: unknown): Answer => ({
   blockCount: 0
 })
 
-/** How many blocks the peer has fetched. Undefined if that is unknown. */
+/** Returns the number of blocks that the peer has fetched, or undefined if that is unknown. */
 const blocksOf = ({ blockCount, next }: Answer): number | undefined => blockCount ?? olderPeers.fetchedBlocksOf(next)
 
 function causeOf({ status, error }: Answer, idleMs: number): string {
@@ -291,8 +335,12 @@ function causeOf({ status, error }: Answer, idleMs: number): string {
 }
 
 /**
- * Waits until `count` peers have the pin on disk, and returns the number of copies. Returns fewer if the other peers are unreachable or fail for five
- * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
+ * Waits until `count` holders have the pin on disk, and returns the number of copies.
+ *
+ * It returns a smaller number if `count` has been out of reach for five seconds, because too many holders are
+ * unreachable or failing. A holder that is still receiving blocks is never given up on.
+ *
+ * @throws the abort reason of `signal`
  */
 export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
   const { holders, count, onStatus, signal } = init
@@ -336,7 +384,11 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
   return copies
 }
 
-/** @returns why the peer has no copy; undefined when it has one */
+/**
+ * Waits until one peer has its copy, or is given up on.
+ *
+ * @returns why the peer has no copy, or undefined if it has one
+ */
 export async function awaitCopy(
   peer: PeerIdString,
   statusOf: AwaitCopiesInit['statusOf'],
@@ -350,7 +402,10 @@ export async function awaitCopy(
   return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
 }
 
-/** Asks a peer until it has the copy, and yields what follows from each answer. `isHopeful`: the peer may still complete its copy. */
+/**
+ * Polls a peer until it has its copy, and yields the state after each response. `isHopeful` is true if the peer may
+ * still complete its copy.
+ */
 async function* watchCopy(
   peer: PeerIdString,
   { statusOf, blockerTo }: AwaitCopiesInit,
@@ -358,7 +413,7 @@ async function* watchCopy(
 ): AsyncGenerator<{ isPinned: boolean; isHopeful: boolean; cause: () => string }> {
   let waitedMs = 0
   let progressAtMs = 0
-  // Each attempt counts from zero, so only a new maximum is progress.
+  // The peer's block count restarts at zero with each attempt, so only a new maximum means progress.
   let mostBlocks = 0
   let blocker: string | undefined
   let checkAtMs = 0
@@ -378,7 +433,7 @@ async function* watchCopy(
     if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
     mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
     const idleMs = waitedMs - progressAtMs
-    // Blocks arrive, whatever the check has found.
+    // If blocks are arriving, discard any earlier finding of a blocked port.
     if (idleMs < SUSPECT_MS) blocker = undefined
     else if (!isPinned && waitedMs >= checkAtMs) lookForBlocker().catch(() => undefined)
     const isHopeful = blocker === undefined && isUnderWay(answer, waitedMs, idleMs)
@@ -390,6 +445,6 @@ async function* watchCopy(
 
 function isUnderWay({ status }: Answer, waitedMs: number, idleMs: number): boolean {
   if (status === 'pinning') return idleMs < STALL_MS
-  // The peer has not applied the pin yet, or the pin is queued there.
+  // `unpinned` means that the peer has not applied the new pin yet.
   return (status === 'unpinned' || status === 'pin_queued') && waitedMs < QUEUE_MS
 }

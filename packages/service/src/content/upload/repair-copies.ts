@@ -1,15 +1,22 @@
 /**
- * Lets the holders of content that is added again read their copies, and replace damaged blocks by those of the upload (decision 0062). A holder that has
- * the pin already would otherwise read nothing. Called by `copies.ts`.
+ * When content is uploaded again, this makes its holders verify their copies and replace damaged blocks with the
+ * uploaded blocks (decision 0062). Without it, a holder that already has the pin would not read its copy at all. Called
+ * by `copies.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { askCheck, type CheckQuery, type CopyCalls } from '../../pins/placement/checked-copy.ts'
 
-/** The peer may first have to learn of the pin, then to renew it, and then to repair it. Each is followed by another question. */
+/**
+ * Maximum number of times that one peer is asked to verify its copy. The peer may first have to learn of the pin, then
+ * pin it again, and then repair it, and it is asked again after each of these steps.
+ */
 const MAX_CHECKS = 5
-/** A member that only stores could claim to be reading without end. It continues without the caller. */
+/**
+ * How long to wait for a storing member, which is not trusted and could claim to be verifying forever. After the
+ * timeout, the member continues on its own.
+ */
 const STORING_WAIT_MS = 10_000
 
 export interface RepairInit {
@@ -17,11 +24,19 @@ export interface RepairInit {
   readonly peer: PeerIdString
   readonly isStoring: boolean
   readonly question: CheckQuery
-  /** Waits while the peer fetches blocks. @returns why it has no copy; undefined if it has one */
+  /**
+   * Waits while the peer fetches blocks.
+   *
+   * @returns why the peer has no copy, or undefined if it has one
+   */
   readonly awaitCopy: (signal: AbortSignal) => Promise<string | undefined>
 }
 
-/** @returns why the peer has no intact copy; undefined if it has one, or cannot tell */
+/**
+ * Makes one peer verify its copy, and waits for any repair.
+ *
+ * @returns why the peer has no intact copy, or undefined if it has one or cannot verify it
+ */
 export async function repairCopy(init: RepairInit, call: AbortOptions): Promise<string | undefined> {
   const { calls, peer, isStoring, question, awaitCopy } = init
   const limits = [call.signal, isStoring ? AbortSignal.timeout(STORING_WAIT_MS) : undefined]

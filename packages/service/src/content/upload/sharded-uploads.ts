@@ -1,16 +1,19 @@
 /**
- * Adds content that is larger than one peer (`add` with `shard=true`). Called by `content/operations.ts`.
+ * Uploads content that is too large for one peer, by splitting it into shards (`add` with `shard=true`). Called by
+ * `content/operations.ts`.
  *
- * The blocks are grouped into shards, in the order in which the importer makes them. A shard is a list of blocks and a pin of its own (`shard-pin`), so each
- * shard can be on other peers. The list links to its blocks as raw bytes. With their own codecs, a pin of the list would also need all blocks
- * below them, which are in other shards. IPFS nodes store blocks by their hash, so a garbage collection keeps them.
+ * Blocks are grouped into shards in the order in which the importer produces them. A shard is a list of blocks with its
+ * own pin (`shard-pin`), so each shard can be allocated to different peers. The list links to its blocks with the `raw`
+ * codec. With their real codecs, pinning the list would also pin all their descendants, which belong to other shards.
+ * IPFS nodes store blocks by hash, so a `raw` link still protects a block from garbage collection.
  *
- * The root is a pin that no peer holds (`meta-pin`). It references the last shard, and each shard the one before. It is committed last. Until then, the
- * upload has the claims on the shards, and they expire after a day. An upload that is repeated within this time continues with them. The server ends the
- * claims of the root with the root (`shards/shard-claims.ts`).
+ * The root gets a pin that no peer holds (`meta-pin`), which is committed last. It references the last shard, and each
+ * shard references the previous shard. Until the root is committed, the claims on the shards belong to the upload and
+ * expire after a day. If the upload is repeated within that day, it reuses those shards. Afterwards the claims belong
+ * to the root, and are removed together with it (`pins/shards/shard-claims.ts`).
  *
- * An upload does not take the shards of a pinned root, because a server of an earlier release removes them with that root. A number in the list makes
- * the difference.
+ * An upload never reuses the shards of a pinned root, because a server that runs an earlier release would remove them
+ * together with that root. Each list contains a number, which is increased until the list has a different CID.
  */
 
 import {
@@ -32,15 +35,15 @@ import { blockOf } from './car-parts.ts'
 import { type Copies, worse } from './copies.ts'
 import { UploadedDag } from './uploaded-dag.ts'
 
-/** The size of a shard if the request has none. `ipfs-cluster-ctl` always sends this one. */
+/** The shard size to use if the request specifies none. It is the value that `ipfs-cluster-ctl` always sends. */
 const DEFAULT_SHARD_BYTES = 100 * 1024 * 1024
-/** Smaller shards would only fill the pinset. */
+/** The minimum shard size. Smaller shards would only bloat the pinset. */
 const MIN_SHARD_BYTES = 1024 * 1024
-/** The list of so many blocks has less than 1 MiB, which every IPFS node accepts. */
+/** Maximum number of blocks in a shard. The list then stays below 1 MiB, a block size that every IPFS node accepts. */
 const MAX_SHARD_BLOCKS = 16_384
-/** How long the shards of an unfinished upload stay. */
+/** How long the shards of an unfinished upload stay pinned. */
 const UNFINISHED_MS = 24 * 60 * 60 * 1000
-/** While one shard is copied to its peers, the next one is read. */
+/** Number of shards in progress at a time. One shard is replicated to its holders while the next is being read. */
 const CONCURRENT_COPIES = 2
 
 export interface ShardedUploadsComponents {
@@ -53,7 +56,7 @@ export interface ShardedUploadsComponents {
 export class ShardedUploads {
   readonly #parts: ShardedUploadsComponents
   readonly #self: PeerIdString
-  /** The shards of the uploads in progress. */
+  /** The shards that uploads in progress on this peer are using. */
   readonly #taken = new Set<CidString>()
 
   constructor(components: ShardedUploadsComponents, self: PeerIdString) {
@@ -61,7 +64,10 @@ export class ShardedUploads {
     this.#self = self
   }
 
-  /** Yields the output for the caller. The root is the last item, when all shards have enough copies and the root is pinned. */
+  /**
+   * Imports the entries as sharded content, and yields the output for the caller. The last item is the root. It is
+   * yielded after the shards have been replicated and the root has been pinned.
+   */
   async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: ImportCall): AsyncGenerator<AddedOutput> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
@@ -83,7 +89,8 @@ export class ShardedUploads {
         else {
           const { output } = step.value
           if (isTopEntry(output)) {
-            // The shards belong to one root, so the others would be removed with it.
+            // Only one top-level entry is allowed. The shards belong to a single root, so removing that root would also
+            // remove the content of the other entries.
             if (hasTop)
               throw new AddError(
                 'invalid-content',
@@ -123,14 +130,17 @@ interface OpenShard {
 }
 
 class Upload {
-  /** Of the shard with the fewest copies. */
+  /** The missing copies of the shard that has the fewest copies, if any are missing. */
   shortfall: Shortfall | undefined
   readonly #parts: ShardedUploadsComponents
   readonly #init: UploadInit
   readonly #shardBytes: number
   readonly #shards: CidString[] = []
   readonly #copying: Promise<void>[] = []
-  /** Only for a CAR file, because the blocks of other uploads are made here. */
+  /**
+   * Checks that the upload is complete. It is needed only for a CAR file, because this peer generates the blocks of all
+   * other uploads itself.
+   */
   readonly #dag: UploadedDag | undefined
   #open: OpenShard | undefined
 
@@ -159,11 +169,12 @@ class Upload {
     if (this.#open.blocks.size === MAX_SHARD_BLOCKS) await this.#close(this.#open)
   }
 
-  /** Pins the root when all shards have copies. */
+  /** Closes the last shard, waits until all shards have copies, and pins the root. */
   async finish(root: CidString): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { options, signal } = this.#init
-    // Content that is all in its CID gets an empty shard, because a root refers to its last one.
+    // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
+    // shard.
     if (this.#shards.length === 0) this.#open ??= this.#begin()
     if (this.#open !== undefined) await this.#close(this.#open)
     await Promise.all(this.#copying)
@@ -171,7 +182,8 @@ class Upload {
     const before = await pins.listed(root)
     if (before !== undefined && before.type !== 'meta-pin')
       throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
-    // The new shards of a pinned root may consist of damaged blocks that their holders had already. They are repaired while the old shards exist.
+    // If the root is already pinned, the holders of its new shards may have reused damaged blocks that they already
+    // had. Repair the new shards first, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
     const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
@@ -180,7 +192,10 @@ class Upload {
     if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
   }
 
-  /** Releases everything. */
+  /**
+   * Releases the blocks and shards that this upload has reserved. It must be called whether or not the upload has
+   * succeeded.
+   */
   async end(): Promise<void> {
     const { queue, storing } = this.#open ?? {}
     queue?.end()
@@ -211,12 +226,16 @@ class Upload {
     await this.#copying.at(-CONCURRENT_COPIES)
   }
 
-  /** Makes the list of a shard, with the lowest number that no other root uses. */
+  /**
+   * Builds the list block of a shard. It uses the lowest `number` for which the block's CID is not in use by a pinned
+   * root or by another upload.
+   */
   async #list(blocks: readonly CID[]): Promise<IpfsBlock> {
     const { taken, self } = this.#init
     for (let number = 0; ; number++) {
-      // The name of the peer, because only this peer knows which shards its uploads use.
-      // The shard before, as text and not as a link, so that all roots that share this shard share that one too.
+      // The list includes this peer's ID, because only this peer knows which shards its uploads are using. It also
+      // includes the previous shard, so that all roots that share this shard also share the previous shard. That CID is
+      // stored as text, because a link would pin the previous shard too.
       const { cid, bytes } = blockOf({ blocks, number, peer: self, previous: this.#shards.at(-1) ?? '' })
       if (taken.has(cid)) continue
       taken.add(cid)
@@ -227,7 +246,7 @@ class Upload {
     }
   }
 
-  /** Pins a shard, and keeps its blocks here until the other peers have them. */
+  /** Pins a shard, and protects its blocks on this peer until the holders have their copies. */
   async #copy(shard: OpenShard, at: number): Promise<void> {
     const { signal } = this.#init
     const { release } = await shard.storing

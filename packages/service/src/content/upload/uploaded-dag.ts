@@ -1,6 +1,9 @@
 /**
- * Checks that an upload has all blocks below its root. Only a CAR file or a backup can lack some. If a CAR file is pinned in one piece, the pin waits for
- * the missing blocks (`car-parts.ts`). But shards list only the blocks that were uploaded, so `sharded-uploads.ts` calls this, and so does a restore.
+ * Checks that an upload contains all blocks below its root. Only a CAR file or a backup can be incomplete.
+ *
+ * If an incomplete CAR file is pinned without sharding, the pin simply waits for the missing blocks (`car-parts.ts`).
+ * Shards list only the blocks that were uploaded, so they would hide the gap. `sharded-uploads.ts` therefore uses this
+ * check, and so does the restore of a backup.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -20,19 +23,29 @@ import {
 import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
 
-/** `OpenLinks` gives up beyond this many nodes, which take about 15 MB, or at a longer key. The DAGs are walked then. */
+/**
+ * `OpenLinks` gives up if it has more than `MAX_NODES` nodes, which take about 15 MB, or meets a key longer than
+ * `MAX_KEY_LENGTH`. Completeness is then checked by walking the DAG.
+ */
 const MAX_NODES = 100_000
 const MAX_KEY_LENGTH = 80
 
 const keyOf = (cid: CID): string => `${cid.code} ${blockKey(cid)}`
 
-/** Counts the links whose nodes have not arrived. If there are none, no DAG of the upload needs a walk. */
+/**
+ * Counts the links whose target has not been uploaded yet. If the count is zero, the upload is complete and its DAGs do
+ * not have to be walked.
+ */
 class OpenLinks {
-  /** Whether a node has arrived, or is only linked to. */
+  /** For each node, true if it has been uploaded, and false if it has only been linked to. */
   readonly #nodes = new Map<string, boolean>()
   #open = 0
 
-  /** @returns false if the count is wrong from now on */
+  /**
+   * Records an uploaded node and its links.
+   *
+   * @returns false if the count can no longer be relied on
+   */
   add(cid: CID, bytes: Uint8Array): boolean {
     const key = keyOf(cid)
     const hasArrived = this.#nodes.get(key)
@@ -47,7 +60,7 @@ class OpenLinks {
         this.#open++
       }
     } catch {
-      // The walk tells why, if a pin needs the block.
+      // The links cannot be decoded. If a pin needs this block, the walk of the DAG will report the error.
       return false
     }
     return this.#nodes.size <= MAX_NODES && key.length <= MAX_KEY_LENGTH
@@ -58,9 +71,10 @@ class OpenLinks {
   }
 }
 
+/** Records the blocks of an upload as they arrive, in order to check afterwards that its DAGs are complete. */
 export class UploadedDag {
   readonly #blocks = new MultihashSet()
-  /** Nodes without links, such as the parts of a file. They need not be read again. */
+  /** Nodes that have no links, such as the chunks of a file. A walk of the DAG does not have to read them. */
   readonly #leaves = new NodeSet()
   #links: OpenLinks | undefined = new OpenLinks()
 
@@ -77,7 +91,11 @@ export class UploadedDag {
       throw new AddError('invalid-content', `the CAR file is not complete: it lacks block ${missing}`)
   }
 
-  /** @returns a block that the pin needs and the upload lacks; undefined if there is none */
+  /**
+   * Checks whether the upload contains every block that a pin needs.
+   *
+   * @returns a missing block, or undefined if none is missing
+   */
   async findMissing(
     { cid: text, mode }: Pick<Pin, 'cid' | 'mode'>,
     connector: Pick<IpfsConnector, 'getBlock'>,

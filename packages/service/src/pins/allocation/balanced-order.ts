@@ -1,10 +1,11 @@
 /**
- * Sorts peers for allocation like the balanced allocator of IPFS Cluster (`allocator/balanced/balanced.go`). Pure functions, called by
- * `allocate.ts`.
+ * Sorts peers for allocation like the balanced allocator of IPFS Cluster (`allocator/balanced/balanced.go`). Pure
+ * functions, called by `allocate.ts`.
  *
- * The first metric divides the peers into buckets. If it is partitionable, such as a tag, peers with the same value share a bucket. Otherwise
- * each peer has its own. Buckets with more weight come first, and the next metric divides each bucket again. Peers are then taken from the
- * buckets in turn, so that all regions, and all zones within a region, are used evenly.
+ * The first metric divides the peers into buckets. If it is partitionable, such as a tag, peers with the same value
+ * share a bucket. Otherwise each peer has its own. Buckets with more weight come first, and the next metric divides
+ * each bucket again. Peers are then taken from the buckets in turn, so that all regions, and all zones within a region,
+ * are used evenly.
  */
 
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -96,6 +97,7 @@ export function compareNumbers(a: readonly number[], b: readonly number[]): numb
   return differs < 0 ? 0 : a[differs]! - (b[differs] ?? 0)
 }
 
+/** Computes `Candidate.zone` from the values of the partitionable metrics. */
 export const zoneOf = (metrics: Candidate['metrics']): string =>
   metrics.map((metric) => (metric?.partitionable === true ? `=${metric.value}` : '')).join('\0')
 

@@ -36,7 +36,10 @@ export interface RepairComponents {
   readonly isLeader: () => boolean
   /** Whether a peer is currently reachable. Always true for this peer. */
   readonly isAlive: (peer: PeerIdString) => boolean
-  /** Chooses the new holders of a pin without the `lost` peers. Returns fewer than the pin requires if there are not enough. */
+  /**
+   * Chooses the new holders of a pin without the `lost` peers. Returns fewer than the pin requires if there are not
+   * enough.
+   */
   readonly choose: (pin: Pin, lost: ReadonlySet<PeerIdString>) => readonly PeerIdString[]
   /**
    * Changes the allocations of a pin to `to`, provided that they are still `from`.

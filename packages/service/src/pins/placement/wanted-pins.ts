@@ -36,6 +36,7 @@ type Lacking = Parameters<Embedder['missingPins']>[0]
 
 const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
 
+/** Creates the `missingPins` callback for the embedded IPFS node. */
 export function createWantedPins(components: WantedPinsComponents): Embedder['missingPins'] {
   const { id, holdsPins, pinset, reasonToKeep } = components
   async function* pages(lacking: Lacking, signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {

@@ -1,6 +1,7 @@
 /**
- * The pinset on a server (step 3 of `docs/design/architecture.md`): validates each request, compares it with the existing pin, chooses the peers, and
- * commits the claim through consensus. Reads use the local state of the server.
+ * Implements the operations on the pinset on a server (step 3 of "The life of a pin" in `docs/design/architecture.md`).
+ * For a write, it validates the request, compares it with the existing pin, chooses the holders, and commits the claim
+ * through consensus. Reads use the server's local state.
  */
 
 import { type AbortOptions, asError, errorCode } from '@quorate/base'
@@ -64,7 +65,7 @@ import {
 } from './pin-request.ts'
 import { replacementsIn, whyKept } from './why.ts'
 
-/** Chooses the peers for a pin that is not held by every peer. */
+/** Chooses the holders of a pin that is not allocated to all peers. */
 export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[]
 
 export interface LocalPinsComponents {
@@ -102,24 +103,33 @@ export interface LocalPinsComponents {
 
 export interface LocalPinsInit {
   readonly replication: ReplicationDefaults
-  /** How long a read waits for a leader before it uses local state. */
+  /** How long a read waits for a leader before it falls back to the local state. */
   readonly readTimeoutMs: number
 }
 
 export const isExpired = (pin: Pin): boolean =>
   pin.protected !== true && clusterClock.hasPassed(pin.expireAtMs ?? Infinity)
 
-/** The holder of a shard follows from the request, because clients of earlier releases name none. */
+/**
+ * Determines the claimant on whose behalf a request is made. For a shard, the claimant is derived from the request's
+ * metadata, because clients that run an earlier release do not send one.
+ */
 function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['claimant'] = OPERATORS): ClaimScope {
   if (request?.part?.type !== 'shard-pin') return { claimant }
   const root = request.options.metadata[SHARD_OF]
   return root === undefined ? { claimant: UPLOAD } : { claimant: rootClaimant(root), replaces: UPLOAD }
 }
 
-/** For the further commands of a request. The number of a client's write is good for one command only. */
+/**
+ * Returns the options for the additional log commands that a request causes. They omit the request's `stamp`, the
+ * sequence number that detects a repeated write, because a stamp is valid for only one command.
+ */
 const ownCall = ({ signal, by }: RemovalOptions): RemovalOptions => ({ ...(signal && { signal }), by })
 
-/** A command has the pins of many callers, and the log refuses only the erased ones. Each caller then looks at its own. */
+/**
+ * Rethrows any error except `content-denied`. One log command can contain the pins of many requests, and only the
+ * erased pins in it are rejected. Each request therefore checks afterwards whether its own CIDs were erased.
+ */
 function unlessErased(error: unknown): void {
   if (errorCode(error) !== 'content-denied') throw error
 }
@@ -169,7 +179,8 @@ export class LocalPins implements Pins {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
     this.#refuseErased(cid)
-    // A target that another peer has just pinned must be seen here, or it would get the options of the source.
+    // Catch up with the leader first. If another server has just pinned the target CID and this server did not see that
+    // pin, the options of the update's source would overwrite it.
     if (pinUpdate !== undefined) await this.refresh('default', call)
     const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
@@ -187,7 +198,8 @@ export class LocalPins implements Pins {
   async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {
     const { state, consensus } = this.#parts
     if (consensus.hasSuperseded()) return await logReplace(consensus, old, pin, call)
-    // While a server runs an earlier release, this takes two commands. Nothing may refuse the second one after the first.
+    // While any server runs an earlier release, a replacement is a pin followed by an unpin. Check first that the unpin
+    // is allowed, so that it is not rejected after the pin has been committed.
     const claimed = await state.claims(old)
     if (claimed === undefined) throw new PinNotFoundError()
     if (withoutOwners(claimed) === undefined)
@@ -204,13 +216,14 @@ export class LocalPins implements Pins {
     const { state, consensus, shards } = this.#parts
     const scope = scopeOf(requests[0], named)
     const { claimant } = scope
-    // A pin that another peer has acknowledged must be seen here, or it would be replaced.
+    // Catch up with the leader first. Otherwise a pin that another server has just acknowledged would be overwritten
+    // instead of merged with the request.
     if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
-    // The state reads everything that is asked for in one turn together.
+    // Start all reads at once, because the state batches the reads that are made in the same turn of the event loop.
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
     const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.claims(cid)] as const)))
     const records = new Map<CidString, Uint8Array>()
-    /** The roots of sharded content, and what they replace. */
+    /** The roots of sharded content among the requests, each with the existing pin that it replaces. */
     const roots = new Map<CidString, Pin | undefined>()
     const warnings = new Map<CidString, string>()
     let onlyNew = true
@@ -233,7 +246,7 @@ export class LocalPins implements Pins {
         const warning = claimant === OPERATORS ? weakening(claimOf(existing, claimant), pin) : undefined
         if (warning !== undefined) warnings.set(cid, warning)
         if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
-        // For a later request of the same CID.
+        // A later request for the same CID in this batch must see this pin.
         pins.set(cid, withClaim(existing, { claimant, pin }))
         return undefined
       } catch (error) {
@@ -258,35 +271,40 @@ export class LocalPins implements Pins {
   }
 
   /**
-   * Returns the operators' claim, and the present one itself if it stays as it is.
+   * Builds the operators' claim for a request. If the request changes nothing, the existing claim is returned as the
+   * same object.
    *
-   * @param source - the pin that `pinUpdate` names
+   * @param source - the pin that the option `pinUpdate` refers to
    */
   #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
     const { cid, options, stated } = request
-    // The options of owners neither conflict with those of the operators, nor stand in for them.
+    // Ignore the claims of owners. Their options neither conflict with the operators' options nor serve as defaults for
+    // them.
     const claimed = withoutOwners(all)
     const existing = claimed?.pin
-    // An expired pin only waits for its removal, so it is replaced.
+    // An expired pin is only waiting to be removed, so the request replaces it instead of being merged with it.
     if (stated !== undefined && existing !== undefined && !isExpired(existing)) {
       const own = claimOf(claimed, OPERATORS)
       if (own !== undefined && !isExpired(own))
         return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated))
-      // The operators need the content for longer than a version, a mirror or an upload does.
+      // The operators have no valid claim yet, so start from the pin of the other claimants, such as a version, a
+      // mirror or an upload. Drop its expiry, because the operators' claim must outlast theirs.
       const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
     }
     if (source !== undefined) {
       const own = claimOf(claimed, OPERATORS)
       const pin = prepareUpdate(cid, options, source, existing, clusterClock.now(), own)
-      // The peers of the source have most of the blocks, unless the target has its own.
+      // Reuse the allocations of the update's source, whose holders already have most of the blocks. If the target is
+      // already pinned, keep its allocations instead.
       const placed = own ?? source
       const isPlaced = hasSameFactors(pin, placed) && options.userAllocations.length === 0
       return isPlaced
         ? { ...pin, allocations: placed.allocations }
         : this.#allocated({ ...pin, allocations: [] }, placed)
     }
-    // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
+    // The source of the update is not pinned. As in IPFS Cluster, that is allowed only if the source is the target CID
+    // itself.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
       preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), request.part),
@@ -294,9 +312,13 @@ export class LocalPins implements Pins {
     )
   }
 
-  /** The claim of a holder other than the operators does not conflict with the present pin. */
+  /**
+   * Builds the claim of a claimant other than the operators. Such a claim is not checked for conflicts with the
+   * existing pin.
+   */
   #claimOfOther({ cid, options, part }: PinsetRequest, existing: Pin | undefined): Pin {
-    // Clients of earlier releases give a shard the expiry of its root.
+    // Clients that run an earlier release give a shard the expiry of its root. Drop that expiry, because the claim is
+    // removed together with the root.
     const lasting =
       part !== undefined && SHARD_OF in options.metadata
         ? { ...options, expireAtMs: undefined }
@@ -324,7 +346,7 @@ export class LocalPins implements Pins {
   }
 
   #allocated(pin: Pin, existing: Pin | undefined): Pin {
-    // No peer holds the root of sharded content: the shards have its blocks.
+    // The root of sharded content (`meta-pin`) gets no holders, because its blocks are stored in the shards.
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
     const { userAllocations } = pin
     return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations })] }
@@ -334,7 +356,8 @@ export class LocalPins implements Pins {
     const { state, consensus, shards } = this.#parts
     const own = ownCall(call)
     const existing = await state.claims(cid)
-    // Below feature level 8, the command would remove the whole pin.
+    // Check that the claimant has a claim. Below feature level 8, the command would remove the whole pin regardless of
+    // the claimant.
     if (call.claimant !== undefined && existing !== undefined && claimOf(existing, call.claimant) === undefined)
       throw new PinNotFoundError()
     if (existing !== undefined && isPart(existing.pin)) {
@@ -350,7 +373,7 @@ export class LocalPins implements Pins {
   async protect(cid: CidString, isProtected: boolean, call: WriteOptions = {}): Promise<Pin> {
     await this.#parts.consensus.logProtection(cid, isProtected, call)
     const pin = await this.#parts.state.get(cid)
-    // It may have been unprotected and removed meanwhile.
+    // The pin may have been unprotected and removed in the meantime.
     if (pin === undefined) throw new PinNotFoundError()
     return pin
   }

@@ -1,29 +1,39 @@
 /**
- * Pins many CIDs while their lines arrive (`POST /pins`). The lines that arrive together are committed together, and a few of these batches are
- * in progress at a time, of each request and of all together. No further lines are read meanwhile, so fast senders cannot fill the memory. Called by
+ * Pins a stream of CIDs, one per line, while the request body is still arriving (`POST /pins`). Called by
  * `api/operations/pins.ts`.
+ *
+ * Lines that arrive together are committed as one batch. The number of batches in progress is limited, both for each
+ * request and across all requests. When a limit is reached, no more lines are read, so a fast sender cannot exhaust the
+ * memory.
  */
 
 import { errorMessage, type Semaphore } from '@quorate/base'
 import type { CidString, PinAnswer, PinRequest } from '@quorate/client/api'
 import type { PinLine, WarnOptions } from '@quorate/ports'
 
-/** Enough to keep the disks of all peers busy. */
+/** Maximum number of batches in progress for one request. This is enough to keep the disks of all peers busy. */
 const CONCURRENT_BATCHES = 8
-/** Of all requests. A batch has up to 64 KiB, or one long line. */
+/**
+ * Maximum number of batches in progress across all requests. A batch contains up to 64 KiB of input, or a single longer
+ * line.
+ */
 export const MAX_BATCHES = 64
 
-/** Pins requests. @returns why each was refused; undefined for each that is pinned */
+/**
+ * Pins a batch of requests.
+ *
+ * @returns for each request the error with which it was rejected, or undefined if it was pinned
+ */
 type PinRequests = (
   requests: readonly PinRequest[],
   warn: WarnOptions['warn']
 ) => Promise<readonly (Error | undefined)[]>
 
 /**
- * Yields the answers in the order of the lines.
+ * Pins the CID of each line, and yields the results in the order of the lines.
  *
- * @param slots - one for each batch that may be in progress, shared by all requests
- * @throws the error of `pin`. Lines without an answer may be pinned or not
+ * @param slots - limits the number of batches in progress. It is shared by all requests
+ * @throws any error that `pin` throws. Lines that have no result by then may or may not have been pinned
  */
 export async function* pinLines(
   lines: AsyncIterable<readonly PinLine[]>,
@@ -37,7 +47,7 @@ export async function* pinLines(
   try {
     while (next !== undefined || batches.length > 0) {
       const [oldest] = batches
-      // Answers are sent as soon as they are known, because a caller may wait for them before it sends more.
+      // Send results as soon as they are ready, because a caller may wait for them before it sends more lines.
       const step: IteratorResult<readonly PinLine[]> | 'answered' =
         next === undefined || batches.length >= CONCURRENT_BATCHES
           ? 'answered'
@@ -58,7 +68,10 @@ export async function* pinLines(
   }
 }
 
-/** Lets a batch wait for the earlier ones that have one of its CIDs, because it must see the pins that they make. */
+/**
+ * Wraps `pin` so that a batch waits for all earlier batches that contain one of its CIDs. The batch must see the pins
+ * that those batches create.
+ */
 function inOrder(pin: PinRequests): PinRequests {
   const latest = new Map<CidString, Promise<unknown>>()
   return async (requests, warn) => {

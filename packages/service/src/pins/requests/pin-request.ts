@@ -1,6 +1,9 @@
 /**
- * Turns the options of a request into the pin to commit: applies defaults, validates, and copies the source of a `pin-update`. Pure functions,
- * called by `local-pins.ts` (step 3 of `docs/design/architecture.md`). Rules and error messages are the same as in `setupPin` of IPFS Cluster.
+ * Pure functions that turn the options of a request into the pin to commit. They apply defaults, validate the options,
+ * and copy the options of the source pin for a `pin-update`. Called by `local-pins.ts` (step 3 of "The life of a pin"
+ * in `docs/design/architecture.md`).
+ *
+ * The rules and error messages are the same as in `setupPin` of IPFS Cluster.
  */
 
 import {
@@ -17,22 +20,25 @@ import { unmanaged, withoutMarks } from '../../state/marks.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 
 export interface ReplicationDefaults {
-  /** -1: every peer. */
+  /** A replication factor of -1 means that every peer holds the pin. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
 }
 
-/** `maxDepth` of recursive and direct pins, and of shards, which are lists of blocks. */
+/**
+ * The values of `maxDepth` for recursive pins, direct pins and shards. A shard has depth 1, because it is a list that
+ * links directly to its blocks.
+ */
 const RECURSIVE_DEPTH = -1
 const DIRECT_DEPTH = 0
 const SHARD_DEPTH = 1
 
 /**
- * Returns the pin to commit, without allocations.
+ * Builds the pin to commit, without allocations.
  *
- * @param options - the options of the request; replication factors of 0 mean the defaults
+ * @param options - the options of the request. A replication factor of 0 selects the default
  * @param existing - the current pin of the same CID, if any
- * @param part - for the root and the shards of sharded content
+ * @param part - the pin's type and reference, if it is the root or a shard of sharded content
  * @throws {InvalidPinError} if the options are invalid or conflict with the existing pin
  */
 export function preparePin(
@@ -65,12 +71,14 @@ export function preparePin(
 }
 
 /**
- * Returns a pin of `cid` that copies `source`, with its allocations. The options that the request states take the place of the copied ones, and its
- * metadata is added.
+ * Builds the pin for a `pin-update`, which is a pin of `cid` with the options and allocations of the pin `source`.
+ * Options that the request sets override the copied options, and the request's metadata is merged in.
  *
- * @param existing - the current pin of the same CID, if any. It may be `source`
- * @param own - the claim that the new one replaces. The copied options never give it an earlier expiry or fewer copies
- * @throws {InvalidPinError} if `source` is part of a sharded DAG or conflicts with the existing pin, or the expiry is in the past
+ * @param existing - the current pin of `cid`, if any. It may be the same pin as `source`
+ * @param own - the claim that the new pin replaces. Copying from `source` never shortens this claim's expiry or reduces
+ *   its number of copies
+ * @throws {InvalidPinError} if `source` is part of a sharded DAG or conflicts with the existing pin, or if the expiry
+ *   is in the past
  */
 export function prepareUpdate(
   cid: CidString,
@@ -103,7 +111,11 @@ export function prepareUpdate(
   }
 }
 
-/** The stated replication factors. One that is not stated is copied, and moved as far as necessary to fit the other. */
+/**
+ * Combines the replication factors of a request (`stated`) with the factors of the source pin (`copied`). A factor that
+ * the request omits is copied, and adjusted if it conflicts with the other factor. For example, a stated minimum of 4
+ * raises a copied maximum of 3 to 4.
+ */
 function factorsOf(stated: ReplicationDefaults, copied: ReplicationDefaults): ReplicationDefaults {
   let [min, max] = [
     stated.replicationFactorMin || copied.replicationFactorMin,
@@ -119,7 +131,10 @@ function factorsOf(stated: ReplicationDefaults, copied: ReplicationDefaults): Re
 export const hasSameFactors = (a: ReplicationDefaults, b: ReplicationDefaults): boolean =>
   a.replicationFactorMin === b.replicationFactorMin && a.replicationFactorMax === b.replicationFactorMax
 
-/** Says how a claim that is made again keeps its content less safely than before. Undefined if it does not. */
+/**
+ * Returns a warning if pinning a CID again weakens its claim, by giving it an earlier expiry or fewer copies. Otherwise
+ * returns undefined.
+ */
 export function weakening(before: Pin | undefined, after: Pin): string | undefined {
   if (before === undefined) return undefined
   const time = (ms: number): string => new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000', '')
@@ -141,7 +156,10 @@ export function weakening(before: Pin | undefined, after: Pin): string | undefin
   return changes.length === 0 ? undefined : `${after.cid} was pinned already. It ${changes.join('. It ')}`
 }
 
-/** Returns the options of `existing`, changed by those that a request states. Metadata is added. */
+/**
+ * Returns the options of `existing`, overridden by the options that the request sets explicitly (`stated`). The
+ * metadata of both is merged.
+ */
 export function mergeOptions(existing: Pin, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
   const merged: PinOptions = {
     ...existing,
@@ -150,7 +168,8 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
   }
   const { replicationFactorMin: min, replicationFactorMax: max } = merged
   if (min === -1 ? max === -1 : min > 0 && min <= max) return merged
-  // The factor of the pin does not fit the stated one, so the default of the peer takes its place.
+  // The request sets one replication factor, and it conflicts with the pin's other factor. Use the request's value for
+  // both, so that the omitted factor falls back to this peer's default.
   return {
     ...merged,
     replicationFactorMin: options.replicationFactorMin,

@@ -1,4 +1,7 @@
-/** Finds the CID at the end of a content path. The IPFS node is asked only if the path is more than a CID. */
+/**
+ * Resolves a content path to a CID. The IPFS node is asked only if the path is an IPNS path or has segments after the
+ * root CID.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, parseContentPath } from '@quorate/client/api'

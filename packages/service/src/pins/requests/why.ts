@@ -1,4 +1,7 @@
-/** Says who needs a CID, for `quorate-ctl pin why`. */
+/**
+ * Explains why a CID is kept, by listing its claims and the names that point to it. It implements
+ * `quorate-ctl pin why`.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
@@ -30,7 +33,7 @@ export async function whyKept(
 ): Promise<PinClaims> {
   const [claimed, { entry }] = await Promise.all([state.claims(cid), state.withEntry(cid)])
   const held = [...(claimed?.claims ?? [])]
-  // The claims that are not derived yet.
+  // If the CID is a shard, add the roots that need it but whose claims on it have not been created yet.
   for (const root of claimed === undefined ? [] : await shards.rootsOf(claimed, call)) {
     const [claimant, { pin }] = [rootClaimant(root), await state.withEntry(root)]
     if (pin !== undefined && !held.some((claim) => claim.claimant === claimant))
@@ -47,7 +50,10 @@ export async function whyKept(
   return { cid, claims, names: names.map(({ label }) => label).sort() }
 }
 
-/** The superseded claims of a pin. */
+/**
+ * Lists the pending replacements of a pin. There is one for each superseded claim, which keeps the pin until its
+ * successor has enough copies.
+ */
 export const replacementsIn = (claimed: ClaimedPin): Replacement[] =>
   claimed.claims.filter(successorOf).map(({ claimant, pin: { cid, name } }) => ({
     cid,

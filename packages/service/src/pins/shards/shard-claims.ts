@@ -1,8 +1,11 @@
 /**
- * Keeps the shards of sharded content pinned for exactly as long as a root needs them (decision 0060). Every server has one.
+ * Keeps the shards of sharded content pinned for exactly as long as a root needs them (decision 0060). It runs on every
+ * server.
  *
- * A root has a claim on each of its shards. An upload makes these claims itself. A root of an import, a backup or an earlier release comes without them,
- * so this derives them from the list of its shards, before any shard loses a claim. Below feature level 8 the lists are read for each removal instead.
+ * A root has a claim on each of its shards. An upload creates these claims itself. A root that comes from an import, a
+ * backup or an earlier release lacks them, and is called *unsettled*. This file creates the missing claims from the
+ * root's list of shards, and does so before any claim on a shard is removed. Below feature level 8 the cluster has no
+ * claims, so the lists are read at each removal instead.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -22,27 +25,31 @@ export interface ShardClaimsComponents extends ShardListComponents {
   readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logPins' | 'logUnpins'>
 }
 
-/** What the roots need whose claims may be incomplete. */
+/** The shards that are needed by unsettled roots, whose claims may be incomplete. */
 export interface ShardNeeds {
-  /** By shard. */
+  /** For each shard, the unsettled roots that need it. */
   readonly roots: ReadonlyMap<CidString, readonly CidString[]>
-  /** The list of a root cannot be read, so it may need any shard. */
+  /** True if the shard list of some root cannot be read. That root could need any shard. */
   readonly isInDoubt: boolean
 }
 
 interface Unsettled {
   readonly root: Pin
   readonly shards: readonly Pin[]
-  /** To be called when the root has all its claims. */
+  /** Marks the root as settled. Call it when the root has all its claims. */
   readonly settled: () => void
 }
 
 export class ShardClaims {
   readonly #parts: ShardClaimsComponents
-  /** The roots whose claims may be incomplete, each with the number of its last change. */
+  /** The roots whose claims may be incomplete, each with the value of `#changeCount` at its last change. */
   readonly #unsettled = new Map<CidString, number>()
   #changeCount = 0
-  /** The number of the last change after which any root may be unsettled, and of the last one before a search of the whole pinset. */
+  /**
+   * `#unknownAt` is the value of `#changeCount` at the last change that may have unsettled any root. `#scannedAt` is
+   * its value at the start of the last scan of the whole pinset. Another scan is needed while
+   * `#scannedAt < #unknownAt`.
+   */
   #unknownAt = 0
   #scannedAt = -1
 
@@ -58,7 +65,7 @@ export class ShardClaims {
     else if (isPart(change.pin) && change.claims === undefined) this.#unknownAt = ++this.#changeCount
   }
 
-  /** The pinned roots that need a shard. Changes nothing. */
+  /** Returns the pinned roots that need a shard. It does not modify any claims. */
   async rootsOf({ pin, claims }: ClaimedPin, call: AbortOptions): Promise<readonly CidString[]> {
     if (!isPart(pin)) return []
     const roots = new Set((await this.#readUnsettled(call)).needs.roots.get(pin.cid))
@@ -71,12 +78,16 @@ export class ShardClaims {
     return (await this.#parts.state.get(root))?.type === 'meta-pin'
   }
 
-  /** False if the root lacks a shard. */
+  /** Returns false if one of the root's shards is missing. A root whose list cannot be read is treated as complete. */
   async isWhole(root: Pin, call: AbortOptions): Promise<boolean> {
     return (await listShards(root, this.#parts, call).catch(() => undefined))?.fault === undefined
   }
 
-  /** Prepares the removal of a shard by a caller: ends the claims of roots that are gone. @throws {InvalidPinError} if a root needs it */
+  /**
+   * Prepares a caller's request to unpin a shard, by removing the claims of roots that are no longer pinned.
+   *
+   * @throws {InvalidPinError} if a pinned root still needs the shard
+   */
   async free(shard: ClaimedPin, call: RemovalOptions): Promise<void> {
     const { cid, type } = shard.pin
     const [root] = await this.rootsOf(shard, call)
@@ -85,12 +96,15 @@ export class ShardClaims {
       if (claimant.startsWith('root:')) await this.#parts.consensus.logUnpins([cid], { ...call, claimant })
   }
 
-  /** Gives every root its claims. The operators' claim on a shard is only that of an import or an earlier release, so it ends when roots have taken over. */
+  /**
+   * Creates the missing claims of all unsettled roots. It then removes the operators' claims on those shards, which
+   * only an import or an earlier release can have created.
+   */
   async settle(call: AbortOptions): Promise<ShardNeeds> {
     const { unsettled, needs } = await this.#readUnsettled(call)
     if (!this.#parts.consensus.hasClaims()) return needs
     for (const { root, shards } of unsettled) await this.#claim(root, shards, undefined, call)
-    // Only now, because another root may have relied on the operators' claim.
+    // Remove the operators' claims only after every root has its own, because any of the roots may have relied on them.
     for (const { root, shards, settled } of needs.isInDoubt ? [] : unsettled) {
       await this.#claim(root, shards, OPERATORS, call)
       settled()
@@ -98,22 +112,28 @@ export class ShardClaims {
     return needs
   }
 
-  /** To be called before a root is removed or replaced. @returns its shards, for `release` */
+  /**
+   * Must be called before a root is removed or replaced.
+   *
+   * @returns the root's shards, to be passed to `finish`
+   */
   async prepare(root: Pin, call: AbortOptions): Promise<readonly Pin[]> {
     await this.settle(call)
     return await this.#shardsOf(root, call)
   }
 
   /**
-   * To be called after a root was pinned, removed or replaced. If this is interrupted, the leader does the rest (`placement/expiry.ts`).
+   * Updates the claims on the shards after a root was pinned, removed or replaced. If this is interrupted, the leader
+   * completes the work (`pins/placement/expiry.ts`).
    *
-   * @param former - the shards that it had before
+   * @param former - the shards that the root had before, as returned by `prepare`
    */
   async finish(cid: CidString, former: readonly Pin[], call: RemovalOptions): Promise<void> {
     const { state, consensus } = this.#parts
     const root = await state.get(cid)
     const shards = root?.type === 'meta-pin' ? await this.#shardsOf(root, call) : []
-    // An earlier removal of the same root may have ended claims that were made for this one.
+    // Create any missing claims again. An earlier removal of the same root may have removed claims that were made for
+    // the current pin.
     if (root !== undefined && consensus.hasClaims()) await this.#claim(root, shards, undefined, call)
     const kept = new Set(shards.map((shard) => shard.cid))
     let ended = former.map((shard) => shard.cid).filter((shard) => !kept.has(shard))
@@ -124,7 +144,7 @@ export class ShardClaims {
     await consensus.logUnpins(ended, { ...call, claimant: rootClaimant(cid), reference: root?.reference })
   }
 
-  /** Empty if the list cannot be read. */
+  /** Returns the shards of a root, or an empty array if its list cannot be read. */
   async #shardsOf(root: Pin, call: AbortOptions): Promise<readonly Pin[]> {
     try {
       return (await listShards(root, this.#parts, call)).shards
@@ -155,7 +175,7 @@ export class ShardClaims {
       try {
         const { shards, fault } = await listShards(root, this.#parts, call)
         for (const shard of shards) roots.set(shard.cid, [...(roots.get(shard.cid) ?? []), cid])
-        // A restore pins the root before its shards.
+        // A root with missing shards stays unsettled, because a restore pins the root before its shards.
         unsettled.push({ root, shards, settled: fault === undefined ? forget : () => undefined })
       } catch {
         call.signal?.throwIfAborted()
@@ -165,7 +185,12 @@ export class ShardClaims {
     return { unsettled, needs: { roots, isInDoubt } }
   }
 
-  /** Makes the claims that the root lacks or that have other copies than it, or those that take the place of the claims of `replaces`. */
+  /**
+   * Commits the claims of a root on its shards.
+   *
+   * If `replaces` is undefined, it writes each claim that is missing or whose replication factors differ from the
+   * root's. Otherwise it takes over the claims that the claimant `replaces` has on these shards.
+   */
   async #claim(root: Pin, shards: readonly Pin[], replaces: Claimant | undefined, call: AbortOptions): Promise<void> {
     const { state, consensus } = this.#parts
     const claimant = rootClaimant(root.cid)
@@ -180,14 +205,17 @@ export class ShardClaims {
         return (replaces === undefined ? hasCopies : !claimOf(claimed, replaces)) ? [] : [encodePin(wanted)]
       })
       const records = (await Promise.all(some)).flat()
-      // The root may have been removed meanwhile, and its shards must not come back.
+      // The root may have been removed in the meantime, and its shards must then not be pinned again.
       if (records.length > 0 && (await this.isPinned(root.cid)))
         await consensus.logPins(records, { ...call, claimant, replaces })
     }
   }
 }
 
-/** The claim of a root on one of its shards. It has no expiry, because it ends with the root. The parts that IPFS Cluster has made keep their copies. */
+/**
+ * Builds the claim of a root on one of its shards. The claim has no expiry, because it is removed together with the
+ * root. It gets the root's replication factors, except that shards created by IPFS Cluster keep their own.
+ */
 export function claimOfRoot(root: Pin, shard: Pin): Pin {
   if (!(SHARD_OF in shard.metadata)) return { ...shard, expireAtMs: undefined }
   const { replicationFactorMin, replicationFactorMax } = root

@@ -1,6 +1,8 @@
 /**
- * Finds the shards of sharded content. A root references its last shard, and each shard the one before. IPFS Cluster has a block that lists them instead.
- * Only these references count, and no mark in the metadata.
+ * Finds the shards of sharded content. The root references its last shard, and each shard references the previous
+ * shard. Content that IPFS Cluster has sharded instead has one block that lists all shards.
+ *
+ * Only these references determine which shards belong to a root. The `shard-of` key in a shard's metadata is ignored.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -10,7 +12,7 @@ import { inlineBytes, linksOf, parseCid } from '@quorate/ipfs/dag'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
 
-/** How long the block that lists the shards of IPFS Cluster may take to arrive. */
+/** Timeout for fetching the block in which IPFS Cluster lists the shards. */
 const SHARD_LIST_MS = 10_000
 
 export interface ShardListComponents {
@@ -19,16 +21,18 @@ export interface ShardListComponents {
 }
 
 export interface ShardList {
-  /** Those that were found, the first one first. The pin of IPFS Cluster's list is last. */
+  /** The shards that were found, in order. For content from IPFS Cluster, the pin of its list block is appended. */
   readonly shards: readonly Pin[]
-  /** Why they are not all. */
+  /** Set if the list is incomplete, and says why. */
   readonly fault?: string
 }
 
 /**
- * @param get - reads a pin
- * @param timeoutMs - for the list of IPFS Cluster
- * @throws if that list cannot be read
+ * Follows the references from a root, and collects its shards.
+ *
+ * @param get - returns the pin of a CID
+ * @param timeoutMs - timeout for fetching the block in which IPFS Cluster lists the shards
+ * @throws if that block cannot be read
  */
 export async function walkShards(
   root: Pin,
@@ -60,9 +64,11 @@ export async function walkShards(
 }
 
 /**
- * The same on a server, where the shards that are not pinned come from the trash.
+ * Like `walkShards`, but for a server, which also finds removed shards in the trash.
  *
- * @param removedAtMs - for a root in the trash. An earlier release may have pinned one of its shards for another root since, after another shard
+ * @param removedAtMs - for a root in the trash, when it was removed. A shard that was removed at or after that time is
+ *   read from the trash even if it is pinned again, because an earlier release may have pinned it for another root with
+ *   a different previous shard
  */
 export function listShards(
   root: Pin,

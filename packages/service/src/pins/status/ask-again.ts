@@ -1,7 +1,8 @@
 /**
- * Requests the status of pins from another peer, and retries temporary errors. A peer that has just joined or restarted cannot answer yet,
- * because it does not know the caller as a member or its tracker is still starting. A connection may also break during the request. Called by
- * `cluster-status.ts`.
+ * Retries status requests to another peer after temporary errors. Used by `cluster-status.ts` and `chosen-copies.ts`.
+ *
+ * A peer that has just joined or restarted may reject a request, because it does not know the requester as a member yet
+ * or because its tracker is still starting. The connection may also break during the request.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -12,8 +13,10 @@ const PAUSE_MS = 100
 const passingCodes: ReadonlySet<unknown> = new Set(['forbidden', 'unknown-method', 'not-ready', 'connection-lost'])
 
 /**
- * @param ask - must be safe to repeat
- * @param timeoutMs - no new attempt starts after this time
+ * Calls `ask`, and retries it after a temporary error.
+ *
+ * @param ask - sends the request. It must be safe to repeat
+ * @param timeoutMs - how long to keep retrying. An attempt that has already started is not interrupted
  * @throws the error of the last attempt
  */
 export async function askAgain<T>(ask: () => Promise<T>, timeoutMs: number, { signal }: AbortOptions = {}): Promise<T> {
@@ -25,7 +28,7 @@ export async function askAgain<T>(ask: () => Promise<T>, timeoutMs: number, { si
   })
 }
 
-/** Like `askAgain`, for a stream of items. Retries until the first item arrives. */
+/** Like `askAgain`, for a request that returns a stream. It retries only until the first item has arrived. */
 export async function* listAgain<T>(
   ask: () => AsyncIterable<T>,
   timeoutMs: number,

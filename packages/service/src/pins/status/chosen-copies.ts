@@ -1,4 +1,7 @@
-/** The statuses of chosen copies. Unlike a list of `cluster-status.ts`, it costs only as much as was asked for. Used by `features/owners/view/view-status.ts`. */
+/**
+ * Asks a peer for the status of specific CIDs. The cost depends only on the number of CIDs, whereas the lists of
+ * `cluster-status.ts` cover the whole pinset. Used by `features/owners/view/view-status.ts`.
+ */
 
 import { type AbortOptions, each } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo, TrackerStatus } from '@quorate/client/api'
@@ -11,14 +14,22 @@ import { FAILED_TIMEOUT_MS, STATUS_TIMEOUT_MS } from './global-status.ts'
 const CONCURRENT_CIDS = 32
 
 export interface CopyStatuses extends Omit<CopyLabel, 'peername'> {
-  /** In the order of the CIDs. */
+  /** The status of each requested CID, in the order of the request. */
   readonly statuses: readonly TrackerStatus[]
 }
 
-/** @param cids - at least one, and at most `MAX_CIDS`. @throws if the peer does not answer */
+/**
+ * Returns the statuses of these CIDs on one peer.
+ *
+ * @param cids - at least one CID, and at most `MAX_CIDS`
+ * @throws if the peer does not respond
+ */
 export type AskCopies = (peer: Member, cids: readonly CidString[], call: AbortOptions) => Promise<CopyStatuses>
 
-/** Also registers the RPC method that the other peers call. */
+/**
+ * Creates the function that asks a peer for statuses. It also registers the RPC method through which other peers ask
+ * this peer.
+ */
 export function chosenCopies({ tracker, rpc }: { tracker: PinTracker; rpc: PeerRpc }, self: PeerIdString): AskCopies {
   const here = (cids: readonly CidString[], call: AbortOptions) => oneByOne(cids, (cid) => tracker.status(cid, call))
   rpc.handle(rpcMethods.tracker.statuses, ({ cids }, { signal }) => here(cids, { signal }))
@@ -26,7 +37,8 @@ export function chosenCopies({ tracker, rpc }: { tracker: PinTracker; rpc: PeerR
     if (id === self) return await here(cids, call)
     const timeoutMs = status === 'failed' ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
     const options = { ...call, timeoutMs }
-    // The call fails at a client of an earlier release, and at a peer that is starting.
+    // The batch call fails on a client that runs an earlier release, and on a peer that is starting. In that case, ask
+    // for each CID separately.
     const answer =
       cids.length > 1
         ? await rpc.call(id, rpcMethods.tracker.statuses, { cids: [...cids] }, options).catch(() => undefined)

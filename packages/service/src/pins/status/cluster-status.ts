@@ -1,5 +1,9 @@
 /**
- * The status of the copies at all peers: asks each of them, and combines the answers. Also answers the other peers. Used by `api/`.
+ * Reports the status of pins across the cluster, by asking each peer about its copies and combining the responses. It
+ * also answers these requests from other peers. Used by `api/operations/`.
+ *
+ * A copy is *settled* if its status follows from the pin alone: `pinned`, `remote` or `sharded`. Sharded content has a
+ * *gap* if one of its shards is missing or has no confirmed copy.
  */
 
 import { type AbortOptions, errorCode, errorMessage, threadTurns } from '@quorate/base'
@@ -45,7 +49,7 @@ import { ShardedRoots } from './sharded-roots.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
 import { checkedList } from './storing-lists.ts'
 
-/** The statuses of sharded content that is not known to be whole. */
+/** The statuses that sharded content can show if it has a gap. */
 const gapStatuses: readonly ContentGap['status'][] = ['pin_error', 'pinning', 'cluster_error']
 
 export interface ClusterStatusComponents {
@@ -53,42 +57,45 @@ export interface ClusterStatusComponents {
   readonly health: ClusterHealth
   readonly members: Members
   readonly pins: Pins
-  /** Missing on a client. */
+  /** The replicated pinset. Undefined on a client. */
   readonly pinset?: ReplicatedPinset | undefined
   readonly tracker: PinTracker
   readonly rpc: PeerRpc
 }
 
 export interface ClusterStatusInit {
-  /** Of this peer. */
+  /** The ID of this peer. */
   readonly id: PeerIdString
   readonly peername: string
-  /** How long a peer may be down before its pins move to others; undefined: they never do. */
+  /** How long a peer may be down before its pins move to other peers. Undefined if they never move. */
   readonly repinGraceMs: number | undefined
 }
 
 export interface StatusQuery {
-  /** Only the copies at this peer. */
+  /** If true, only the copies on this peer are listed. */
   readonly local: boolean
-  /** Undefined for all. */
+  /** The statuses to list, or undefined for all statuses. */
   readonly filter: ReadonlySet<TrackerStatus> | undefined
-  /** The ID of a pin: only those after it. */
+  /** If set, the list starts after the pin with this ID. */
   readonly after?: string
 }
 
 /** Which copies a peer should list. */
 interface AskedCopies {
   readonly filter: ReadonlySet<TrackerStatus> | undefined
-  /** The caller has the pinset as of this log index, and needs only the copies whose status does not follow from it. */
+  /**
+   * If set, the requester has the pinset as of this log index. It can derive the settled copies itself, so the peer may
+   * leave them out.
+   */
   readonly index?: number | undefined
-  /** Only those after this ID. */
+  /** If set, the list starts after the pin with this ID. */
   readonly after?: string | undefined
 }
 
 export class ClusterStatus {
   readonly #parts: ClusterStatusComponents
   readonly #init: ClusterStatusInit
-  /** Missing on a client. */
+  /** The index of the roots of sharded content. Undefined on a client. */
   readonly #roots: ShardedRoots | undefined
 
   constructor(components: ClusterStatusComponents, init: ClusterStatusInit) {
@@ -108,16 +115,18 @@ export class ClusterStatus {
 
   async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
     const withRemote = filter === undefined || filter.has('remote')
-    // A peer that is down cannot list its copies, so its pins are picked from those of the whole list.
+    // A peer that is down cannot list its copies, which have the status `cluster_error`. To find them, request
+    // unfiltered lists from the other peers, and apply the filter here.
     const hasSilent = !local && holdersIn(this.#parts.members).some(({ status }) => status !== 'alive')
     const sent = hasSilent && filter?.has('cluster_error') === true ? undefined : filter
-    // A server knows the settled copies from the pinset, so the peers need not send them.
+    // A server can derive the settled copies from its pinset, so the peers do not have to send them.
     const withSettled = sent === undefined || settledStatuses.some((status) => sent.has(status))
     const view = withSettled ? await this.#parts.pinset?.view() : undefined
     try {
       const asked = { filter: sent, index: view?.index, after }
       const known = view === undefined ? {} : { pinset: view.pages({ ...call, after }) }
-      // The peers list sharded content only as `sharded`.
+      // Peers always list the root of sharded content as `sharded`. If the filter excludes that status, the roots must
+      // be read separately to find those with a gap.
       const needsRoots =
         view === undefined && sent?.has('sharded') === false && gapStatuses.some((one) => sent.has(one))
       const sharded = {
@@ -133,7 +142,10 @@ export class ClusterStatus {
     }
   }
 
-  /** Tells for one request whether the cluster has a copy of the content of pins. */
+  /**
+   * Creates a survey, which checks whether the cluster has at least one copy of a pin's content. Use it for one request
+   * only.
+   */
   survey(call: AbortOptions): CopySurvey {
     const { pins, connector, tracker, rpc } = this.#parts
     const self = this.#init.id
@@ -154,14 +166,22 @@ export class ClusterStatus {
     return new CopySurvey({ pins, connector, holders, statusAt, countAt: (peer) => this.#countAt(peer, call) }, call)
   }
 
-  /** @param local - asks no other peer, and so finds only the shards that the pinset lacks */
+  /**
+   * Returns a function that finds a gap in sharded content.
+   *
+   * @param local - if true, no other peer is asked about its copies, so only shards that are missing from the pinset
+   *   are detected
+   */
   #gapFinder(local: boolean, call: AbortOptions): (root: Pin) => Promise<ContentGap | undefined> {
     if (local) return async (root) => (await chainOf(root, this.#parts, call)).gap
     const survey = this.survey(call)
     return (root) => survey.gapOf(root)
   }
 
-  /** The roots of sharded content. A client asks a server. If none answers, its lists show that anyway. */
+  /**
+   * Yields the roots of sharded content in pages. A client gets them from a server. If no server responds, no error is
+   * raised here, because the status list already shows those servers as failed.
+   */
   async *#rootPages(after: string | undefined, call: AbortOptions): AsyncGenerator<readonly PinRecord[]> {
     if (this.#roots !== undefined) return yield* this.#roots.pages(after)
     const members = this.#parts.members.list()
@@ -184,7 +204,10 @@ export class ClusterStatus {
     }
   }
 
-  /** @param asked - `index`: the caller has the pinset as of this log index */
+  /**
+   * Lists the copies on this peer. Settled copies are left out if the request has an `index` and this peer's pinset has
+   * reached that index.
+   */
   async *#copiesHere({ filter, index, after }: AskedCopies, call: AbortOptions): AsyncGenerator<CopyPage> {
     const { tracker, pinset } = this.#parts
     if (this.#roots !== undefined && filter?.size === 1 && filter.has('sharded')) {
@@ -232,7 +255,7 @@ export class ClusterStatus {
   async #countAt(peer: PeerIdString, call: AbortOptions): Promise<StatusCounts> {
     const { tracker, connector, rpc } = this.#parts
     if (peer === this.#init.id) return await ownCount({ tracker, connector, roots: this.#roots }, call)
-    // A call would first try to connect, and take seconds.
+    // Fail immediately, because a call to a failed peer would spend seconds trying to connect.
     if (this.#failed().has(peer)) throw new Error('the peer does not answer')
     return await rpc.call(peer, rpcMethods.tracker.count, null, { ...call, timeoutMs: STATUS_TIMEOUT_MS })
   }
@@ -252,12 +275,17 @@ export class ClusterStatus {
     for await (const page of pages) yield* page
   }
 
-  /** This peer, or all members that hold pins. */
+  /**
+   * Returns the peers whose copies are reported: only this peer if `local` is true, and otherwise all members that hold
+   * pins.
+   */
   holders(local: boolean): readonly PeerLabel[] {
     return local ? [{ id: this.#init.id, peername: this.#init.peername }] : holdersIn(this.#parts.members)
   }
 
-  /** Combines the status of one CID from all peers. Only allocated peers are asked; the others are shown as `remote`. */
+  /**
+   * Combines the status of one CID from all peers. Only allocated peers are asked; the others are shown as `remote`.
+   */
   async #global(
     cid: CidString,
     local: boolean,
@@ -286,7 +314,8 @@ export class ClusterStatus {
         const info = await (label.id === this.#init.id ? ask.here() : askAgain(there, timeoutMs, { signal }))
         return shortOf(info, info.timestampMs)
       } catch (error) {
-        // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
+        // Every peer rejects `recover` for a CID that is not pinned. Report that as the status `unpinned` instead of as
+        // an error.
         if (pin === undefined && errorCode(error) === 'pin-not-found')
           return synthesize(label, 'unpinned', '', now, nextOfSettled('unpinned'))
         return await this.#unknownCopy(label, error, pin, silence)
@@ -300,12 +329,15 @@ export class ClusterStatus {
     return globalOf(cid, pin, Object.fromEntries(entries), now)
   }
 
-  /** Members to which this peer has no connection. */
+  /** Returns the members to which this peer has no connection. */
   #failed(): ReadonlySet<PeerIdString> {
     return new Set(this.#parts.members.list().flatMap(({ id, status }) => (status === 'failed' ? [id] : [])))
   }
 
-  /** Tells since when a peer does not answer. The alerts are read once, when they are needed. */
+  /**
+   * Returns a function that gives the time at which a peer stopped responding. That time comes from the health alerts,
+   * which are read once, on first use.
+   */
   #silence(call: AbortOptions): (peer: PeerIdString) => Promise<number> {
     let alerts: Promise<readonly Alert[]> | undefined
     return async (silent) => {
@@ -318,7 +350,10 @@ export class ClusterStatus {
     }
   }
 
-  /** The status of a copy at a peer that does not answer, since when, and what happens next. */
+  /**
+   * Builds the status of a copy on a peer that does not respond. It includes when the peer stopped responding, and what
+   * will happen next.
+   */
   async #unknownCopy(
     label: PeerLabel,
     error: unknown,
@@ -329,7 +364,11 @@ export class ClusterStatus {
     return synthesize(label, 'cluster_error', errorMessage(error), await silence(label.id), next)
   }
 
-  /** @param ask - returns the list of a peer */
+  /**
+   * Requests a list of copies from each peer, and merges the lists.
+   *
+   * @param ask - returns the list of this peer (`here`) or of another peer (`there`)
+   */
   #globalListing(
     local: boolean,
     options: Omit<MergeOptions, 'describeFailure'>,
@@ -345,7 +384,7 @@ export class ClusterStatus {
       if (!failed.has(peer)) return listAgain(() => ask.there(peer, call), STATUS_TIMEOUT_MS, call)
       return listAgain(() => ask.there(peer, { ...call, timeoutMs: FAILED_TIMEOUT_MS }), FAILED_TIMEOUT_MS, call)
     }
-    // In the order in which the answer names the peers.
+    // Sort by peer ID, because the peers appear in the response in this order.
     const listings = this.holders(local)
       .toSorted(byId)
       .map((label) => {
@@ -370,7 +409,8 @@ export class ClusterStatus {
     rpc.handleStream(rpcMethods.tracker.statusAll, ({ filter }, { signal }) =>
       tracker.statusAll(filter === undefined ? undefined : new Set(filter), { signal })
     )
-    // Each page is sent at once. Pages without the settled copies are nearly empty, and the caller takes a long silence for a failure.
+    // Send each page immediately, without buffering. Pages without the settled copies are nearly empty, so a buffer
+    // would fill slowly, and the requester treats a long silence as a failure.
     rpc.handleStream(
       rpcMethods.tracker.statusPages,
       ({ filter, ...asked }, { signal }) =>
@@ -383,7 +423,7 @@ export class ClusterStatus {
 
 const byId = (a: PeerLabel, b: PeerLabel): number => (a.id < b.id ? -1 : 1)
 
-/** The items of a slow list, each in a page of its own. */
+/** Wraps each item in its own page, so that the items of a slow list are passed on without delay. */
 async function* oneByOne(infos: AsyncIterable<PinInfo>): AsyncGenerator<CopyPage> {
   for await (const info of infos) yield { copies: [listedCopyOf(info)] }
 }

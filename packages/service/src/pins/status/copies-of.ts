@@ -1,4 +1,7 @@
-/** Judges whether a pin has enough copies, for the steps that must wait for them before they release older content. */
+/**
+ * Checks whether a pin has enough copies. It is used where older content may be released only after the new pin has
+ * been replicated.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
@@ -14,7 +17,7 @@ export interface CopyCounters {
   readonly status: PinsApi['status']
 }
 
-/** Whether a pin, or each of its shards, has its minimum number of copies. */
+/** Checks whether a pin has its minimum number of copies. For sharded content, every shard must have its minimum. */
 export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<Verdict> {
   const { pins, members, status } = counters
   const pin = await pins.get(cid)

@@ -1,6 +1,7 @@
 /**
- * Finds out whether the cluster has at least one copy of the content of a pin. For sharded content, each shard needs one. A survey serves one request, and
- * asks a silent peer only once. Created by `cluster-status.ts`.
+ * Finds out whether the cluster has at least one copy of a pin's content. For sharded content, every shard needs a
+ * copy. `cluster-status.ts` creates a survey for each request. Within a survey, a peer that has failed to respond is
+ * not asked again.
  */
 
 import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
@@ -10,14 +11,20 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { ADD_AGAIN, type ChainComponents, type ContentGap, chainOf } from './shard-chain.ts'
 
 const SHARDS_AT_ONCE = 16
-/** After so many questions, a peer whose counters show only finished copies is believed without one. */
+/**
+ * Number of status requests after which a survey takes a shortcut. From then on, if a peer's counters show that all its
+ * copies are `pinned`, it is not asked about individual pins.
+ */
 const EXACT_QUESTIONS = 1_000
-/** A holder checks its copy again when a pin is renewed, as shards are at the end of an upload. Such a young pin is asked for again. */
+/**
+ * A pin that is younger than this is polled again if it is still pending. A holder briefly reports a pin as pending
+ * when the pin is renewed, which happens to shards at the end of an upload.
+ */
 const RENEWED_MS = 5_000
 const PAUSE_MS = 100
 
 export interface CopySurveyComponents extends ChainComponents {
-  /** All members that hold pins, those first that answer soonest. */
+  /** All members that hold pins, starting with the members that are expected to respond fastest. */
   readonly holders: readonly PeerIdString[]
   readonly statusAt: (peer: PeerIdString, cid: CidString) => Promise<Pick<PinInfo, 'status' | 'error'>>
   readonly countAt: (peer: PeerIdString) => Promise<StatusCounts>
@@ -26,7 +33,7 @@ export interface CopySurveyComponents extends ChainComponents {
 export class CopySurvey {
   readonly #parts: CopySurveyComponents
   readonly #call: AbortOptions
-  /** Why these peers cannot tell. */
+  /** The peers that could not report a status, each with its error message. */
   readonly #silent = new Map<PeerIdString, string>()
   readonly #settled = new Map<PeerIdString, Promise<boolean>>()
   #questions = 0
@@ -36,7 +43,7 @@ export class CopySurvey {
     this.#call = call
   }
 
-  /** Undefined if there is a copy. */
+  /** Returns why the content of a pin has no confirmed copy, or undefined if it has one. */
   async gapOf(pin: Pin): Promise<ContentGap | undefined> {
     if (pin.type !== 'meta-pin') return await this.#gapOfCopies(pin, pin.cid, 'add the content again')
     const { shards, gap } = await chainOf(pin, this.#parts, this.#call)
@@ -52,7 +59,11 @@ export class CopySurvey {
     return first
   }
 
-  /** @param what - names the pin in a message */
+  /**
+   * Asks the holders of one pin or shard until one of them confirms a copy.
+   *
+   * @param what - how to refer to the pin in a message
+   */
   async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<ContentGap | undefined> {
     const { allocations, cid, timestampMs } = pin
     const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))

@@ -1,8 +1,10 @@
 /**
- * Combines the status reports of all peers into the status of the cluster. Peers that do not answer are shown with an error. Called by
- * `cluster-status.ts`.
+ * Combines the status reports of all peers into the status of the cluster. A peer that does not respond is shown with
+ * an error. Called by `cluster-status.ts`.
  *
- * The lists of the peers are sorted by CID and merged as they arrive, so that a list of a million pins never has to fit into memory.
+ * Each peer's list is sorted by CID, and the lists are merged as they arrive, so a list of a million pins never has to
+ * fit into memory. A peer may leave out its *settled* copies, whose status follows from the pin alone (`pinned`,
+ * `remote` or `sharded`).
  */
 
 import type {
@@ -25,7 +27,10 @@ import { shortOf } from './status-pages.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */
 export const STATUS_TIMEOUT_MS = 5_000
-/** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
+/**
+ * The timeout for a peer that is already known to have failed. It is long enough to connect if the peer has just come
+ * back. It is short because it delays every status request for as long as the peer is down.
+ */
 export const FAILED_TIMEOUT_MS = 1_000
 
 const noAddresses: readonly string[] = []
@@ -33,11 +38,14 @@ const noAddresses: readonly string[] = []
 export interface PeerLabel {
   readonly id: PeerIdString
   readonly peername: string
-  /** See `Member`. */
+  /** For a storing member, whether its copies count towards the minimum. Undefined for any other member. */
   readonly storing?: StoringCopies | undefined
 }
 
-/** Creates the status of a peer that was not asked, did not answer, or left it out because it follows from the pin. */
+/**
+ * Builds the status of a copy that its peer has not reported. The peer was not asked, did not respond, or left the copy
+ * out because it is settled.
+ */
 export function synthesize(
   label: Pick<PeerLabel, 'peername'> & Partial<CopyLabel>,
   status: TrackerStatus,
@@ -58,17 +66,23 @@ export function synthesize(
   }
 }
 
-/** Marks the copy of a member that only stores, and gives it the name that the cluster has recorded. */
+/**
+ * If the peer is a storing member, marks its copy as such and replaces the name that it reported with the name that the
+ * cluster has recorded.
+ */
 export const markedAs = ({ peername, storing }: PeerLabel, copy: PinInfoShort): PinInfoShort =>
   storing === undefined ? copy : { ...copy, peername, storing }
 
-/** What a peer shows for the root of sharded content that is not known to be whole. A peer that has its own work or problem shows that. */
+/**
+ * Replaces the status of a sharded root with `gap`, which explains why the content may be incomplete. Only `sharded`
+ * and `remote` are replaced, so a peer's own pending operation or error stays visible.
+ */
 export const withGap = (copy: PinInfoShort, gap: ContentGap | undefined): PinInfoShort =>
   gap === undefined || (copy.status !== 'sharded' && copy.status !== 'remote')
     ? copy
     : { ...copy, status: gap.status, error: gap.reason, next: gap.next }
 
-/** Creates the status of a CID from its pin, which may be missing, and the status of each peer. */
+/** Builds the cluster-wide status of a CID from its pin, if there is one, and the status on each peer. */
 export function globalOf(
   cid: CidString,
   pin: Pick<Pin, 'name' | 'allocations' | 'origins' | 'timestampMs' | 'metadata'> | undefined,
@@ -95,45 +109,61 @@ export function sumCounts(counts: readonly StatusCounts[]): StatusCounts {
   return sum
 }
 
-/** Few, so that these objects die young. V8 would copy those of a whole page several times before it frees them. */
+/**
+ * Number of pins in each page of results. It is small so that the objects are short-lived. V8's garbage collector would
+ * copy the objects of a large page several times before freeing them.
+ */
 const PINS_AT_ONCE = 32
 
-/** The list of one peer. */
+/** The list of copies from one peer. */
 export interface Listing {
   readonly label: PeerLabel
   readonly pages: AsyncIterable<CopyPage>
 }
 
 export interface MergeOptions {
-  /** The status of the copy of `pin` at a peer whose list has failed. */
+  /** Builds the status of `pin` on a peer whose list has failed with `error`. */
   readonly describeFailure: (peer: PeerLabel, error: unknown, pin: Pin) => PinInfoShort | Promise<PinInfoShort>
-  /** The pinset, for peers that leave out the settled copies. */
+  /** The pinset, from which the settled copies are derived for the peers that leave them out. */
   readonly pinset?: AsyncIterable<readonly PinRecord[]>
-  /** The roots of sharded content, if neither the pinset nor the lists have them. Those with a gap are shown. */
+  /**
+   * The roots of sharded content. They are needed only if neither `pinset` nor the peers' lists contain them. A root is
+   * shown only if `gapOf` finds a problem with it.
+   */
   readonly roots?: AsyncIterable<readonly PinRecord[]> | undefined
-  /** Why sharded content is not known to be whole. @default it always is */
+  /**
+   * Returns why sharded content may be incomplete, or undefined if it is complete.
+   *
+   * @default all sharded content is treated as complete
+   */
   readonly gapOf?: (root: Pin) => Promise<ContentGap | undefined>
-  /** The ID of a pin. It and those before it are left out, even if a peer sends them. */
+  /** If set, the result starts after the pin with this ID, even if a peer sends earlier pins. */
   readonly after?: string | undefined
-  /** Undefined for all. */
+  /** The statuses to list, or undefined for all statuses. */
   readonly filter?: ReadonlySet<TrackerStatus> | undefined
-  /** Show a peer as `remote` if it does not list a pin that other peers hold. Clients list only the pins that they hold. */
+  /**
+   * If true, a peer that does not list a pin is shown as `remote`, provided that the pin is allocated only to other
+   * peers. This is needed because clients list only the pins that they hold.
+   */
   readonly withRemote?: boolean
 }
 
-/** The copy of a pin that `peer` leaves out of its list. */
+/** Builds the status of a settled copy, which `peer` has left out of its list. */
 function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel): PinInfoShort {
   const status = settledStatus(pin, peer)
   return synthesize(label, status, '', pin.timestampMs, nextOfSettled(status))
 }
 
-/** The list of one peer while it is read. */
+/** The state of one peer's list while it is being read. */
 class PeerList {
   readonly label: PeerLabel
   failure: { readonly error: unknown } | undefined
-  /** After a failure: what the peer shows for the current pin. */
+  /** If the list has failed, the status to show for this peer on the pin that is being processed. */
   unknownCopy: PinInfoShort | undefined
-  /** The names of the copies that are not listed. */
+  /**
+   * The peer name and IPFS addresses to use for the copies that the peer leaves out. Undefined if the peer lists all
+   * its copies.
+   */
   #others: CopyLabel | undefined
 
   constructor(label: PeerLabel) {
@@ -151,7 +181,12 @@ class PeerList {
     }
   }
 
-  /** The copy that the peer has listed, or has left out because it is settled. @param isStored - the pin is from the pinset */
+  /**
+   * Returns the status of a pin on this peer, either as the peer listed it or, for a settled copy that it left out,
+   * derived from the pin.
+   *
+   * @param isStored - true if the pin was read from the pinset
+   */
   copyOf(
     pin: Pin,
     listed: UnsettledCopy | undefined,
@@ -165,10 +200,13 @@ class PeerList {
   }
 }
 
-/** What the pinset, the roots of sharded content and each peer have for one ID. */
+/** The items for one pin ID: from the pinset, from the roots of sharded content, and from each peer's list. */
 type Row = readonly [stored: PinRecord | undefined, root: PinRecord | undefined, ...(UnsettledCopy | undefined)[]]
 
-/** Undefined if the row is not after `after`, or if it was pinned after the pinset was read. */
+/**
+ * Decodes the pin of a row. Returns undefined if the row's ID is not greater than `after`, or if the row has no pin
+ * record because the CID was pinned after the pinset was read.
+ */
 function pinOf(row: Row, after: string): Pin | undefined {
   const found = row.find((item) => item?.record !== undefined)
   return found === undefined || found.id <= after ? undefined : decodePin(found.record!).pin
@@ -180,9 +218,11 @@ const remoteCopy = (pin: Pin, label: PeerLabel): PinInfoShort | undefined =>
     : undefined
 
 /**
- * Merges the lists of all peers. If the list of a peer fails, all further items show that peer as `cluster_error` with the reason.
+ * Merges the lists of all peers. If a peer's list fails, all later pins show that peer as `cluster_error`, with the
+ * reason.
  *
- * @throws the error of the first peer if all lists have failed, because a normal end would mean that there are no more items
+ * @throws the first peer's error if all lists have failed. Ending normally would wrongly suggest that there are no more
+ *   pins
  */
 export async function* mergeListings(
   listings: readonly Listing[],
@@ -199,7 +239,10 @@ export async function* mergeListings(
   if (lists.length > 0 && haveAllFailed()) throw lists[0]!.failure!.error
 }
 
-/** Awaits only for sharded content and for failed peers, because a promise for each pin would slow the list down. */
+/**
+ * Converts merged rows into cluster-wide statuses. It awaits only for sharded content and for failed peers, because a
+ * promise for every pin would slow the list down.
+ */
 async function* describeRows(
   rows: readonly Row[],
   lists: readonly PeerList[],
@@ -223,7 +266,7 @@ async function* describeRows(
   yield infos
 }
 
-/** Undefined if no copy passes the filter. */
+/** Combines the statuses of one pin on all peers. Returns undefined if none of them matches the filter. */
 function combineCopies(
   pin: Pin,
   row: Row,

@@ -1,4 +1,7 @@
-/** The number of copies on this peer in each state. A copy counts as `pinned` only while the IPFS node answers. Used by `cluster-status.ts`. */
+/**
+ * Counts the copies on this peer by status. If the IPFS node does not respond, pinned copies are counted as
+ * `cluster_error`. Used by `cluster-status.ts`.
+ */
 
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { StatusCounts } from '@quorate/client/api'
@@ -8,20 +11,26 @@ import { answersWithin } from '../tracker/ipfs-watch.ts'
 import { sumCounts } from './global-status.ts'
 import type { ShardedRoots } from './sharded-roots.ts'
 
-/** Other peers wait five seconds for a count. */
+/** How long to wait for the IPFS node. It must be less than the five seconds that other peers wait for the counts. */
 const IPFS_TIMEOUT_MS = 3_000
-/** How long a count waits for a comparison with the IPFS node, and for the search for broken roots. */
+/**
+ * How long to wait for the tracker to finish comparing the pinset with the IPFS node, and for the scan that finds roots
+ * with missing shards.
+ */
 const SETTLE_MS = 1_000
 const PAUSE_MS = 50
 
 export interface OwnCountComponents {
   readonly tracker: Pick<PinTracker, 'count'>
   readonly connector: Pick<IpfsConnector, 'id'>
-  /** Missing on a client. */
+  /** The index of the roots of sharded content. Undefined on a client. */
   readonly roots: ShardedRoots | undefined
 }
 
-/** A server also counts each root that lacks shards, as `pin_error`. */
+/**
+ * Returns the number of copies on this peer for each status. A server also counts each root with missing shards as one
+ * `pin_error`.
+ */
 export async function ownCount(
   { tracker, connector, roots }: OwnCountComponents,
   call: AbortOptions

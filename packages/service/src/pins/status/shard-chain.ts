@@ -1,4 +1,7 @@
-/** Says for a status why the shards of sharded content are not all in the pinset. */
+/**
+ * Checks whether all shards of sharded content are in the pinset. If they are not, it describes the problem for a
+ * status report.
+ */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { Pin, TrackerStatus } from '@quorate/client/api'
@@ -6,12 +9,18 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { PinsetReader } from '@quorate/ports'
 import { type ShardList, walkShards } from '../shards/shard-list.ts'
 
-/** Every peer holds the list of shards, so it is usually on this disk. */
+/**
+ * Timeout for reading the block in which IPFS Cluster lists the shards. It is short because every peer holds that
+ * block, so it is usually on the local disk.
+ */
 const LIST_TIMEOUT_MS = 2_000
 
-/** Why content is not known to be whole. */
+/** Explains why content is incomplete, or cannot be confirmed as complete. */
 export interface ContentGap {
-  /** `pin_error`: a part is lacking. `pinning`: it is being fetched. `cluster_error`: nothing is known of it. */
+  /**
+   * `pin_error` means that a part is missing, `pinning` that a part is still being fetched, and `cluster_error` that
+   * the state of a part is unknown.
+   */
   readonly status: Extract<TrackerStatus, 'pin_error' | 'pinning' | 'cluster_error'>
   readonly reason: string
   readonly next: string
@@ -23,7 +32,7 @@ export interface ChainComponents {
 }
 
 export interface Chain {
-  /** Those that were found. */
+  /** The shards that were found in the pinset. */
   readonly shards: readonly Pin[]
   readonly gap?: ContentGap
 }
@@ -31,6 +40,7 @@ export interface Chain {
 export const ADD_AGAIN =
   'add the content again with "add --shard", or remove it with "pin rm" and restore it from a backup'
 
+/** Finds the shards of `root` in the pinset, and reports a gap if any are missing. */
 export async function chainOf(root: Pin, components: ChainComponents, call: AbortOptions): Promise<Chain> {
   const { pins, connector } = components
   let list: ShardList
@@ -44,7 +54,7 @@ export async function chainOf(root: Pin, components: ChainComponents, call: Abor
   }
   const shards = list.shards.filter(({ type }) => type !== 'clusterdag-pin')
   if (list.fault === undefined) return { shards }
-  // The root may have been removed or added again during the walk.
+  // Before reporting a gap, check that the root was not removed or added again while its shards were being read.
   const current = await pins.get(root.cid)
   if (current?.type !== 'meta-pin') return { shards: [] }
   if (current.reference !== root.reference) return await chainOf(current, components, call)

@@ -1,6 +1,7 @@
 /**
- * Knows the roots of sharded content on a server, so that counts and filtered lists find the broken ones without reading the pinset. It reads the pinset
- * once, and then follows its changes. Used by `cluster-status.ts`.
+ * An in-memory index of the roots of sharded content, kept on each server. Status counts and filtered lists use it to
+ * find roots with missing shards without scanning the pinset. The index scans the pinset once, and then follows its
+ * changes. Used by `cluster-status.ts`.
  */
 
 import { type AbortOptions, threadTurns } from '@quorate/base'
@@ -19,11 +20,14 @@ export interface ShardedRootsComponents extends ChainComponents {
 
 export class ShardedRoots {
   readonly #parts: ShardedRootsComponents
-  /** Once `#reading` has resolved, it has every root. It may have CIDs that are no roots any more. */
+  /**
+   * The CIDs of the roots. The set is complete once `#reading` has resolved, but may also contain CIDs that are no
+   * longer roots.
+   */
   readonly #cids = new Set<CidString>()
   #reading: Promise<void> | undefined
   #counting: Promise<void> | undefined
-  /** Whether no root or shard has changed since the last count began. */
+  /** True if no root or shard has changed since the last count started. */
   #isCounted = false
   #brokenCount = 0
 
@@ -31,11 +35,15 @@ export class ShardedRoots {
     this.#parts = components
     components.pins.follow((change) => this.#changed(change))
     if (components.pins.count() === 0) this.#reading = Promise.resolve()
-    // A failure is repeated for the first caller, who then gets its error.
+    // Ignore a failure here. The first request that needs the index repeats the scan, and gets the error.
     this.#read().catch(() => undefined)
   }
 
-  /** The roots in the order of their IDs. @param after - only those after this ID */
+  /**
+   * Yields the roots in pages, sorted by ID.
+   *
+   * @param after - the list starts after this ID
+   */
   async *pages(after = ''): AsyncGenerator<readonly PinRecord[]> {
     let page: PinRecord[] = []
     for await (const { id, root } of this.#roots(after)) {
@@ -46,7 +54,10 @@ export class ShardedRoots {
     yield page
   }
 
-  /** The number of roots whose shards are not all in the pinset. If `signal` aborts first, this returns the last count, and the new one continues. */
+  /**
+   * Returns the number of roots that have a shard missing from the pinset. If `signal` is aborted before a recount has
+   * finished, the previous number is returned and the recount continues in the background.
+   */
   async brokenCount({ signal }: Required<AbortOptions>): Promise<number> {
     if (!this.#isCounted) this.#counting ??= this.#count().finally(() => (this.#counting = undefined))
     if (this.#counting !== undefined && signal?.aborted === false) {

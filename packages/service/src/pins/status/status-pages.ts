@@ -1,6 +1,8 @@
 /**
- * The lists of pins that peers send to each other. A page has many pins, each as the record that every peer stores. Copies that differ only in the
- * time are sent once. Used by `cluster-status.ts`.
+ * The wire format of the status lists that peers send to each other. Used by `cluster-status.ts`.
+ *
+ * A page contains many pins, each encoded as its record in the pinset. Statuses that differ only in their timestamp are
+ * sent once per page.
  */
 
 import { ByteReader, ByteWriter } from '@quorate/base'
@@ -11,7 +13,7 @@ import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pin-code
 
 const NO_RECORD = new Uint8Array(0)
 
-/** Copies the fields of a status. It names each field, because copying with `...` takes three times as long. */
+/** Copies the fields of a status. They are listed one by one, because the spread operator takes three times as long. */
 export const shortOf = (info: ListedCopy['copy'], timestampMs: number): PinInfoShort => ({
   peername: info.peername,
   ipfsPeerId: info.ipfsPeerId,
@@ -24,7 +26,7 @@ export const shortOf = (info: ListedCopy['copy'], timestampMs: number): PinInfoS
   priorityPin: info.priorityPin
 })
 
-/** For peers that report pins one by one. */
+/** Converts a `PinInfo` into an item of a status list, for calls that report their pins one at a time. */
 export function listedCopyOf(info: PinInfo): ListedCopy {
   const { cid, name, allocations, origins, createdMs, metadata, timestampMs } = info
   const pin = { ...defaultPinOptions, cid, name, allocations, origins, metadata, timestampMs: createdMs }
@@ -33,8 +35,9 @@ export function listedCopyOf(info: PinInfo): ListedCopy {
 }
 
 /**
- * Each pin becomes the position of its copy in `copies`, the time of the copy in milliseconds, and the record. If there is no record, an empty one and
- * the ID of the pin take its place.
+ * Encodes a page of a status list. Each pin is written as the index of its status in `copies`, the timestamp of the
+ * status in milliseconds, and the pin's record. A pin without a record is written with an empty record, followed by its
+ * ID.
  */
 export function packPage({ copies: page, others }: CopyPage): StatusPage {
   const positions = new Map<ListedCopy['copy'], number>()
@@ -53,7 +56,11 @@ export function packPage({ copies: page, others }: CopyPage): StatusPage {
   return { pins: writer.finish(), copies: [...positions.keys()], ...(others && { others }) }
 }
 
-/** @throws {MalformedError | RangeError} if it is inconsistent */
+/**
+ * Decodes a page that `packPage` has encoded.
+ *
+ * @throws {MalformedError | RangeError} if the page is malformed
+ */
 export function unpackPage(peer: PeerIdString, { pins, copies, others }: StatusPage): CopyPage {
   const reader = new ByteReader(pins)
   const page: UnsettledCopy[] = []

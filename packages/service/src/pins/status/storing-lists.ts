@@ -1,14 +1,24 @@
-/** Checks the list of a member that only stores. It may tell the status of its copies, but not describe pins. Used by `cluster-status.ts`. */
+/**
+ * Validates the status list of a storing member, which is not trusted. The member may report the status of its copies,
+ * but the pins themselves are read from the pinset. Used by `cluster-status.ts`.
+ */
 
 import type { CopyPage, PinsetReader, UnsettledCopy } from '@quorate/ports'
 import { MAX_TIME_MS } from '../../cluster/rpc/storing-answers.ts'
 import { cidFromBytes, encodePin } from '../../state/pin-codec.ts'
 
-/** Copies of removed pins are left out. A list with more of them than this is refused, so that it ends. */
+/**
+ * Maximum number of unknown pins and empty pages in one list. Pins that are not in the pinset are skipped, so without a
+ * limit a member could send an endless list.
+ */
 const MAX_UNKNOWN_PINS = 100_000
 const CONCURRENT_READS = 32
 
-/** @throws {Error} if the list is not sorted, or does not get on */
+/**
+ * Passes on the pages of a storing member's list, with each pin's record replaced by the record from the pinset.
+ *
+ * @throws {Error} if the list is not sorted, or exceeds `MAX_UNKNOWN_PINS`
+ */
 export async function* checkedList(
   pages: AsyncIterable<CopyPage>,
   pins: Pick<PinsetReader, 'get'>

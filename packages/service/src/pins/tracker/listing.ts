@@ -27,6 +27,7 @@ export interface AskedPin {
   readonly mode: PinMode
 }
 
+/** An open listing of the IPFS node's pins. */
 export interface IpfsPins {
   /**
    * Returns how the IPFS node has pinned the CID of each pin.

@@ -84,6 +84,10 @@ export interface Operation {
  */
 export type Lane = 'unpin' | 'fresh-priority' | 'fresh' | 'retry-priority' | 'retry' | 'erased'
 
+/**
+ * Creates an operation that is due immediately. If `previous` is of the same kind, its number of attempts, its error
+ * and its repair flag are carried over.
+ */
 export function queuedOperation(kind: OperationKind, pin: Pin, nowMs: number, previous?: Operation): Operation {
   const carried = previous?.kind === kind ? previous : undefined
   return {
@@ -184,6 +188,7 @@ export function sameWork(a: Operation, b: Operation): boolean {
   )
 }
 
+/** Formats a duration for a message, rounded to seconds, minutes or hours, for example `45s` or `12m`. */
 export function formatSeconds(durationMs: number): string {
   const seconds = Math.max(1, Math.round(durationMs / 1000))
   if (seconds < 120) return `${seconds}s`

@@ -86,7 +86,9 @@ export class Runner {
     return this.#ipfs.error
   }
 
-  /** True while the runner chooses operations or writes results, but not while it waits for the IPFS node or a timer. */
+  /**
+   * True while the runner chooses operations or writes results, but not while it waits for the IPFS node or a timer.
+   */
   get busy(): boolean {
     return this.#pumping || [...this.#runs.values()].some((run) => run.settling)
   }
@@ -320,7 +322,9 @@ export class Runner {
       : graceMsOf(this.#config)
   }
 
-  /** Returns the pin that stalled first, if more than `exempt` pins are stalled. Only one pin is interrupted at a time. */
+  /**
+   * Returns the pin that stalled first, if more than `exempt` pins are stalled. Only one pin is interrupted at a time.
+   */
   #stalledLongest(runs: readonly Run[], exempt: number): Run | undefined {
     const graceMs = graceMsOf(this.#config)
     // An attempt that is already being aborted will free its slot soon.

@@ -384,6 +384,7 @@ const settled = (status: keyof typeof settledStates, timestampMs: number): CopyS
   state: settledStates[status]
 })
 
+/** Returns the status of a copy that has a pending operation. */
 export function statusOf(operation: Operation, running: boolean, nowMs: number): TrackerStatus {
   if (operation.kind === 'pin') {
     if (operation.phase === 'error') return running ? 'pinning' : 'pin_error'

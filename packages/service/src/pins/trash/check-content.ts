@@ -1,4 +1,7 @@
-/** Finds out whether the IPFS node of this peer has all blocks of some DAGs, without fetching any. Answers `kept-content.ts` of any server. */
+/**
+ * Checks whether this peer's IPFS node has all blocks of the given DAGs, without fetching any. A server requests this
+ * check through `kept-content.ts` when it restores removed pins.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { Deadline, each, errorCode } from '@quorate/base'
@@ -8,12 +11,19 @@ import { isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { covers } from '../tracker/decide.ts'
 
-/** The time for one call. A restore must not wait until terabytes are read, because a collection may delete them meanwhile. */
+/**
+ * Time limit for one check. A restore must not wait while terabytes are read, because garbage collection could delete
+ * the content in the meantime.
+ */
 export const CHECK_MS = 5_000
 const CONCURRENT_ROOTS = 16
 const CONCURRENT_BLOCKS = 4
 
-/** @returns the state of each root; `unknown` if the time has passed, or the node has failed */
+/**
+ * Checks for each root whether all its blocks are stored on this peer.
+ *
+ * @returns the state of each root. It is `unknown` if the time limit was reached or the IPFS node failed
+ */
 export async function checkContent(
   connector: IpfsConnector,
   roots: readonly PinRoot[],
@@ -40,7 +50,8 @@ async function stateOf(connector: IpfsConnector, root: PinRoot, signal: AbortSig
     const cid = parseCid(root.cid)
     const bytes = await read(root.cid)
     if (root.mode === 'direct' || isLeafCodec(cid)) return 'present'
-    // A pin of Kubo is complete. The embedded node was asked before.
+    // A DAG that Kubo has pinned recursively is complete. For the embedded node, `checkContent` has already checked the
+    // pins.
     if (connector.embedded === undefined && (await connector.pinLsCid(root.cid, { signal })) === 'recursive')
       return 'present'
     const visit = async (block: CID): Promise<Uint8Array | undefined> => {
@@ -55,7 +66,10 @@ async function stateOf(connector: IpfsConnector, root: PinRoot, signal: AbortSig
   }
 }
 
-/** Kubo says it only in its message. */
+/**
+ * True if the error means that the IPFS node does not have the block. Kubo indicates this only in the text of its error
+ * message.
+ */
 const isMissingBlock = (error: unknown): boolean =>
   error instanceof Error &&
   error.name === 'IpfsRequestError' &&

@@ -1,4 +1,7 @@
-/** Asks the members what is left of removed content, and lets them release it after a purge. Used by `local-trash.ts`. */
+/**
+ * Asks the members whether they still have the content of removed pins, and tells them to release that content after a
+ * purge. Used by `local-trash.ts`.
+ */
 
 import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
 import type { ContentState, PeerIdString, Pin } from '@quorate/client/api'
@@ -10,12 +13,15 @@ import { holdersIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { CHECK_MS, checkContent } from './check-content.ts'
 
-/** A peer may have to ask its server about each removed pin. It continues after this time. */
+/**
+ * How long to wait for a peer to release purged content. This can be slow, because a client asks its server about each
+ * removed pin. The peer continues the work after the timeout.
+ */
 const RELEASE_MS = 20_000
 
 export interface FoundContent {
   readonly content: ContentState
-  /** The peers that have all blocks, or else the former holders that may have them. */
+  /** The peers that have all blocks. If there are none, the former holders that may still have them. */
   readonly peers: readonly PeerIdString[]
 }
 
@@ -24,12 +30,15 @@ export interface KeptContentComponents {
   readonly members: Members
   readonly rpc: PeerRpc
   readonly connector: IpfsConnector
-  /** What `Tracker.releaseKept` does on this peer. */
+  /** Releases purged content on this peer, by calling the tracker's `releaseKept`. */
   readonly releaseHere: () => Promise<void>
   readonly logger: Logger
 }
 
-/** The state of content that consists of two parts. */
+/**
+ * Combines the states of two parts of some content into the worse of them. `collected` is worse than `unknown`, which
+ * is worse than `present`.
+ */
 export const worstContent = (a: ContentState, b: ContentState): ContentState =>
   a === 'collected' || b === 'present' ? a : b
 
@@ -40,7 +49,10 @@ export class KeptContent {
     this.#parts = components
   }
 
-  /** Returns a function for the pins of one restore. It does not ask a peer again that has failed, because each call would wait for it. */
+  /**
+   * Returns a function that finds out which members have the content of the given pins. Use it for one restore. It does
+   * not ask a peer again after a failure, because every call would wait for that peer.
+   */
   finder(call: AbortOptions): (pins: readonly Pin[]) => Promise<readonly FoundContent[]> {
     const silent = new Set<PeerIdString>()
     const ask = async ({ id, status }: Member, pins: readonly Pin[]): Promise<readonly ContentState[]> => {
@@ -62,7 +74,7 @@ export class KeptContent {
       return pins.map((pin, at): FoundContent => {
         const states = members.map(({ id, storing }, position) => {
           const state = answers[position]![at] ?? (concerns(pin, id) ? 'unknown' : 'collected')
-          // A member that only stores may claim content that it does not have.
+          // A storing member is not trusted, because it could report content that it does not have.
           return storing !== undefined && state === 'present' ? 'unknown' : state
         })
         const having = (state: ContentState): PeerIdString[] =>
@@ -77,7 +89,10 @@ export class KeptContent {
     }
   }
 
-  /** A peer that misses this releases the content at its next start, or when the time of `cluster.keep_removed` has passed. */
+  /**
+   * Tells all reachable members to release the content of purged pins. A member that misses this call releases the
+   * content at its next start, or when the retention period (`cluster.keep_removed`) ends.
+   */
   async releaseEverywhere(call: AbortOptions): Promise<void> {
     const { id, rpc, releaseHere, logger } = this.#parts
     const others = holdersIn(this.#parts.members).filter((member) => member.id !== id && member.status === 'alive')

@@ -1,4 +1,7 @@
-/** The trash on a server: lists, restores and purges removed pins. `state/removed-pin.ts` defines the entries, and clients ask through `answer-trash.ts`. */
+/**
+ * Implements the trash on a server: it lists, restores and purges removed pins. `state/removed-pin.ts` defines the
+ * entries. Requests from clients arrive through `client-role/answer-trash.ts`.
+ */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import {
@@ -90,7 +93,8 @@ export class LocalTrash implements Trash {
     const isAll = selection.cids.length === 0 && selection.sinceMs === undefined && selection.by === undefined
     for await (const page of this.#selected(selection, call)) {
       const entries = await this.#visible(page)
-      // Otherwise a shard could go although its root stays.
+      // Unless the whole trash is being purged, purge a shard only together with its root. Otherwise a root could stay
+      // in the trash without its shards.
       const purged = isAll ? page : [...entries, ...(await this.#entriesOf(await this.#onlyShardsOf(entries, call)))]
       await purgeEntries(this.#parts.consensus, purged, call)
       yield entries
@@ -98,7 +102,10 @@ export class LocalTrash implements Trash {
     await this.#parts.content.releaseEverywhere(call)
   }
 
-  /** The shards of the roots among these entries that no other root in the trash has. If a list cannot be read, they stay until their time has come. */
+  /**
+   * Returns the shards that belong to the roots in `entries` and to no other root in the trash. If any list of shards
+   * cannot be read, it returns none, and the shards stay in the trash until they expire.
+   */
   async #onlyShardsOf(entries: readonly TrashEntry[], call: AbortOptions): Promise<readonly CidString[]> {
     const roots = new Map(entries.flatMap((entry) => (entry.pin.type === 'meta-pin' ? [[entry.pin.cid, entry]] : [])))
     if (roots.size === 0) return []
@@ -120,7 +127,11 @@ export class LocalTrash implements Trash {
     return (await listShards(pin, this.#parts, { ...call, removedAtMs })).shards
   }
 
-  /** @throws {ApiError} `not-ready` while a server does not know the trash */
+  /**
+   * Brings the local state up to date, and checks that the cluster supports the trash.
+   *
+   * @throws {ApiError} `not-ready` while any server runs a release without the trash
+   */
   async #begin(consistency: 'default' | 'linearizable', call: AbortOptions): Promise<void> {
     await this.#parts.pins.refresh(consistency, call)
     if (!this.#parts.consensus.hasTrash()) throw new ApiError('not-ready', TRASH_IS_OFF)
@@ -138,9 +149,11 @@ export class LocalTrash implements Trash {
   }
 
   /**
-   * Without pins that were added again, and without shards, which come and go with their root.
+   * Filters the entries down to those that a caller should see. It omits pins that have been pinned again, and shards,
+   * which are restored and purged together with their root.
    *
-   * @param isAskedFor - with the pins that only other holders than the operators have added again
+   * @param isAskedFor - true if the caller named these CIDs. An entry is then omitted only if the operators have pinned
+   *   its CID again, and not if another claimant has
    */
   async #visible(entries: readonly TrashEntry[], isAskedFor = false): Promise<readonly TrashEntry[]> {
     const found = await Promise.all(
@@ -188,7 +201,10 @@ export class LocalTrash implements Trash {
     return results
   }
 
-  /** The root comes last, as in an upload. If this is interrupted, it is still in the trash. */
+  /**
+   * Restores sharded content. As in an upload, the root is pinned after its shards, so the root is still in the trash
+   * if the restore is interrupted.
+   */
   async #restoreSharded({ pin: root, removedAtMs }: TrashEntry, find: Find, call: AbortOptions): Promise<TrashOutcome> {
     let list: ShardList
     try {
@@ -211,11 +227,16 @@ export class LocalTrash implements Trash {
     return restored!
   }
 
-  /** @param peers - those that have the content. @throws {NotEnoughAllocationsError} */
+  /**
+   * Builds the pin to restore, including its allocations.
+   *
+   * @param peers - the peers that still have the content
+   * @throws {NotEnoughAllocationsError} if too few peers are available
+   */
   #renewed(removed: Pin, peers: readonly PeerIdString[]): Pin {
     const pin = renewed(removed)
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
-    // As current holders, they get the pin even if their disks are full.
+    // Treat the peers that have the content as current holders, so that they get the pin even if their disks are full.
     const existing = { ...pin, allocations: peers }
     const former = removed.allocations
     const userAllocations = [...new Set([...former.filter((peer) => peers.includes(peer)), ...peers, ...former])]
@@ -223,7 +244,10 @@ export class LocalTrash implements Trash {
   }
 }
 
-/** A removed pin as it is restored. An expiry that has passed is dropped. */
+/**
+ * Returns the pin to commit when a removed pin is restored. It gets a new timestamp, and loses its expiry if that has
+ * passed.
+ */
 export function renewed(removed: Pin): Pin {
   const timestampMs = clusterClock.now()
   const expireAtMs = (removed.expireAtMs ?? 0) > clusterClock.latest() ? removed.expireAtMs : undefined
@@ -232,6 +256,7 @@ export function renewed(removed: Pin): Pin {
 
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>
 
+/** Builds the result for a pin that could not be restored. */
 export const failure = ({ cid, name }: Pick<Pin, 'cid' | 'name'>, error: string): TrashOutcome => ({
   cid,
   name,

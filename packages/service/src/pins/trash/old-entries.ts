@@ -1,4 +1,7 @@
-/** Purges the entries of the trash, also those of owners, after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
+/**
+ * The background worker `trash`. On the leader, it purges old entries from the trash, including the entries of owners.
+ * An entry is purged seven days after the removal, or after `cluster.keep_removed` if that is longer.
+ */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
@@ -9,14 +12,14 @@ import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 const TRASH_MS = 7 * 24 * 3_600_000
-/** A sweep reads every entry. */
+/** Minimum time between two sweeps of the trash. It is long because a sweep reads every entry. */
 const SWEEP_INTERVAL_MS = 3_600_000
 
 export interface OldEntriesComponents {
   readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
   readonly isLeader: () => boolean
-  /** The time on which the members agree, because the clock of the leader alone may be days ahead. */
+  /** Returns the current time as agreed by the members. The leader's own clock could be days ahead. */
   readonly commonTime: (options: AbortOptions) => Promise<number>
   readonly logger: Logger
 }
@@ -26,10 +29,10 @@ const endOf = ({ removedAtMs, keptUntilMs = 0 }: TrashEntry): number => Math.max
 export class OldEntries extends LoopWorker {
   readonly #parts: OldEntriesComponents
   readonly #intervalMs: number
-  /** By `performance.now()`. */
+  /** When the next sweep is due, as a value of `performance.now()`. */
   #nextSweepMs = 0
 
-  /** @param intervalMs - how often it looks whether a sweep is due */
+  /** @param intervalMs - how often the worker checks whether a sweep is due */
   constructor(components: OldEntriesComponents, intervalMs: number) {
     super('trash')
     this.#parts = components
@@ -62,7 +65,8 @@ export class OldEntries extends LoopWorker {
     const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
       const due = page.filter((entry) => endOf(entry) <= nowMs!)
-      // The retention period of a replaced pin begins again when its successor has its copies, which needs the entry.
+      // Keep the entry of a replaced pin that is still waiting for its successor. Its retention period restarts when
+      // the successor has enough copies, and that requires the entry.
       const pins = await Promise.all(due.map(({ pin }) => state.claims(pin.cid)))
       const old = due.filter((_entry, at) => pins[at]?.claims.some(successorOf) !== true)
       await purgeEntries(consensus, old, options, owner)

@@ -1,4 +1,7 @@
-/** With `cluster.keep_removed`, an unpin frees no space. This adds the remedy to each message about a full disk, be it from Kubo, the embedded node or the allocation. */
+/**
+ * Appends a hint about `pin purge` to error messages about a full disk, because with `cluster.keep_removed` an unpin
+ * alone frees no space. `FULL` matches these messages from Kubo, the embedded node and the allocator.
+ */
 
 const FULL = /no free space|no space left|disk is (?:nearly )?full|\(storage_max\)/i
 const ADVICE = 'Removed content is kept (cluster.keep_removed): an admin can release it with `quorate-ctl pin purge`'
