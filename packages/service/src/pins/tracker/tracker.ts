@@ -515,7 +515,6 @@ export class LocalPinTracker implements PinTracker {
     }
   }
 
-
   #drain(): void {
     const parts = this.#parts
     if (parts === undefined || this.#draining !== undefined || this.#inbox.length === 0) return
