@@ -1,12 +1,14 @@
 /**
- * Access tokens: their text, and the record that the cluster stores. The record has a hash of the text and not the text, so nobody can use what a peer or
- * a backup contains. `ops.ts` puts records into the log, and `http/src/authenticate.ts` checks tokens.
+ * Creates access tokens and encodes the record that the cluster stores for each. The record contains only a hash of the
+ * token's text, so a record that is read from a peer or a backup cannot be used as a token. `ops.ts` puts records into
+ * the log, and `http/src/authenticate.ts` checks tokens.
  *
- * A text is `quorate_<id>_<secret>`. The secret has 256 random bits, so a fast hash is enough, and guesses are hopeless. The secret of an upload URL has the
- * same form, so whatever hides tokens also hides it.
+ * The text of a token is `quorate_<id>_<secret>`. The secret has 256 random bits and cannot be guessed, so a fast hash
+ * is enough. The secret of an upload URL has the same form, so code that redacts tokens also redacts upload URLs.
  *
- * The limits of a token follow its record, which releases up to 0.9.0 then cannot read. They are also part of the hash, so a record that has lost them
- * matches no text.
+ * A token can be limited to one owner, to some IPNS names or to one upload. These limits are appended to the record,
+ * which makes it unreadable for releases up to 0.9.0. The limits are also part of the hash, so a record that has lost
+ * its limits matches no token.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -21,15 +23,22 @@ import {
   type TokenRequest
 } from '@quorate/ports'
 
-/** Far above what a cluster needs. TokenLimits the memory that tokens use on all peers. */
+/**
+ * Maximum number of tokens without limits. It is far above what a cluster needs, and bounds the memory that tokens use
+ * on every peer.
+ */
 export const MAX_TOKENS = 1000
-/** Of tokens without limits, of those with an owner or names, and of upload URLs. Part of the rules of the log. */
+/**
+ * Maximum number of records of each kind: tokens without limits (`plain`), tokens for an owner or for some names
+ * (`limited`), and upload URLs (`uploads`). These numbers decide the result of log commands, so all servers must use
+ * the same ones.
+ */
 export const tokenLimits = { plain: MAX_TOKENS, limited: 30_000, uploads: 50_000 } as const
 const MAX_LABELS = 32
 const MAX_NAME_CHARACTERS = 128
 const HASH_BYTES = 32
 
-/** @throws {BadRequestError} */
+/** @throws {BadRequestError} if the limits are invalid, or are not allowed with the role */
 function checkLimits({ role, owner, names, upload }: TokenLimits & Pick<StoredToken, 'role'>): void {
   if (role === 'admin' && (owner ?? names ?? upload) !== undefined)
     throw new BadRequestError('a token for an owner or for some names cannot have the role admin')
@@ -42,7 +51,11 @@ function checkLimits({ role, owner, names, upload }: TokenLimits & Pick<StoredTo
     throw new BadRequestError(`the label of a name has at most ${MAX_LABEL_CHARACTERS} characters`)
 }
 
-/** @throws {BadRequestError} if the name is too long, the time has passed, or the limits do not fit the role */
+/**
+ * Generates a token. Returns its secret text, and the record that the cluster stores.
+ *
+ * @throws {BadRequestError} if the name is too long, the expiry is in the past, or the limits do not fit the role
+ */
 export function createToken(request: TokenRequest, nowMs: number): { text: string; record: StoredToken } {
   const { name, role, expireAtMs, owner, names, upload } = request
   const limits = { ...(owner !== undefined && { owner }), ...(names && { names }), ...(upload && { upload }) }
@@ -80,7 +93,7 @@ export function decodeTokenRecord(bytes: Uint8Array): StoredToken {
   const roleName = reader.string()
   const createdMs = reader.varint()
   const expireAtMs = reader.varint() || undefined
-  // A copy, because the bytes may be a part of a larger buffer.
+  // The hash is copied, because `bytes` may be a view into a larger buffer.
   const hash = new Uint8Array(reader.bytes())
   const limits = reader.remaining === 0 ? {} : readLimits(reader)
   reader.end()

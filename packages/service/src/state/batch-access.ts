@@ -1,4 +1,6 @@
-/** Types shared by the files that apply commands as a part of a batch, such as `pin-writes.ts` and `owner-writes.ts`. */
+/**
+ * Types shared by the files that apply commands as a part of a batch, such as `pin-writes.ts` and `owner-writes.ts`.
+ */
 
 import type { CidString } from '@quorate/client/api'
 import type { Removal } from '@quorate/ports'
@@ -7,11 +9,13 @@ import type { CommandOutcome } from './op-results.ts'
 import type { ClaimScope } from './ops.ts'
 import type { NameOperation, StoredNames } from './stored-name.ts'
 
-/** What the commands use of their batch. */
+/** The operations that a command can use to read and change the batch in which it is applied (`pin-batch.ts`). */
 export interface BatchAccess {
   get(key: string): Uint8Array | undefined
   set(key: string, value: Uint8Array | undefined): void
-  /** Adds an effect to the digest. */
+  /**
+   * Adds the outcome of a command, and the bytes that it changed, to the digest (the running checksum of the state).
+   */
   chain(index: number, outcome: number, effect?: Uint8Array): void
   names(): StoredNames
   changeName(index: number, operation: NameOperation): CommandOutcome
@@ -19,14 +23,14 @@ export interface BatchAccess {
   isErased(cid: CidString): boolean
 }
 
-/** The command that is being applied. */
+/** The log index and the modifiers of the command that is being applied. */
 export interface CommandContext {
   readonly index: number
   readonly removal: Removal | undefined
   readonly scope: ClaimScope | undefined
 }
 
-/** A pin in the state. */
+/** A decoded pin with its claims, together with the bytes that the state stores for it. */
 export interface StoredPin extends ClaimedPin {
   readonly cidBytes: Uint8Array
   readonly value: Uint8Array

@@ -1,20 +1,29 @@
 /**
- * Removes the private keys of names from a flight record, which contains log entries and is meant for bug reports. Called by `agent/server/raft-node.ts`.
+ * Removes the private keys of IPNS names from a flight record. A flight record is a recording of a Raft node's activity
+ * for bug reports, and contains log entries. Called by `agent/server/raft-node.ts`.
  *
- * A key is replaced by zeros and four bytes that give the same CRC-32. So every checksum around it stays valid, and the record can be replayed. The four
- * bytes say no more about the key than those checksums do.
+ * Each key is overwritten with zeros, followed by four bytes that are chosen to leave its CRC-32 unchanged. Every
+ * checksum that covers the key therefore stays valid, and the record can still be replayed. The four bytes reveal no
+ * more about the key than those checksums do.
  */
 
 import { crc32 } from 'node:zlib'
 
-/** The type of a key as `stored-name.ts` writes it. The length of the key and the key follow. */
+/**
+ * The encoded key types, as `stored-name.ts` writes them. In a record, the type is followed by the length of the key
+ * and then by the key.
+ */
 const MARKS = ['\x07ed25519', '\x03rsa', '\x09secp256k1']
-/** The first byte of a libp2p protobuf. */
+/** The first byte of a private key in libp2p's protobuf encoding. */
 const KEY_START = 0x08
 const MIN_KEY_BYTES = 32
 const POLYNOMIAL = 0xedb88320
 
-/** @param frame - contains whole log entries. It is not changed */
+/**
+ * Returns a copy of `frame` in which all private keys are overwritten.
+ *
+ * @param frame - bytes that contain complete log entries
+ */
 export function blankKeys(frame: Uint8Array): Uint8Array {
   const bytes = Buffer.from(frame)
   for (const mark of MARKS) {
@@ -29,7 +38,7 @@ export function blankKeys(frame: Uint8Array): Uint8Array {
 }
 
 function blank(key: Buffer): void {
-  // Runs the register of the CRC back over the last four bytes.
+  // Run the CRC backwards by 32 bits, to find the last four bytes that give the zeroed key its original checksum.
   let register = ~crc32(key)
   for (let bit = 0; bit < 32; bit++) register = register < 0 ? ((register ^ POLYNOMIAL) << 1) | 1 : register << 1
   const last = key.length - 4

@@ -1,12 +1,16 @@
 /**
- * Publishes the changes of the pinset, and keeps the latest ones in memory, so that a reader can continue after an interruption. The state
- * publishes after each written batch. The tracker and remote readers follow.
+ * Delivers the changes of the pinset to listeners, such as the pin tracker and readers on other peers. The state
+ * publishes the changes of each batch after writing it. The latest changes stay in memory, so that a reader can resume
+ * after an interruption.
  */
 
 import type { PinsetChange, PinsetListener } from '@quorate/ports'
 import { approximateBytes, RecentList, type Sized } from './recent-list.ts'
 
-/** Limits of the changes that are kept in memory. One of an ordinary pin has 500 to 1,000 bytes. */
+/**
+ * Limits on the number and total size of the changes kept in memory. A change of an ordinary pin takes 500 to 1,000
+ * bytes.
+ */
 const REMEMBERED_CHANGES = 10_000
 const REMEMBERED_BYTES = 16 * 1024 * 1024
 
@@ -17,12 +21,14 @@ interface LoggedChange extends Sized {
 
 export class ChangeFeed {
   readonly #listeners = new Set<PinsetListener>()
-  /** In the order of the log. */
+  /** The latest changes, in log order. */
   readonly #recent: RecentList<LoggedChange>
   /** `#recent` contains every change after this log index. */
   #completeAfter: number
 
-  /** @param appliedIndex - the index of the state when it was opened. Earlier changes are not available */
+  /**
+   * @param appliedIndex - the applied log index when the state was opened. Changes up to this index cannot be replayed
+   */
   constructor(appliedIndex: number, limit = REMEMBERED_CHANGES) {
     this.#completeAfter = appliedIndex
     this.#recent = new RecentList(limit, REMEMBERED_BYTES)
@@ -40,10 +46,11 @@ export class ChangeFeed {
   }
 
   /**
-   * Calls `listener` with each change from now on, or after the log index `after`. If some of these changes are no longer in memory, the first
-   * call is `restored`.
+   * Calls `listener` with each future change. If `after` is given, first replays the changes after that log index. If
+   * some of those changes have been dropped from memory, the listener first gets a `restored` change, which means that
+   * it must read the whole pinset again.
    *
-   * @returns stops the calls
+   * @returns a function that unsubscribes the listener
    */
   follow(listener: PinsetListener, after?: number): () => void {
     if (after !== undefined) {

@@ -1,4 +1,7 @@
-/** Compares CIDs by their bytes. Every peer lists its pins in this order, which is also that of the keys in the state. */
+/**
+ * Compares CIDs by their bytes. Every peer lists its pins in this order, and the state sorts its keys in the same
+ * order.
+ */
 
 import type { CidString } from '@quorate/client/api'
 import { cidToBytes } from './pin-codec.ts'

@@ -1,8 +1,12 @@
 /**
- * A claim says that a claimant needs a CID, and with which options. The pin of a CID is derived from its claims (decision 0060). Pure functions, which
- * `pin-writes.ts` applies.
+ * The rules for claims, as pure functions that `pin-writes.ts` applies. A claim records that a claimant needs a CID,
+ * and with which options. The pin of a CID is derived by merging all of its claims (decision 0060).
  *
- * The allocations, the protection, and the place in sharded content (`type` and `reference`) belong to the pin. All claims of a CID repeat them.
+ * Some fields belong to the pin as a whole and not to one claim: the allocations, the protection, and the pin's place
+ * in sharded content (`type` and `reference`). Every claim of a CID carries the same values for these shared fields.
+ *
+ * When a pin is replaced, its claim becomes a *superseded claim*. That claim keeps the old content until the new CID,
+ * the *successor*, has all its copies.
  */
 
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
@@ -10,12 +14,17 @@ import type { Claim, Claimant } from '@quorate/ports'
 import { withoutMarks } from './marks.ts'
 import { isPart, keepsAllOf } from './removed-pin.ts'
 
-/** The default claimant: every caller of the API. */
+/** The default claimant. All callers of the API that are not owners share it. */
 export const OPERATORS = 'operators'
-/** An upload that is not complete: the parts of a DAG, and shards that have no root yet. */
+/**
+ * The claimant for an incomplete upload. It claims the parts of a DAG that have arrived, and shards that have no root
+ * yet.
+ */
 export const UPLOAD = 'upload'
 
-/** The pin has the name and the metadata of the first claimant in this order. */
+/**
+ * The kinds of claimants, by priority. A pin takes its name and metadata from the claim whose kind comes first here.
+ */
 const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD, 'superseded', 'owner']
 
 const rankOf = (claimant: string): number => KINDS.indexOf(claimant.split(':', 1)[0]!)
@@ -28,16 +37,23 @@ export const isClaimant = (text: string): text is Claimant =>
 
 const OWNER_CLAIMANT = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}|superseded:\w+))?$/
 
-/** The claimant of an owner's own pin, of its blocks that have no pin, or of what its trash keeps. `series.ts` has that of its versions. */
+/**
+ * Returns a claimant of an owner. Without `use`, it is the claimant of the owner's own pins. `upload` is for blocks
+ * that the owner uploaded without pinning them, and `trash` is for content that its trash retains. For the versions of
+ * an owner's names, see `claimantOf` in `series.ts`.
+ */
 export const ownerClaimant = (owner: string, use?: 'upload' | 'trash'): Claimant =>
   use === undefined ? `owner:${owner}` : `owner:${owner}/${use}`
 
-/** The name of the owner, unless it is a claimant of the operators. */
+/** Returns the name of the owner to which a claimant belongs, or undefined if it belongs to no owner. */
 export const ownerOf = (claimant: string): string | undefined => OWNER_CLAIMANT.exec(claimant)?.[1]
 
 export const isOfOwner = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('owner:')
 
-/** The claim of an owner as the pin of the cluster has it, so that other claimants learn nothing from that pin. */
+/**
+ * Strips an owner's claim of its name, metadata, origins and other private options. The cluster's shared pin stores
+ * only this form, so that it reveals none of them to other claimants.
+ */
 export const bare = (pin: Pin): Pin => ({
   ...pin,
   name: '',
@@ -54,30 +70,41 @@ export const mirrorClaimant = (datacenter: string): Claimant => `mirror:${datace
 export const supersededClaimant = (successor: CidString, owner?: string): Claimant =>
   owner === undefined ? `superseded:${successor}` : `owner:${owner}/superseded:${successor}`
 
-/** The CID that a superseded claim waits for, also if it is an owner's. Undefined for any other claim. */
+/**
+ * Returns the successor CID that a superseded claim waits for, or undefined if the claim is not superseded. Also works
+ * for the superseded claims of owners.
+ */
 export const successorOf = ({ claimant }: Pick<Claim, 'claimant'>): CidString | undefined =>
   /^(?:owner:[^/]+\/)?superseded:(.+)$/s.exec(claimant)?.[1]
 
-/** Whether it is a superseded claim of the operators or of a mirror. */
+/** Whether this is a superseded claim of the operators or of a mirror. False for the superseded claims of owners. */
 export const isSuperseded = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('superseded:')
 
-/** Whether it is a claim of the operators, or of a feature that works for them. These are the claims that `pin rm` ends. */
+/**
+ * Whether a claim belongs to the operators, or to a feature that acts for them, such as a mirror. Superseded claims are
+ * excluded. `pin rm` removes exactly these claims.
+ */
 export const isOfOperators = (claim: Pick<Claim, 'claimant'>): boolean => !isOfOwner(claim) && !isSuperseded(claim)
 
-/** What follows the colon, if the claimant is of this kind. */
+/** Returns the ID in a claimant of the form `<kind>:<ID>`, or undefined if the claimant is of another kind. */
 export const idIn = (claimant: Claimant, kind: 'series' | 'mirror' | 'root' | 'superseded'): string | undefined =>
   claimant.startsWith(`${kind}:`) ? claimant.slice(kind.length + 1) : undefined
 
+/** A pin together with the claims from which it is derived. */
 export interface ClaimedPin {
   readonly pin: Pin
-  /** At least one, and one for each claimant at most. */
+  /** The claims on the CID. There is at least one, and no claimant has more than one. */
   readonly claims: readonly Claim[]
 }
 
 export const claimOf = (claimed: ClaimedPin | undefined, claimant: Claimant): Pin | undefined =>
   claimed?.claims.find((claim) => claim.claimant === claimant)?.pin
 
-/** The options of a claim on content that may be sharded. Such content may not fit on one peer, so its copies are the default, and not the cluster's. */
+/**
+ * Fills in the replication factors of a new claim on content that is already sharded. If the claim gives no factors, it
+ * inherits those of the existing sharded root instead of the cluster's defaults, because such content may not fit on
+ * one peer.
+ */
 export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined): PinOptions {
   if (existing?.type !== 'meta-pin' || options.replicationFactorMin !== 0 || options.replicationFactorMax !== 0)
     return options
@@ -85,10 +112,13 @@ export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined)
   return { ...options, replicationFactorMin, replicationFactorMax }
 }
 
-/** The greater of two replication factors or depths. -1 means "all". */
+/** Returns the greater of two replication factors or depths. -1 means "unlimited", so it is greater than any number. */
 const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
 
-/** Merges claims: the widest mode, the most copies and the latest expiry. The other options are those of the first. */
+/**
+ * Merges the options of several claims into one pin that satisfies all of them: it has the widest mode, the highest
+ * replication factors and the latest expiry. The remaining options, such as the name, come from the first claim.
+ */
 export const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
 
 const mergeTwo = (first: Pin, second: Pin): Pin => ({
@@ -102,7 +132,10 @@ const mergeTwo = (first: Pin, second: Pin): Pin => ({
   timestampMs: Math.max(first.timestampMs, second.timestampMs)
 })
 
-/** Gives a claim what belongs to the pin. */
+/**
+ * Returns `claim` with the shared fields of the given pin: type, reference, allocations and protection. For sharded
+ * content, the mode and the depth are shared too.
+ */
 export function sharing(claim: Pin, { type, reference, allocations, mode, maxDepth, ...pin }: Pin): Pin {
   const { protected: _own, ...options } = claim
   return {
@@ -118,7 +151,7 @@ export function sharing(claim: Pin, { type, reference, allocations, mode, maxDep
 /**
  * Derives the pin from its claims.
  *
- * @param shared - has what belongs to the pin
+ * @param shared - the pin that supplies the shared fields, such as the allocations and the protection
  */
 export function derivePin(unsorted: readonly Claim[], shared: Pin): ClaimedPin {
   const claims = unsorted
@@ -128,16 +161,17 @@ export function derivePin(unsorted: readonly Claim[], shared: Pin): ClaimedPin {
 }
 
 /**
- * Adds or replaces the claim of one claimant.
+ * Adds or replaces the claim of one claimant, and derives the pin again.
  *
- * @param claim - its allocations were chosen for it alone
- * @param replaces - another claimant, whose claim this one takes over
+ * @param claim - the new claim. Its allocations were chosen without regard to the other claims
+ * @param replaces - another claimant, whose claim is removed in favor of the new one
  */
 export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces?: Claimant): ClaimedPin {
   const others = before?.claims.filter(({ claimant }) => claimant !== claim.claimant && claimant !== replaces) ?? []
-  // Only `protect` removes a protection.
+  // A new claim never removes the protection of a pin. Only the `protect` command does.
   const protection = (before?.pin.protected === true || claim.pin.protected === true) && { protected: true }
-  // A change of the form releases the present copies before the new ones exist. Only the operators may cause it, and not to content of an owner.
+  // Switching a pin between sharded and unsharded releases the existing copies before the new ones exist. So only the
+  // operators may cause such a switch, and only if no owner depends on the content.
   const owned = others.filter(isOfOwner)
   const keepsShards = claim.claimant !== OPERATORS || (owned.length > 0 && claim.pin.type !== 'meta-pin')
   if (before?.pin.type === 'meta-pin' && keepsShards)
@@ -147,7 +181,7 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
     return withClaim(before, { claimant: claim.claimant, pin }, replaces)
   }
   if (before === undefined || others.length === 0) return derivePin([claim], { ...claim.pin, ...protection })
-  // The lists of other roots lead through a shard.
+  // A shard keeps its type and reference, because the shard lists of other roots may link through it.
   const form = isPart(before.pin) ? before.pin : claim.pin
   const needed = merge(others.map(({ pin }) => pin))
   const allocations = form.type === 'meta-pin' ? [] : allocationsFor(claim, needed)
@@ -155,42 +189,54 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
 }
 
 /**
- * The operators choose the peers, and other claimants only add some. Neither takes a copy away that the others need.
+ * Returns the allocations of a pin after a claim is added. The peers that the operators ask for take precedence over
+ * the current allocations. Other claimants can only add peers. In both cases, the pin keeps as many of its copies as
+ * the other claims need.
  *
- * @param needed - the other claims together, with the present allocations
+ * @param needed - the other claims merged into one pin, with the current allocations
  */
 function allocationsFor({ claimant, pin }: Claim, needed: Pin): readonly PeerIdString[] {
   if (pin.replicationFactorMin === -1 || needed.replicationFactorMin === -1) return []
   const [asked, present] = [pin.allocations, needed.allocations]
-  // Without allocations, every peer holds the pin until the leader has chosen enough of them.
+  // A pin without allocations is held by every peer. If the new claim names too few peers, that stays so until the
+  // leader has allocated enough peers.
   if (present.length === 0 && asked.length < needed.replicationFactorMin) return []
   const peers = new Set(claimant === OPERATORS ? [...asked, ...present] : [...present, ...asked])
   return [...peers].slice(0, Math.max(asked.length, Math.min(present.length, needed.replicationFactorMax)))
 }
 
-/** Removes the claim of one claimant. @returns undefined if it was the last */
+/** Removes the claim of one claimant. @returns undefined if no claim remains */
 export const withoutClaim = (claimed: ClaimedPin, claimant: Claimant): ClaimedPin | undefined =>
   withOnly(claimed, (claim) => claim.claimant !== claimant)
 
-/** The pin as it would be without owners and without superseded claims. @returns undefined if it has no other claims */
+/**
+ * Returns the pin as it would be without the claims of owners and without superseded claims.
+ *
+ * @returns undefined if no claim remains
+ */
 export const withoutOwners = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
   claimed?.claims.every(isOfOperators) === false ? withOnly(claimed, isOfOperators) : claimed
 
-/** Why the operators cannot remove or replace a pin. */
+/** Builds the message that tells the operators why they cannot remove or replace a pin that only owners claim. */
 export function onlyOwnersHave({ claims }: ClaimedPin): string {
   const owners = [...new Set(claims.flatMap(({ claimant }) => ownerOf(claimant) ?? []))]
   const more = owners.length > 1 ? `, and ${owners.length - 1} more` : ''
   return `only owners have it (${owners[0]}${more}). Use quorate-ctl --owner ${owners[0]} pin rm`
 }
 
-/** The pin as the API lists it. @returns undefined if it has only superseded claims */
+/**
+ * Returns the pin as the API lists it, which is without superseded claims.
+ *
+ * @returns undefined if the pin is hidden, because it has only superseded claims
+ */
 export const unlessHidden = (claimed: ClaimedPin | undefined): Pin | undefined =>
   claimed?.claims.some(isSuperseded) === true ? withOnly(claimed, (claim) => !isSuperseded(claim))?.pin : claimed?.pin
 
 /**
- * Turns claims into one superseded claim, which keeps the same content with the same copies. It has no expiry, because it ends with its successor.
+ * Merges the replaced claims into one superseded claim, which keeps the same content with the same replication factors.
+ * The superseded claim has no expiry, because its removal depends on the successor.
  *
- * @param isReplaced - must be true for at least one claim
+ * @param isReplaced - selects the claims to supersede. It must select at least one
  */
 export function superseded(before: ClaimedPin, claimant: Claimant, isReplaced: (claim: Claim) => boolean): ClaimedPin {
   const isMerged = (claim: Claim): boolean => claim.claimant === claimant || isReplaced(claim)
@@ -200,9 +246,10 @@ export function superseded(before: ClaimedPin, claimant: Claimant, isReplaced: (
 }
 
 /**
- * Changes the claims of one owner. A protection does not bind an owner, so the operators get a claim if a protected pin would lose content.
+ * Adds and removes claims of one owner on a pin. An owner can remove its claim even if the pin is protected. If that
+ * would lose protected content, the operators get a claim that keeps the content.
  *
- * @param added - without allocations, such a claim takes those of the pin
+ * @param added - the new claims. A claim without allocations inherits the allocations of the pin
  */
 export function withOwnersClaims(
   before: ClaimedPin | undefined,
@@ -221,7 +268,11 @@ export function withOwnersClaims(
   return withClaim(after, { claimant: OPERATORS, pin })
 }
 
-/** @returns undefined if no claim stays */
+/**
+ * Derives the pin from only the claims for which `stays` is true, and drops allocations that these claims do not need.
+ *
+ * @returns undefined if no claim remains
+ */
 export function withOnly({ pin, claims }: ClaimedPin, stays: (claim: Claim) => boolean): ClaimedPin | undefined {
   const others = claims.filter(stays)
   if (others.length === 0) return undefined
@@ -229,7 +280,10 @@ export function withOnly({ pin, claims }: ClaimedPin, stays: (claim: Claim) => b
   return derivePin(others, { ...pin, allocations: pin.allocations.slice(0, Math.max(0, replicationFactorMax)) })
 }
 
-/** Ends the claim of a claimant, and lets the operators keep what it has kept. */
+/**
+ * Transfers the claim of `claimant` to the operators, so that the content stays pinned. If the operators already have a
+ * claim, the two are merged.
+ */
 export function handedOver(before: ClaimedPin, claimant: Claimant): ClaimedPin {
   const isMerged = (claim: Claim): boolean => claim.claimant === OPERATORS || claim.claimant === claimant
   const pin = merge(before.claims.filter(isMerged).map((claim) => claim.pin))

@@ -1,6 +1,7 @@
 /**
- * Makes a pin from an object of a backup. People and scripts leave fields out. A missing field gets the value that keeps the most content and
- * copies, and fields that contradict each other are refused. Called by `pin-json.ts`.
+ * Builds a pin from one JSON object of an exported pinset. Objects that people or scripts wrote often omit fields. A
+ * missing field gets the value that keeps the most content and the most copies. An object whose fields contradict each
+ * other is rejected. Called by `pin-json.ts`.
  */
 
 import { checkPin, checkPinDepth, DecodeError, type Pin, pinCodec, pinMembers } from '@quorate/client/api'
@@ -8,14 +9,19 @@ import { checkFactors } from './replication-factors.ts'
 
 type Members = Readonly<Record<string, unknown>>
 
-/** The `type` in the line of an owner's pin (`features/backups/saved-pins.ts`). */
+/** The value of `type` that marks a line of a backup as the pin of an owner (`features/backups/saved-pins.ts`). */
 export const OWNER_PIN = 'owner-pin'
 
-/** @throws {Error} that names the invalid fields and their values */
+/**
+ * Validates the object and fills in its missing fields.
+ *
+ * @throws {Error} with a message that names the invalid fields and their values
+ */
 export function completePin(object: Members): Pin {
   if (object.type === OWNER_PIN)
     throw new DecodeError('pin.type', 'it is the pin of an owner, which only "quorate-ctl backup restore" brings back')
-  // An export has both. It may come from a later release, so its unknown fields are ignored.
+  // An object with both `type` and `max_depth` comes from an export. A later release may have written it, so its
+  // unknown fields are ignored.
   const json = object.type !== undefined && object.max_depth !== undefined ? object : writtenByHand(object)
   checkPinDepth(json)
   const decoded = pinCodec.decode(json)
@@ -27,10 +33,14 @@ export function completePin(object: Members): Pin {
   return pin
 }
 
-/** Ignores the case of names, as IPFS Cluster does, and refuses unknown ones, because the value of a misspelled field would be lost. */
+/**
+ * Normalizes a hand-written object. Field names are case-insensitive, as in IPFS Cluster. Unknown fields are rejected,
+ * because the value of a misspelled field would otherwise be lost silently.
+ */
 function writtenByHand(object: Members): Members {
   const json = Object.fromEntries(Object.entries(object).map(([name, value]) => [name.toLowerCase(), value]))
-  // `peer_map` belongs to the status of a pin, which lacks the mode, the expiry and the replication factors.
+  // An object with `peer_map` is the status of a pin, not a pin. It is rejected, because a status lacks the mode, the
+  // expiry and the replication factors.
   const unknown = Object.keys(json).find((name) => !pinMembers.has(name) || name === 'peer_map')
   if (unknown !== undefined) throw new DecodeError(`pin.${unknown.slice(0, 80)}`, 'a pin has no such field')
   if (json.type) return json
@@ -42,7 +52,10 @@ function writtenByHand(object: Members): Members {
   return { ...json, type: 'pin' }
 }
 
-/** Each allocated peer keeps its copy. A pin without allocations and factors is held by all peers. */
+/**
+ * Fills in missing replication factors so that each allocated peer keeps its copy. A pin that has neither allocations
+ * nor factors is replicated to all peers.
+ */
 function withFactors(pin: Pin): Pin {
   const { replicationFactorMin: min, replicationFactorMax: max } = pin
   const copies = pin.allocations.length

@@ -1,4 +1,6 @@
-/** What the commands of `stored-denial.ts` do to the list of denied content, within one batch. Called by `pin-batch.ts`. */
+/**
+ * Applies the commands of `stored-denial.ts` to the list of denied content, within one batch. Called by `pin-batch.ts`.
+ */
 
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
 import type { BatchAccess } from './batch-access.ts'
@@ -19,7 +21,7 @@ import {
 export class DenialWrites {
   readonly #batch: Pick<BatchAccess, 'set' | 'chain'>
   readonly #before: StoredDenials
-  /** A copy from the first change on, because readers use the old list until the batch is written. */
+  /** A copy of the list, made at the first change. Readers keep using the old list until the batch is written. */
   #changed: Map<string, StoredDenial> | undefined
 
   constructor(batch: Pick<BatchAccess, 'set' | 'chain'>, before: StoredDenials) {
@@ -27,7 +29,7 @@ export class DenialWrites {
     this.#before = before
   }
 
-  /** The same map as before the batch, unless a command has changed it. */
+  /** The current denials. This is the same map object as before the batch, unless a command has changed the list. */
   get all(): StoredDenials {
     return this.#changed ?? this.#before
   }
@@ -36,7 +38,7 @@ export class DenialWrites {
     return this.all.size === 0 ? undefined : this.all.get(hashOfCid(cid))
   }
 
-  /** Why the list cannot take these CIDs; undefined if it can. */
+  /** Returns a refusal if adding these CIDs would exceed the maximum length of the list, and undefined otherwise. */
   excess(cids: readonly CidString[]): Refused | undefined {
     const added = new Set(cids.map(hashOfCid).filter((hash) => !this.all.has(hash))).size
     if (this.all.size + added <= denialLimits.count) return undefined
@@ -44,7 +46,7 @@ export class DenialWrites {
     return { code: 'TOO_MANY_DENIALS', message }
   }
 
-  /** Adds or replaces a record. The caller has checked `excess`. */
+  /** Adds or replaces a denial. Call `excess` first to check that the list has room. */
   put(index: number, denial: StoredDenial): void {
     const [hash, record] = [hashOfCid(denial.cid), encodeDenial(denial)]
     this.#own().set(hash, denial)

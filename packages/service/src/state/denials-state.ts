@@ -1,4 +1,7 @@
-/** The list of denied content in memory. A part of `pinset-state.ts`, which applies the commands (`denial-writes.ts`). */
+/**
+ * Keeps the list of denied content in memory. It is a part of `pinset-state.ts`, which changes the list through
+ * `denial-writes.ts`.
+ */
 
 import type { CidString } from '@quorate/client/api'
 import { chunkKey, decodeChunk } from './erase-ops.ts'
@@ -11,7 +14,7 @@ export class DenialsState {
   readonly #listeners = new Set<() => void>()
   readonly #current: () => StateStore
 
-  /** @param current - the database, which a restore replaces */
+  /** @param current - returns the current database. Restoring a snapshot replaces the database */
   constructor(current: () => StateStore) {
     this.#current = current
   }
@@ -20,7 +23,11 @@ export class DenialsState {
     return this.#all.size > 0 && (this.#all.get(hashOfCid(cid))?.erasedIndex ?? 0) > 0
   }
 
-  /** A part of the list of the blocks below an erased one, as the bytes of their CIDs. */
+  /**
+   * Reads one chunk of the stored list of the blocks below an erased block.
+   *
+   * @returns the CIDs in the chunk as bytes, or undefined if there is no such chunk
+   */
   async chunk(erased: CidString, number: number): Promise<readonly Uint8Array[] | undefined> {
     const store = this.#current()
     const done = store.use()
@@ -28,18 +35,22 @@ export class DenialsState {
     return record && decodeChunk(record).blocks
   }
 
-  /** Another map after each change, in which unchanged denials are the same objects. */
+  /** All denials. Each change produces a new map, in which the unchanged denials are still the same objects. */
   get all(): StoredDenials {
     return this.#all
   }
 
-  /** @param listener - is called after the list has changed. Must not throw @returns stops the calls */
+  /**
+   * Calls `listener` after each change of the list. The listener must not throw.
+   *
+   * @returns a function that unsubscribes the listener
+   */
   watch(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
 
-  /** For `pinset-state.ts`: the database is new. */
+  /** Loads the list from the database. `pinset-state.ts` calls this after it has opened or restored the database. */
   async load({ store }: StateStore): Promise<void> {
     const all = new Map<string, StoredDenial>()
     for await (const [key, value] of scan(store, DENIAL_PREFIX))
@@ -47,7 +58,7 @@ export class DenialsState {
     this.publish(all)
   }
 
-  /** For `pinset-state.ts`: a batch is written. */
+  /** Replaces the list and notifies the listeners. `pinset-state.ts` calls this after it has written a batch. */
   publish(all: StoredDenials): void {
     if (all === this.#all) return
     this.#all = all

@@ -1,8 +1,10 @@
 /**
- * The commands that erase content, and the stored list of the blocks below an erased one (decision 0069). Only for groups of feature level 9.
+ * Defines the commands that erase content, and the stored list of the blocks below an erased block (decision 0069).
+ * These commands require feature level 9.
  *
- * An erasure is `erase-begin`, any number of `erase-list`, and `erase`. No claim ends before the list is stored, because a collection could then delete the
- * blocks from which it is read.
+ * An erasure consists of one `erase-begin`, any number of `erase-list` commands, and one `erase`. Claims are removed
+ * only in the last step, after the list of blocks is stored. Otherwise a garbage collection could delete the blocks
+ * that must be read to build the list.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -13,25 +15,37 @@ import { ERASED_PREFIX } from './state-store.ts'
 import { readClaimant } from './stored-claims.ts'
 import { hashOfCid, type NewDenial, readDenial, writeDenial } from './stored-denial.ts'
 
-/** Of one chunk of a list, and of all chunks of one erased block. */
+/**
+ * Limits of the list of blocks: the number of blocks in one chunk, the size of one CID, and the number of chunks for
+ * one erased block.
+ */
 export const listLimits = { blocks: 1024, cidBytes: 128, chunks: 8192 } as const
 
-/** The end of claims on one CID. Nothing of it goes to a trash. */
+/** Selects claims on one CID that an erasure removes. The removed claims bypass the trash. */
 export interface ClaimRemoval {
   readonly cid: CidString
   /**
-   * An owner: all that it has of the CID. Another claimant: its claim, and the entry of the trash. Undefined: that entry, and the claims of all claimants but
-   * owners.
+   * Selects what is removed:
+   *
+   * - For a claimant of an owner: everything that the owner has of the CID.
+   * - For any other claimant: its claim, and the CID's entry in the operators' trash.
+   * - If undefined: all claims that do not belong to owners, and the CID's entry in the operators' trash.
    */
   readonly claimant?: Claimant | undefined
 }
 
 export type EraseOperation =
-  /** Denies the block, unless one of the pins is protected. An empty reason keeps that of an existing denial. */
+  /**
+   * Denies the block. Fails if a pin in `endings` is protected. If the block is already denied and the new reason is
+   * empty, the existing reason is kept.
+   */
   | { readonly kind: 'erase-begin'; readonly denial: NewDenial; readonly endings: readonly ClaimRemoval[] }
-  /** Adds a chunk to the list of a denied block. */
+  /** Appends one chunk to the list of the blocks below a denied block. */
   | { readonly kind: 'erase-list'; readonly erased: CidString; readonly blocks: readonly Uint8Array[] }
-  /** Ends the claims, unless one of the pins is protected, and makes each peer wipe. `isRepeat`: fails unless the block is erased already. */
+  /**
+   * Removes the claims in `endings`, and marks the block as erased, so that every peer deletes the content. Fails if
+   * one of the pins is protected. With `isRepeat`, it also fails unless the block is already marked as erased.
+   */
   | {
       readonly kind: 'erase'
       readonly erased: CidString
@@ -42,11 +56,12 @@ export type EraseOperation =
 
 export const erasedMessage = (cid: CidString): string => `${cid} was erased by the operators, and cannot be pinned`
 
+/** One part of the list of the blocks below an erased block. */
 export interface Chunk {
   readonly erased: CidString
-  /** From 0. */
+  /** The position of this chunk in the list, starting at 0. */
   readonly number: number
-  /** The bytes of their CIDs. */
+  /** The CIDs of the blocks, as bytes. */
   readonly blocks: readonly Uint8Array[]
 }
 
@@ -81,7 +96,7 @@ function readBlocks(reader: ByteReader): Uint8Array[] {
   })
 }
 
-/** The bytes after the kind (`ops.ts`). */
+/** Writes the body of an erase command, which follows the kind byte that `ops.ts` writes. */
 export function writeEraseOperation(writer: ByteWriter, operation: EraseOperation): ByteWriter {
   if (operation.kind === 'erase-begin') writeDenial(writer, operation.denial)
   else writer.bytes(cidToBytes(operation.erased))

@@ -1,4 +1,4 @@
-/** What the commands of `erase-ops.ts` do, within one batch. Called by `pin-batch.ts`. */
+/** Applies the commands of `erase-ops.ts` within one batch. Called by `pin-batch.ts`. */
 
 import type { BatchAccess } from './batch-access.ts'
 import type { DenialWrites } from './denial-writes.ts'
@@ -15,7 +15,7 @@ interface Writes {
   readonly denials: DenialWrites
 }
 
-/** The reason of a denial that an erasure makes without one. */
+/** The reason that a new denial gets if the erasure gives none. */
 const NO_REASON = 'erased'
 
 export function performErase(writes: Writes, index: number, operation: EraseOperation): CommandOutcome {

@@ -1,4 +1,4 @@
-/** Errors of `state/`. */
+/** The error classes of the replicated state. */
 
 /** A snapshot is incomplete, damaged, or of an unsupported version. The state has not changed. */
 export class SnapshotUnreadableError extends Error {

@@ -1,6 +1,7 @@
 /**
- * The feature levels of the log (decision 0016). A change of the state that older versions would apply differently gets a new level, and is proposed
- * only once every member knows it. Used by `raft-consensus.ts`, and by all that opens a log.
+ * The feature levels of the log (decision 0016), which make rolling upgrades safe. A command that older releases would
+ * apply differently is assigned a new level. The command is proposed only after the cluster has reached that level,
+ * which happens when every server supports it. Used by `raft-consensus.ts`, and by all code that opens a log.
  */
 
 import { ApiError } from '@quorate/client/api'
@@ -21,8 +22,8 @@ export const FEATURE_LEVELS = {
 } as const
 
 /**
- * The request needs a feature that stays off until every server knows it. The name of the class travels with the error
- * of a call between peers, and the `reason` with an HTTP answer.
+ * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the
+ * name of the class, and a caller of the HTTP API recognizes it by its `reason`.
  */
 export class FeatureOffError extends ApiError {
   static override readonly name = 'FeatureOffError'
@@ -35,5 +36,5 @@ export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster ru
 export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
-/** The highest level that this version knows. */
+/** The highest feature level that this release supports. */
 export const SUPPORTED_LEVEL = 10

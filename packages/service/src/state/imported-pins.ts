@@ -1,9 +1,10 @@
 /**
- * Imports the pins that `quorate-service state import` has read. The command runs while the peer is stopped, and a stopped peer cannot
- * change the replicated state. So the command stores the pins in a separate database. When the peer starts, it proposes normal commands
- * that make the pinset of the cluster equal to the import. All members receive the import this way.
+ * Imports the pins that `quorate-service state import` has read. The command runs while the peer is stopped, and a
+ * stopped peer cannot change the replicated state. So the command stages the pins in a separate database. When the peer
+ * starts, it proposes ordinary commands that make the cluster's pinset equal to the import. This is how the import
+ * reaches all members.
  *
- *   import/pins         a database like that of the state (`state-store.ts`)
+ *   import/pins         a database in the format of the state (`state-store.ts`)
  *   import/started-at   the time of the import. Pins that callers made later are kept
  */
 
@@ -25,7 +26,11 @@ const WRITE_PINS = 2_000
 /** The maximum number of concurrent commands. */
 const CONCURRENCY = 8
 
-/** Stores pins in `folder` and deletes an earlier import. If a CID occurs twice, the later pin counts. @returns the number of pins read */
+/**
+ * Stores pins in `folder`, replacing any earlier import. If a CID occurs twice, the later pin wins.
+ *
+ * @returns the number of pins read
+ */
 export async function stagePins(folder: string, pins: AsyncIterable<readonly Pin[]>, nowMs: number): Promise<number> {
   const partial = `${folder}.tmp`
   await rm(partial, { recursive: true, force: true })
@@ -72,7 +77,7 @@ export async function openPins(folder: string): Promise<StateStore> {
   return store
 }
 
-/** Returns the stored pins, or none if there is no import. */
+/** Yields the pins that `stagePins` has stored in `folder`. */
 export async function* stagedPins(folder: string, options: AbortOptions = {}): AsyncGenerator<Pin> {
   const store = await openPins(folder)
   try {
@@ -85,9 +90,9 @@ export async function* stagedPins(folder: string, options: AbortOptions = {}): A
 export const isStaged = (folder: string): Promise<boolean> => exists(folder)
 
 export interface ImportTarget {
-  /** The pinset of this peer, which must be up to date. */
+  /** Lists the pinset of this peer, sorted by key. The pinset must be up to date. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
-  /** Resolves once the command is committed. May be called again with the same command. */
+  /** Commits a batch command. It is safe to commit the same command again. */
   commit(operation: Extract<Operation, { kind: 'batch' }>): Promise<void>
 }
 
@@ -96,13 +101,16 @@ export interface ImportOutcome {
   readonly unpinned: number
 }
 
-/** Makes the pinset equal to the import in `folder`, then deletes the import. If this is interrupted, it must be called again. */
+/**
+ * Makes the pinset equal to the import in `folder`, then deletes the import. After an interruption, this function must
+ * be called again.
+ */
 export async function commitStagedPins(
   folder: string,
   { records, commit }: ImportTarget,
   options: AbortOptions = {}
 ): Promise<ImportOutcome> {
-  // The command has noted the time of the system clock, and pins have the time of the cluster.
+  // `state import` recorded the time by the system clock, but pins carry the cluster's time, so the offset is added.
   const startedAtMs = Number(await readFile(join(folder, STARTED_AT), 'utf8')) + clusterClock.offsetMs()
   const store = await openPins(folder)
   const outcome = { pinned: 0, unpinned: 0 }
@@ -116,7 +124,7 @@ export async function commitStagedPins(
         outcome.unpinned += unpins.length
       })
       running.add(sending)
-      // The next `race`, or the code after the loop, handles the error.
+      // This only prevents an unhandled rejection. The next `race`, or the code after the loop, throws the error.
       sending.catch(() => {})
     }
     let pins: Uint8Array[] = []

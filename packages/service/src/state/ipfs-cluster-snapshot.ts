@@ -1,8 +1,9 @@
 /**
- * Reads the pinset from the consensus data of `ipfs-cluster-service`: the newest snapshot of hashicorp/raft, which that program writes
- * whenever it stops cleanly. The log (`raft.db`) is not read. Called by `cli/state-command.ts`.
+ * Reads the pinset from the consensus data of `ipfs-cluster-service`: the newest snapshot of hashicorp/raft, which that
+ * program writes whenever it stops cleanly. The log (`raft.db`) is not read. Called by `cli/state-command.ts`.
  *
- * `snapshots/<id>/state.bin` is a sequence of MessagePack maps with two keys: `k` is the CID in base32, and `v` is the pin in protobuf.
+ * `snapshots/<id>/state.bin` is a sequence of MessagePack maps with two keys: `k` is the CID in base32, and `v` is the
+ * pin in protobuf.
  *
  * @see https://github.com/ipfs-cluster/ipfs-cluster/blob/master/state/dsstate/datastore.go
  * @see https://github.com/ipfs-cluster/ipfs-cluster/blob/master/api/pb/types.proto
@@ -80,7 +81,7 @@ const MAP_OF_TWO = 0x82
 /** The size of the length field for each kind of MessagePack string and binary. */
 const LENGTH_BYTES: Readonly<Record<number, number>> = { 217: 1, 218: 2, 219: 4, 196: 1, 197: 2, 198: 4 }
 
-/** Reads one map. Returns undefined if `buffer` ends before the map does. */
+/** Reads one MessagePack map. Returns undefined if `buffer` does not contain the whole map yet. */
 function readEntry(buffer: Buffer): Entry | undefined {
   if (buffer.length === 0) return undefined
   if (buffer[0] !== MAP_OF_TWO) throw new MalformedError(`a pin begins with byte ${buffer[0]}`)
@@ -108,7 +109,7 @@ function readEntry(buffer: Buffer): Entry | undefined {
   return { key: key.toString(), value, bytes: at }
 }
 
-/** The position is the number in protobuf. 0 is not used. */
+/** The pin types, indexed by their number in IPFS Cluster's protobuf. The number 0 is not used. */
 const PIN_TYPES: readonly (PinType | undefined)[] = [undefined, 'pin', 'meta-pin', 'clusterdag-pin', 'shard-pin']
 
 function decodeProtobufPin(key: string, bytes: Uint8Array): Pin {
@@ -128,7 +129,8 @@ function decodeProtobufPin(key: string, bytes: Uint8Array): Pin {
     shardSizeBytes: options.number(4),
     userAllocations: [],
     expireAtMs: options.number(8) === 0 ? undefined : options.number(8) * 1000,
-    // Earlier releases wrote a map, later ones a sorted list.
+    // Earlier releases of IPFS Cluster wrote the metadata as a map (field 6), and later ones as a sorted list (field
+    // 10).
     metadata: Object.fromEntries(
       [...options.bytes(6), ...options.bytes(10)].map((entry) => {
         const fields = readFields(entry)
@@ -149,7 +151,7 @@ const optionalCid = (found: readonly Uint8Array[]): string | undefined => {
   return bytes === undefined || bytes.length === 0 ? undefined : cidFromBytes(bytes)
 }
 
-/** Decodes a signed number. The encoding alternates: 0, -1, 1, -2, … */
+/** Decodes a signed number in protobuf's zigzag encoding, in which 0, 1, 2, 3, … stand for 0, -1, 1, -2, … */
 const unzigzag = (value: number): number => (value % 2 === 0 ? value / 2 : -(value + 1) / 2)
 
 interface Fields {
@@ -160,7 +162,7 @@ interface Fields {
   bytes(field: number): readonly Uint8Array[]
 }
 
-/** Reads the fields of a protobuf message that are numbers or have a length. */
+/** Reads the fields of a protobuf message. Only varint fields and length-delimited fields are supported. */
 function readFields(message: Uint8Array): Fields {
   const reader = new ByteReader(message)
   const numbers = new Map<number, number>()

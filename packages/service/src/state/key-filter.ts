@@ -1,17 +1,22 @@
 /**
- * Knows in memory that most missing keys are missing (a Bloom filter). Each peer looks for a new pin in its state and in its tracker, and LevelDB takes as
- * long to find nothing as to write the pin. Used by `ShortReads` of `level-store.ts`.
+ * An in-memory Bloom filter that avoids most database reads for keys that do not exist. For each new pin, a peer looks
+ * up the CID in its state and in its tracker. In LevelDB, a read that finds nothing takes as long as writing the pin.
+ * Used by `ShortReads` in `level-store.ts`.
  *
- * The filter is never stored. It reads the existing keys in the background once a peer is busy, and says "maybe" until then. Deleted keys stay in it.
+ * The filter is never stored. Once a peer has made many reads, the filter loads the existing keys in the background.
+ * Until that is done, it answers "maybe" for every key. Deleted keys are not removed from the filter.
  */
 
-/** 2 MiB. Each key sets three bits of one word. */
+/** The filter has 2^19 words of 32 bits, which is 2 MiB. Each key sets three bits in one word. */
 const WORD_BITS = 19
-/** With many more keys, nearly every answer would be "maybe". */
+/** The filter is not used for a database with more keys than this, because nearly every answer would be "maybe". */
 const MAX_KEYS = 2_000_000
-/** A peer with fewer reads would gain nothing. */
+/** Number of reads after which the filter is loaded. A peer with fewer reads would gain nothing from it. */
 const READS_BEFORE_FILLING = 1000
-/** Keys end with a hash. If they end alike, they are only looked up as without a filter. */
+/**
+ * Only this many characters at the end of a key are hashed, because keys end with a hash already. Keys with the same
+ * ending cause only false positives, which cost an ordinary read.
+ */
 const HASHED_CHARACTERS = 16
 
 /** Lists the entries that the database has at the moment of the call. */
@@ -24,20 +29,23 @@ export class KeyFilter {
   #readCount = 0
   #isComplete = false
 
-  /** Create it before the first write. It covers the keys with `prefix`. Closing the database ends the reading of `list`. */
+  /**
+   * Create the filter before the first write to the database. It covers only the keys that begin with `prefix`. Closing
+   * the database stops the background loading from `list`.
+   */
   constructor(prefix: string, list: ListEntries) {
     this.#prefix = prefix
     this.#list = list
   }
 
-  /** Must be called before the key is written. */
+  /** Adds a key to the filter. Must be called before the key is written to the database. */
   add(key: string): void {
     if (!key.startsWith(this.#prefix)) return
     const hash = hashOf(key)
     this.#words[wordOf(hash)]! |= bitsOf(hash)
   }
 
-  /** False only if the database does not have the key. */
+  /** Returns false if the database certainly does not have the key, and true if it might. */
   mayHave(key: string): boolean {
     if (++this.#readCount === READS_BEFORE_FILLING) void this.#fill()
     if (!this.#isComplete || !key.startsWith(this.#prefix)) return true
@@ -55,12 +63,13 @@ export class KeyFilter {
       }
       this.#isComplete = true
     } catch {
-      // The database is closed or damaged. All reads still go there, and report that.
+      // The database is closed or damaged. The filter stays incomplete, so every read reaches the database and reports
+      // the error.
     }
   }
 }
 
-/** FNV-1a. */
+/** Computes the FNV-1a hash of the end of a key. */
 function hashOf(key: string): number {
   let hash = 0x811c9dc5 | 0
   for (let at = Math.max(0, key.length - HASHED_CHARACTERS); at < key.length; at++)
@@ -70,5 +79,8 @@ function hashOf(key: string): number {
 
 const wordOf = (hash: number): number => hash >>> (32 - WORD_BITS)
 
-/** A shift uses only the lowest five bits of its count. */
+/**
+ * Selects three bits of a word from the hash. No mask is needed, because `<<` uses only the lowest five bits of its
+ * right operand.
+ */
 const bitsOf = (hash: number): number => (1 << hash) | (1 << (hash >>> 5)) | (1 << (hash >>> 10))

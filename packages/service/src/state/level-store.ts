@@ -1,6 +1,7 @@
 /**
- * Opens the LevelDB databases of a peer through `datastore-level`, with the settings that were fastest in measurements. Adds what the
- * datastore lacks: reading a key range page by page, and batches that survive a full disk (`level-writes.ts`). Used by `state/` and `tracker/`.
+ * Opens the LevelDB databases of a peer through `datastore-level`, with the settings that were fastest in measurements.
+ * Adds two things that the datastore lacks: reading a key range page by page, and write batches that survive a full
+ * disk (`level-writes.ts` of `@quorate/base`). Used mainly by `state/` and `pins/tracker/`.
  */
 
 import { openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
@@ -18,20 +19,27 @@ export type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>
 const PAGE_ENTRIES = 512
 /** The first page is short, so that the first rows of a long list are shown soon. */
 const FIRST_PAGE_ENTRIES = 32
-/** A page ends at this size. With the default, 16 KiB, it would have about 100 pins. */
+/** Maximum size of a page. LevelDB's default of 16 KiB would allow only about 100 pins. */
 const PAGE_BYTES = 64 * 1024
-/** The limit for the pages of all scans together, because thousands of callers may ask for a list and read it slowly. */
+/**
+ * Maximum number of entries in the pages of all open scans together. It bounds the memory when thousands of callers
+ * request a list and read it slowly.
+ */
 const ALL_PAGES_ENTRIES = 16 * 1024
 const SHORTEST_PAGE_ENTRIES = 8
 
-/** Converts a string to a key without normalizing it. It must begin with `/` and must not contain `//`. */
+/**
+ * Converts a string to a datastore key without normalizing it. The string must begin with `/` and must not contain
+ * `//`.
+ */
 export function levelKey(key: string): Key {
   return new Key(key, false)
 }
 
 /**
- * CIDs and the other short values do not compress. A write buffer of 16 MB halves the number of files at level 0 at full speed, and there may be
- * two buffers. At most 200 open files of 4 MB limit the mapped memory with ten million pins.
+ * LevelDB settings for a large pinset. Compression is off, because CIDs and the other short values do not compress. A
+ * write buffer of 16 MB halves the number of level-0 files under full write load. LevelDB may keep two such buffers in
+ * memory. At most 200 files of 4 MB are open, which limits the memory-mapped files when there are ten million pins.
  */
 const MANY_PINS = {
   compression: false,
@@ -41,10 +49,14 @@ const MANY_PINS = {
   maxOpenFiles: 200
 }
 
-/** A start writes the log of a database as a table, out of the reserve if the disk is full. So the log may only have this part of the reserve. */
+/**
+ * The fraction of the disk reserve (space kept back for when the disk is full) that LevelDB's write-ahead log may
+ * reach. When a database is opened, LevelDB rewrites its log as a table. On a full disk, that table must fit into the
+ * reserve.
+ */
 const LOG_PART = 0.5
 
-/** @throws {Error} as `openDatabase` */
+/** Opens or creates the database in `folder`. @throws {Error} the errors of `openDatabase` */
 export async function openLevelStore(folder: string): Promise<LevelDatastore> {
   const longestLogBytes = Math.floor(LOG_PART * (reserveBytes(folder) ?? Number.POSITIVE_INFINITY))
   const store = new LevelDatastore(folder, {
@@ -58,11 +70,17 @@ export async function openLevelStore(folder: string): Promise<LevelDatastore> {
 export interface LevelBatch {
   put(key: string, value: Uint8Array): void
   del(key: string): void
-  /** If the disk is full and the reserve is used up, waits for space. Only one write to a database at a time. */
+  /**
+   * Writes the batch. If the disk is full and the reserve is used up, waits until there is space. Only one write to a
+   * database may be in progress at a time.
+   */
   write(): Promise<void>
 }
 
-/** Collects writes that become visible together with `write`. The batch of the datastore takes three times as long for each of them. */
+/**
+ * Starts a batch of writes, which become visible together when `write` is called. The datastore's own batch is not
+ * used, because it takes three times as long per write.
+ */
 export function beginBatch({ db }: LevelDatastore): LevelBatch {
   const writes: { readonly key: string; readonly value: Uint8Array | undefined }[] = []
   let bytes = 0
@@ -81,7 +99,7 @@ export function beginBatch({ db }: LevelDatastore): LevelBatch {
   return { put: add, del: add, write: () => writeSafely(db, bytes, write, { waits: true }) }
 }
 
-/** Returns undefined if there is no value. */
+/** Reads the value of a key. Returns undefined if the key does not exist. */
 export async function readKey(
   store: LevelDatastore,
   key: string,
@@ -90,34 +108,49 @@ export async function readKey(
   return await store.db.get<string, Uint8Array>(key, snapshot === undefined ? {} : { snapshot })
 }
 
-/** The number of keys that one turn of the event loop reads by itself, so that a loop over many pins does not hold up everything else. */
+/**
+ * Maximum number of keys that are read synchronously in one turn of the event loop, so that a loop over many pins does
+ * not block other work.
+ */
 const MAX_KEYS_PER_TURN = 512
-/** For any number of keys, and for each of them. */
+/**
+ * A synchronous read is slow if it takes longer than `SLOW_READ_MS` plus `SLOW_KEY_MS` for each key. For 100 keys, that
+ * is 2 ms.
+ */
 const SLOW_READ_MS = 1
 const SLOW_KEY_MS = 0.01
-/** After a slow read, LevelDB's threads do the reading for this many times as long. So this thread waits for a slow disk 2 % of the time. */
+/**
+ * After a slow synchronous read, reads are asynchronous for this many times the duration of that read. For example, a
+ * read of 10 ms is followed by 500 ms of asynchronous reads. A slow disk thus blocks the main thread for at most 2 % of
+ * the time.
+ */
 const PAUSE_AFTER_SLOW_READ = 50
 
 /**
- * Reads values in this thread. Nearly all of them are in memory, and waking up a thread of LevelDB takes ten times the processor time of such a read.
+ * Reads values synchronously on the calling thread where possible. Nearly all values are cached in memory, and handing
+ * a read to a worker thread takes ten times as much processor time as reading a cached value.
  *
- * The values are read one after the other, so a batch that is being written may be in some of them only.
+ * Values are read one after the other and not from a snapshot. If a batch is being written meanwhile, only some of the
+ * values may reflect it.
  */
 export class ShortReads {
   readonly #store: LevelDatastore
   readonly #filter: KeyFilter
   #keysLeft = MAX_KEYS_PER_TURN
   #threadsUntilMs = 0
-  /** Single reads that wait for a thread. They go there together. */
+  /** Single reads that could not be made synchronously. They are sent to a worker thread together. */
   #waiting: { readonly key: string; readonly read: PromiseWithResolvers<Uint8Array | undefined> }[] = []
 
-  /** @param prefix - of the keys that are often missing. Call `willWrite` for each of them */
+  /**
+   * @param prefix - the prefix of the keys that are often missing, which a Bloom filter covers. Call `willWrite` before
+   *   writing such a key
+   */
   constructor(store: LevelDatastore, prefix: string) {
     this.#store = store
     this.#filter = new KeyFilter(prefix, () => scanPages(store, prefix))
   }
 
-  /** Must be called before a key with the prefix is written. Otherwise it may not be found. */
+  /** Must be called before a key with the prefix is written. Otherwise later reads may not find the key. */
   willWrite(key: string): void {
     this.#filter.add(key)
   }
@@ -131,7 +164,7 @@ export class ShortReads {
     return await read.promise
   }
 
-  /** The values in the order of the keys. */
+  /** Returns the values in the order of `keys`, with undefined for each missing key. */
   async getMany(keys: string[]): Promise<(Uint8Array | undefined)[]> {
     const likely = keys.filter((key) => this.#filter.mayHave(key))
     if (likely.length === 0) return keys.map(() => undefined)
@@ -177,7 +210,10 @@ interface ScanOptions {
   readonly signal?: AbortSignal
 }
 
-/** Returns all entries whose keys begin with `prefix`, sorted by key, from a consistent view. `prefix` must end with `/`. */
+/**
+ * Returns all entries whose keys begin with `prefix`, sorted by key, from a consistent view. `prefix` must end with
+ * `/`.
+ */
 export async function* scan(
   store: LevelDatastore,
   prefix: string,
@@ -190,7 +226,8 @@ let openScans = 0
 const longestPage = (): number => Math.max(SHORTEST_PAGE_ENTRIES, Math.floor(ALL_PAGES_ENTRIES / openScans))
 
 /**
- * Like `scan`, but returns many entries at a time. For long lists, where an `await` for each entry would take longer than the work on it.
+ * Like `scan`, but yields a page of entries at a time. Use it for long lists, where an `await` for each entry would
+ * take longer than processing the entry.
  */
 export async function* scanPages(
   store: LevelDatastore,
@@ -199,7 +236,7 @@ export async function* scanPages(
 ): AsyncGenerator<[key: string, value: Uint8Array][]> {
   const { after, snapshot, signal } = options
   const iterator = store.db.iterator<string, Uint8Array>({
-    // `0` is the character that follows `/`.
+    // The upper bound replaces the final `/` of the prefix with `0`, which is the next character in ASCII.
     ...(after === undefined ? { gte: prefix } : { gt: after }),
     lt: `${prefix.slice(0, -1)}0`,
     highWaterMarkBytes: PAGE_BYTES,

@@ -1,9 +1,10 @@
 /**
- * Verifies the checksums in the tables of a LevelDB database. LevelDB writes them, but its binding for Node has no option to compare them. A flipped bit in a
- * key of the pinset would then look like an unpin. Used by `state-store.ts` and the tracker's store.
+ * Verifies the checksums in the table files of a LevelDB database. LevelDB writes these checksums, but its Node binding
+ * has no option to verify them. Without this check, a flipped bit in a key of the pinset would look like an unpin. Used
+ * by `state-store.ts` and `pins/tracker/operation-store.ts`.
  *
- * A table ends with a footer that locates two indexes, which locate its filter and its blocks of data. Each block is followed by a byte for its compression and
- * by its CRC-32C.
+ * A table ends with a footer that points to two index blocks. One index points to the table's filter, and the other to
+ * its data blocks. Each block is followed by one byte for its compression type and by its CRC-32C.
  */
 
 import { readdir, readFile } from 'node:fs/promises'
@@ -17,7 +18,10 @@ const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n
 const TRAILER_BYTES = 5
 const MASK_DELTA = 0xa282ead8
-/** A table of this size loads the native checksum, which takes 6 MB of memory. */
+/**
+ * Tables of at least this size are checked with the native CRC-32C module. Smaller tables are not worth the 6 MB of
+ * memory that loading it takes.
+ */
 const LARGE_TABLE_BYTES = 1024 * 1024
 
 type Crc32c = (bytes: Uint8Array) => number
@@ -25,15 +29,21 @@ type Crc32c = (bytes: Uint8Array) => number
 /** A table does not match its checksums. The other records of the database can still be read. */
 export class DamagedTableError extends MalformedError {}
 
-/** Opens a database after it has read all of its tables. @throws {DamagedTableError} @throws {Error} as `openLevelStore` */
+/**
+ * Verifies the checksums of all tables of a database, and opens it.
+ *
+ * @throws {DamagedTableError} if a table that the database uses is damaged
+ * @throws {Error} the errors of `openLevelStore`
+ */
 export async function openVerifiedStore(folder: string): Promise<LevelDatastore> {
-  // Before the start, because a compaction gives damaged records new checksums.
+  // Check before opening the database, because a compaction would give damaged records new, valid checksums.
   const suspects: string[] = []
   for (const name of (await readdir(folder).catch(ifMissing([]))).filter((each) => each.endsWith('.ldb')))
     if (!(await isIntact(join(folder, name)))) suspects.push(name)
   const store = await openLevelStore(folder)
   try {
-    // A crash leaves unfinished tables. They are not part of the database, and a new table may have taken the name.
+    // A crash can leave unfinished tables, which are not part of the database. So a suspect matters only if LevelDB
+    // uses it. It is read again, because a new table may have reused the file name.
     const used = (store.db as unknown as { getProperty(name: string): string }).getProperty('leveldb.sstables')
     for (const name of suspects) {
       const path = join(folder, name)
@@ -62,7 +72,10 @@ async function isIntact(path: string): Promise<boolean> {
 export function isIntactTable(table: Buffer): boolean {
   if (table.length < FOOTER_BYTES || table.readBigUInt64LE(table.length - 8) !== MAGIC) return false
   const checksumOf = table.length < LARGE_TABLE_BYTES ? crc32c : fastestCrc32c()
-  /** Returns the block whose position comes next in `handles`; undefined if it is compressed. */
+  /**
+   * Verifies the block whose offset and length come next in `handles`. Returns the block, or undefined if it is
+   * compressed.
+   */
   const verified = (handles: ByteReader): Buffer | undefined => {
     const start = handles.varint()
     const end = start + handles.varint()
@@ -103,7 +116,10 @@ function crc32c(bytes: Uint8Array): number {
   return ~crc >>> 0
 }
 
-/** The package is optional, because it has native code only for common systems. */
+/**
+ * Returns the native CRC-32C function, or the JavaScript one as a fallback. The native package is optional, because it
+ * has binaries only for common systems.
+ */
 function fastestCrc32c(): Crc32c {
   try {
     return (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32c

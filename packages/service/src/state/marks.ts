@@ -1,39 +1,57 @@
 /**
- * The keys in the metadata of a claim that show who has made it. They are part of released answers. Callers can set them too, so no pin is kept or
- * removed because of them, except one that was stored before the cluster had claims (`stored-claims.ts`).
+ * Defines *marks*: keys in the metadata of a claim that show which feature made the claim. Marks appear in API
+ * responses, so they cannot be renamed. Callers can set the same keys, so a mark never decides whether a pin is kept or
+ * removed. The exception is a pin that was stored before the cluster had claims (`stored-claims.ts`).
  */
 
 import type { Pin } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 
-/** On a version or a follow. */
+/** Marks a pin that keeps a version of a name, or that follows a name. */
 export const MANAGED_BY = 'managed-by-quorate'
 
-/** On the copy of a mirror: the name of the datacenter that it comes from, and the ID of the cluster there. */
+/**
+ * These two keys mark a pin that a mirror has copied. Their values are the name of the source datacenter and the ID of
+ * its cluster.
+ */
 export const MIRRORED_FROM = 'mirrored-from'
 export const MIRRORED_CLUSTER = 'mirrored-cluster'
 
-/** On a shard: one of the roots that need it. An unfinished upload has no root yet. */
+/**
+ * Marks a shard. The value is one of the roots that need the shard. The shards of an unfinished upload have no root
+ * yet.
+ */
 export const SHARD_OF = 'shard-of'
 
-/** On a part of a DAG that comes in several CAR files: its root, or `unknown` if the file has several roots or none. */
+/**
+ * Marks a part of a DAG that is uploaded in several CAR files. The value is the root of the DAG, or `unknown` if the
+ * file has several roots or none.
+ */
 export const PART_OF = 'car-part-of'
-/** On the root of such a DAG: until when further parts are expected, in RFC 3339. */
+/**
+ * Marks the root of a DAG that is uploaded in several CAR files. The value is the time until which more parts are
+ * expected, in RFC 3339 format.
+ */
 export const PARTS_UNTIL = 'car-parts-until'
 
-/** @param nowMs - by the system clock */
+/**
+ * Whether more CAR files are still expected for the DAG of this pin.
+ *
+ * @param nowMs - the current time by the system clock
+ */
 export const awaitsParts = ({ metadata }: Pick<Pin, 'metadata'>, nowMs: number): boolean =>
   Date.parse(metadata[PARTS_UNTIL] ?? '') > nowMs + clusterClock.offsetMs()
 
 export const isManaged = (pin: Pick<Pin, 'metadata'>): boolean => pin.metadata[MANAGED_BY] !== undefined
 
+/** Removes the `MANAGED_BY` mark from metadata. */
 export function unmanaged(metadata: Pin['metadata']): Pin['metadata'] {
   if (metadata[MANAGED_BY] === undefined) return metadata
   const { [MANAGED_BY]: _marker, ...others } = metadata
   return others
 }
 
-/** The metadata for a claim of the operators that is made from that of a version, a follow or a mirror. */
+/** Removes the marks of versions, follows and mirrors from metadata. Used when the operators take over such a claim. */
 export function withoutMarks(metadata: Pin['metadata']): Pin['metadata'] {
   const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...others } = unmanaged(metadata)
   return others

@@ -1,13 +1,16 @@
 /**
- * Encodes the results of commands. A session keeps them, so that a retried command gets the same answer (`pinset-state.ts`). Most take a few
- * bytes. The result of an unpin contains the pin.
+ * Encodes the results of commands. The session of a writer stores the results, so that a retried command gets the same
+ * result as its first attempt (`pin-batch.ts`). Most results take a few bytes, but the result of an unpin contains the
+ * removed pin.
  */
 
 import { ByteReader, ByteWriter } from '@quorate/base'
 import type { OpErrorCode, OpResult } from './ops.ts'
 import { decodePin } from './pin-codec.ts'
 
-/** Stored on disk. New codes must be added, and existing ones never changed. */
+/**
+ * The first byte of an encoded result. These codes are stored on disk, so add new ones and never change existing ones.
+ */
 const CODE = { pin: 1, unpin: 2, peerRecord: 3, peerForget: 4, error: 5, batch: 6, token: 7, claims: 8 } as const
 
 const PLAIN = {
@@ -21,7 +24,7 @@ const PLAIN = {
 /** The result of a command that can be part of a session. */
 export type SessionResult = Exclude<OpResult, { readonly kind: 'session-open' }>
 
-/** What applying a command returns. `record`: the bytes of the pin that an unpin has removed. */
+/** The outcome of applying a command. For an unpin, `record` is the encoded pin that was removed. */
 export interface CommandOutcome {
   readonly result: SessionResult
   readonly record?: Uint8Array
@@ -29,7 +32,10 @@ export interface CommandOutcome {
 
 export const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
 
-/** How a command ended, as part of the digest. These values must never change, because peers of different releases compare digests. */
+/**
+ * The codes that record the outcome of each command in the digest (the running checksum of the state). They must never
+ * change, because peers of different releases compare their digests.
+ */
 export const OUTCOME = {
   error: 0,
   pin: 1,
@@ -37,12 +43,12 @@ export const OUTCOME = {
   'peer-record': 3,
   'peer-forget': 4,
   'session-open': 5,
-  /** The session already had a result, which was returned again. */
+  /** The command was a retry, and the session's stored result was returned. */
   repeated: 6,
-  /** Added after the outcomes of the individual changes. */
+  /** A command with several changes has finished. This code follows the outcomes of the individual changes. */
   batch: 7,
   token: 8,
-  /** Added before the outcome of the unpin. */
+  /** A pin was moved to the trash. This code precedes the outcome of the unpin. */
   trashed: 9,
   purged: 10,
   revoked: 11,
@@ -53,7 +59,7 @@ export const OUTCOME = {
   denial: 16
 } as const
 
-/** @param record - for a successful unpin: the bytes of the removed pin */
+/** @param record - the encoded pin that was removed, if the result is that of a successful unpin */
 export function encodeResult(result: SessionResult, record: Uint8Array | undefined): Uint8Array {
   if (result.ok && result.kind === 'claims') {
     const writer = new ByteWriter().u8(CODE.claims).varint(result.refusals.length)

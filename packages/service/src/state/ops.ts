@@ -1,10 +1,19 @@
 /**
- * Defines the commands in the log and their results. `consensus/` proposes them, `read-op.ts` decodes them, and `pinset-state.ts` applies them.
+ * Defines the commands in the log and their results. `cluster/consensus/` proposes commands, `read-op.ts` decodes them,
+ * and `pinset-state.ts` applies them.
  *
- * A command has a version byte, a kind byte and the data of its kind. A command in a session has a version byte, the kind "in a session",
- * the stamp, and then the kind byte and the data of the actual command. The kinds "with a scope" and "with a removal" precede a command in the same way, in this order. A command that this release cannot read gets a result like any
- * other (`MALFORMED`, `UNSUPPORTED`) and changes nothing. An exception would stop every peer at the same entry forever. Peers of different
- * releases would apply a new kind differently, so a new kind may be proposed only once every member knows it.
+ * An encoded command consists of a version byte, a kind byte and the data for that kind. Up to three optional prefixes
+ * come between the version byte and the kind byte. Each prefix has a kind byte of its own, and they appear in this
+ * order:
+ *
+ * 1. The *stamp*: the writer's session and the command's sequence number, so that a retried command is applied once.
+ * 2. The *scope*: whose claims the command changes.
+ * 3. The *removal*: what the trash records about the pins that the command removes.
+ *
+ * A command that this release cannot read changes nothing, and gets the result `MALFORMED` or `UNSUPPORTED`. It must
+ * not throw, because an exception would stop every peer at the same log entry forever. Peers of different releases
+ * would apply a new kind differently, so a new kind may be proposed only once every server supports it
+ * (`feature-levels.ts`).
  */
 
 import { ByteWriter } from '@quorate/base'
@@ -28,41 +37,55 @@ export type CidBytes = Uint8Array
 /** Whose claims a command changes. */
 export interface ClaimScope {
   readonly claimant: Claimant
-  /** The new claims take the place of those of this claimant. */
+  /** Another claimant, whose claims are replaced by the new ones. */
   readonly replaces?: Claimant | undefined
-  /** A root gives up a shard only if the root is not pinned, or has this last shard. */
+  /**
+   * For removing a root's claim on a shard: the `reference` of that root, which is its last shard. If the root has been
+   * pinned again with a different last shard, the removal is refused.
+   */
   readonly reference?: CidString | undefined
-  /** The measured size of what a series of an owner claims. Only for groups of feature level 9, as are the claimants of owners. */
+  /**
+   * The measured size of the content that an owner's series claims. Requires feature level 9, like every claimant of an
+   * owner.
+   */
   readonly bytes?: number | undefined
-  /** With `bytes`, for the successor of a follow: the size of the blocks that its current content has too. Only for groups of feature level 10. */
+  /**
+   * Set together with `bytes` when a follow pins its next content: the size of the blocks that the next content shares
+   * with the current content. Requires feature level 10.
+   */
   readonly sharedBytes?: number | undefined
 }
 
 interface WithScope {
-  /** Only for groups of feature level 8. */
+  /** Whose claims the command changes. Requires feature level 8. */
   readonly scope?: ClaimScope | undefined
 }
 
 export interface WithRemoval extends WithScope {
-  /** The pins that the command removes go to the trash. Only for groups of feature level 6. */
+  /** If set, the pins that the command removes are moved to the trash. Requires feature level 6. */
   readonly removal?: Removal | undefined
 }
 
-/** Names an entry of the trash. A later removal of the same CID is another entry. */
+/**
+ * Identifies an entry of the trash. The time is included, so that a purge does not delete the entry of a later removal
+ * of the same CID.
+ */
 export interface PurgedEntry {
   readonly cidBytes: CidBytes
   readonly removedAtMs: number
 }
 
+/** A command of the log, before it is encoded. */
 export type Operation =
   /** Adds or replaces a claim. */
   | ({ readonly kind: 'pin'; readonly pin: Pin } & WithScope)
   | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
-  /** Removes a claim, unless it has changed. Only for groups of feature level 3. */
+  /** Removes a claim, but only if it still equals `pin`. Requires feature level 3. */
   | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
   /**
-   * Supersedes the claims of the scope on `old`, which then wait for `successor`. `pin` is the new claim on the successor, unless that was made before.
-   * Both changes are made, or neither. Only for groups of feature level 10.
+   * Replaces `old` with `successor`. The scope's claims on `old` become a superseded claim, which keeps the old content
+   * until the successor has its copies. `pin` is the new claim on the successor, and is omitted if that claim already
+   * exists. Either both changes are made or neither. Requires feature level 10.
    */
   | ({
       readonly kind: 'replace'
@@ -70,66 +93,90 @@ export type Operation =
       readonly successor: CidString
       readonly pin?: Pin | undefined
     } & WithRemoval)
-  /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. Only the trash of an owner has a scope. */
+  /**
+   * Deletes entries of the trash, and ignores missing ones. A scope selects the trash of an owner. Without a scope, the
+   * command purges the operators' trash. Requires feature level 6.
+   */
   | ({ readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] } & WithScope)
-  /** Moves a pin to other peers, unless its allocations are no longer `from`. */
+  /** Changes the allocations of a pin to `to`, but only if they still equal `from`. */
   | {
       readonly kind: 'reallocate'
       readonly cid: CidString
       readonly from: readonly PeerIdString[]
       readonly to: readonly PeerIdString[]
     }
-  /** Protects a pin against removal, or removes the protection. Only for groups of feature level 2. */
+  /** Protects a pin against removal, or removes the protection. Requires feature level 2. */
   | { readonly kind: 'protect'; readonly cid: CidString; readonly protected: boolean }
-  /** Many changes in one command, for an import. Their order has no meaning. Unpins CIDs that are not in the pinset without an error. */
+  /**
+   * Pins and unpins many CIDs in one command, for example for an import. The order of the changes has no meaning.
+   * Unpinning a CID that is not in the pinset is not an error.
+   */
   | ({
       readonly kind: 'batch'
       readonly pins: readonly PinRecord[]
       readonly unpins: readonly CidBytes[]
-      /** Pins that were added or changed after this time stay as they are. Only for groups of feature level 4. */
+      /** If set, the command skips pins that were added or changed after this time. Requires feature level 4. */
       readonly untilMs?: number
     } & WithRemoval)
   /** Adds or replaces the record of a server. */
   | { readonly kind: 'peer-record'; readonly record: PeerRecord }
   /**
-   * Adds or replaces a client, and opens a session for its writes. The ID of the session is the index of this command. Cannot be part of a
-   * session.
+   * Adds or replaces the record of a client, and opens a session for the client's writes. The ID of the session is the
+   * log index of this command. The command itself cannot be part of a session.
    */
   | { readonly kind: 'client-join'; readonly record: PeerRecord }
-  /** Lets a peer join, or changes whether the copies of a storing member count. Only for groups of feature level 5. */
+  /**
+   * Permits a peer to join, or changes whether the copies of a storing member count towards the replication factor.
+   * Requires feature level 5.
+   */
   | { readonly kind: 'peer-admit'; readonly record: PeerRecord }
   /** Begins or ends the draining of a member. */
   | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
   /** Deletes the record of a removed peer. Does nothing if there is none. */
   | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
   | { readonly kind: 'token-create'; readonly record: StoredToken }
-  /** Creates a token of a backup, unless it exists or was revoked. Only for groups of feature level 6. */
+  /** Restores a token from a backup. Fails if the token exists or was revoked. Requires feature level 6. */
   | { readonly kind: 'token-restore'; readonly record: StoredToken }
-  /** Does nothing if there is no such token. `isRemembered`: it cannot be restored. Only for groups of feature level 6. */
+  /**
+   * Revokes a token, and does nothing if there is no such token. With `isRemembered`, which requires feature level 6,
+   * the state records the ID so that no backup can restore the token.
+   */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
-  /** Removes an upload URL, and fails unless it was valid. Only for groups of feature level 9. */
+  /**
+   * Consumes an upload URL, so that it cannot be used again. Fails if the URL is not valid. Requires feature level 9.
+   */
   | { readonly kind: 'upload-spend'; readonly id: string }
   | NameOperation
   | DenialOperation
   | EraseOperation
   | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
-  /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
+  /**
+   * Opens a session. The ID of the session is the log index of this command. The command itself cannot be part of a
+   * session.
+   */
   | { readonly kind: 'session-open' }
 
 /**
- * Every peer begins a new digest at this command (`cluster/consensus/digest-reset.ts`). It changes nothing else, because no peer has this ID. It needs no feature
- * level, because every release can read it.
+ * The command at which every peer restarts its digest, the running checksum of the state
+ * (`cluster/consensus/digest-reset.ts`). It is a `peer-forget` for an ID that no peer has, so it changes nothing else.
+ * Every release can read it, so it needs no feature level.
  */
 export const DIGEST_RESET = { kind: 'peer-forget', peerId: 'digest-reset' } as const satisfies Operation
 
-/** A cluster admits by invitation only if it has a peer record with this ID, which no peer has. So snapshots need no other kind of record. */
+/**
+ * The ID of a dummy peer record, whose presence makes the cluster invitation-only. No real peer has this ID. Storing
+ * the setting as a peer record avoids a new kind of record in snapshots.
+ */
 export const INVITE_ONLY_ID = 'inviteOnly'
 
-/** Limits of one `batch`, so that each peer applies it within a few milliseconds. A single pin may exceed the size. */
+/**
+ * Limits of one `batch` command, chosen so that each peer applies it within a few milliseconds. A batch with a single
+ * pin may exceed the size limit.
+ */
 export const batchLimits = { changes: 512, bytes: 64 * 1024 } as const
 
-/** Splits pins into batches within these limits. */
+/** Splits pins into batches that stay within `batchLimits`. */
 export function splitBatch(pins: readonly PinRecord[]): PinRecord[][] {
   const batches: PinRecord[][] = []
   let bytes = Number.POSITIVE_INFINITY
@@ -147,9 +194,11 @@ export function splitBatch(pins: readonly PinRecord[]): PinRecord[][] {
 /** The result of a command. It is the same on every peer. */
 export type OpResult =
   | { readonly ok: true; readonly kind: 'pin' | 'batch' | 'peer-record' | 'peer-forget' | 'token' }
-  /** The ID of the session is the index of the command. */
+  /** A session was opened. Its ID is the log index of the command. */
   | { readonly ok: true; readonly kind: 'session-open' }
-  /** `at`: the position of a claim that was not made. */
+  /**
+   * The result of `owner-claim`. `refusals` lists the refused claims, and `at` is the position of each in the command.
+   */
   | { readonly ok: true; readonly kind: 'claims'; readonly refusals: readonly (Refused & { readonly at: number })[] }
   /** `pin` is the removed pin. */
   | { readonly ok: true; readonly kind: 'unpin'; readonly pin: Pin }
@@ -164,53 +213,63 @@ export interface Refused {
 export type OpErrorCode =
   /** The CID to unpin is not pinned. */
   | 'PIN_NOT_FOUND'
-  /** The pin is no longer as the command expects it. */
+  /** The pin has changed since the proposer of the command read it. */
   | 'PIN_CHANGED'
   /** The pin to remove is protected. */
   | 'PIN_PROTECTED'
-  /** A sharded root needs the pin to remove, or only owners have it. */
+  /** The pin cannot be removed, because a sharded root needs it, or because only owners claim it. */
   | 'PIN_NEEDED'
   /** The claims of the CID would take too many bytes. */
   | 'TOO_MANY_CLAIMS'
   /** There is no record of the peer. */
   | 'PEER_NOT_FOUND'
-  /** A storing member cannot get other rights, nor can a client become one. */
+  /** The command would turn a storing member into a member with more rights, or a client into a storing member. */
   | 'PEER_HAS_ROLE'
   /** There would be more than `MAX_PEER_RECORDS` peer records. */
   | 'TOO_MANY_PEERS'
-  /** There would be more than `MAX_TOKENS` access tokens. */
+  /** There would be too many access tokens or upload URLs (`tokenLimits`). */
   | 'TOO_MANY_TOKENS'
-  /** The token to restore exists. */
+  /** The token to restore already exists. */
   | 'TOKEN_PRESENT'
-  /** The token to restore, the upload URL or its issuer has ended. */
+  /**
+   * The token to restore was revoked, the upload URL was already used, or the token that issued the URL was revoked.
+   */
   | 'TOKEN_REVOKED'
   /** The owner of the token does not exist. */
   | 'TOKEN_WITHOUT_OWNER'
   | NameErrorCode
   | OwnerErrorCode
   | DenialErrorCode
-  /** The CID to claim is erased. */
+  /** The CID cannot be claimed, because its content was erased. */
   | 'CONTENT_ERASED'
-  /** The series is no longer as the command expects it. */
+  /** The series has changed since the proposer of the command read it. */
   | 'SERIES_CHANGED'
   /** The command cannot be decoded. */
   | 'MALFORMED'
   /** This release does not know the kind or version of the command. */
   | 'UNSUPPORTED'
-  /** The session is not known any more. The command was not applied now, but an earlier attempt may have been. */
+  /**
+   * The session has expired. This attempt was not applied, but an earlier attempt of the same command may have been.
+   */
   | 'SESSION_EXPIRED'
-  /** The client has already received the answer to this command. It was not applied again. */
+  /** The writer has already acknowledged the result of this command. The command was not applied again. */
   | 'SESSION_ANSWERED'
   /** The session has too many concurrent commands. The command was never applied. */
   | 'SESSION_FULL'
   /** The command was applied before, and its result is no longer stored. */
   | 'RESULT_GONE'
 
-/** Far above the size of any cluster. Limits the memory that a faulty member can use on all peers. */
+/**
+ * Maximum number of peer records. It is far above the size of any cluster, and bounds the memory that a faulty member
+ * can consume on every peer.
+ */
 export const MAX_PEER_RECORDS = 4096
 
 export const OP_VERSION = 1
-/** Stored in the log. New kinds must be added, and existing ones never changed. */
+/**
+ * The kind bytes of commands and their prefixes. They are stored in the log, so add new kinds and never change existing
+ * ones.
+ */
 export const KIND = {
   pin: 1,
   unpin: 2,
@@ -258,7 +317,7 @@ export const KIND = {
 /**
  * Encodes a command.
  *
- * @param stamp - its number in a session
+ * @param stamp - the session and sequence number of the command, if it is part of a session
  * @throws {TypeError | RangeError} if the operation cannot be encoded
  */
 export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uint8Array {

@@ -1,7 +1,9 @@
 /**
- * All that one owner has of one CID, and how the state stores it (decision 0068). Pure functions, which `owner-writes.ts` applies.
+ * Defines the record that the state stores for one owner and one CID: the owner's claims, its pending request and its
+ * trash entry (decision 0068). These are pure functions, which `owner-writes.ts` applies.
  *
- * The pin of the CID repeats each of these claims without its name, metadata and origins. So the tracker and repair need not know owners.
+ * Each claim in this record is also copied into the cluster's shared pin of the CID, without its name, metadata and
+ * origins. The pin tracker and repair read only the shared pin, so they need to know nothing about owners.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -14,50 +16,78 @@ import { OWNED_PREFIX, PENDING_PREFIX } from './state-store.ts'
 import { readClaimant } from './stored-claims.ts'
 import { readOwnerName, type Usage } from './stored-owner.ts'
 
-/** A pin that is not measured, and so not in the pinset. */
+/**
+ * An owner's request for a pin whose size has not been measured yet. The pin enters the pinset only after it is
+ * measured.
+ */
 export interface OwnedRequest {
   readonly pin: Pin
-  /** Empty while it is pending. */
+  /** Why the request failed. Empty while the request is pending. */
   readonly error: string
-  /** The owner's pin that ends when this one is pinned. */
+  /** The CID of another pin of the owner, which is removed when this request succeeds. */
   readonly replaces?: CidString | undefined
 }
 
-/** `bytes`: the measured size, for a restore. */
+/** An entry of an owner's trash. `bytes` is the measured size of the content, which is needed to restore the pin. */
 export type OwnedTrashEntry = TrashEntry & { readonly bytes: number }
 
-/** Content that the owner has stopped claiming, and that members may still have. It is forgotten when they have deleted it (decision 0074). */
+/**
+ * Content that an owner has stopped claiming, but that members may still store. The leftover is removed from the record
+ * once the members have deleted the content (decision 0074).
+ */
 export interface Leftover {
   readonly mode: PinMode
-  /** 0 if a member could not delete it. It then only says who brought the content. */
+  /**
+   * The size of the content. It is set to 0 if a member could not delete the content, and the leftover then only
+   * records which owner brought the content into the cluster.
+   */
   readonly bytes: number
-  /** The log index at which the claim ended. */
+  /** The log index at which the claim was removed. */
   readonly index: number
 }
 
+/** Everything that the state stores for one owner and one CID. */
 export interface OwnedContent {
   readonly owner: string
   readonly cid: CidString
-  /** Sorted by claimant, so the owner's own pin is the first. */
+  /** The owner's claims, sorted by claimant. The claim of the owner's own pin therefore comes first. */
   readonly claims: readonly Claim[]
-  /** The largest size of any claim since there was none, because peers keep all blocks of a pin that becomes direct. 0 without claims. */
+  /**
+   * The size of the content, or 0 if there are no claims. It never shrinks while any claim remains, because peers keep
+   * all blocks of a recursive pin that is changed to a direct pin.
+   */
   readonly bytes: number
   readonly request?: OwnedRequest | undefined
   readonly removed?: OwnedTrashEntry | undefined
   readonly left?: Leftover | undefined
-  /** The CID that has replaced this one, and the size of the blocks that both have. Those count only once, for as long as the owner keeps both CIDs. */
+  /**
+   * The CID that has replaced this one, and the size of the blocks that the two share. While the owner keeps both CIDs,
+   * the shared blocks count only once towards its usage.
+   */
   readonly newer?: { readonly cid: CidString; readonly sharedBytes: number } | undefined
-  /** The CIDs whose `newer` may name this one. They count in full again when this one has no claims left. */
+  /**
+   * The CIDs whose `newer` may refer to this CID. When this CID loses its last claim, their full size counts towards
+   * the owner's usage again.
+   */
   readonly older?: readonly CidString[] | undefined
 }
 
 const RECORD_VERSION = 1
-/** The same, with `newer`, `older` and `left` at the beginning. It needs feature level 10, and is written only if one of them is set. */
+/**
+ * The record version that begins with the additional fields `newer`, `older` and `left`. It requires feature level 10,
+ * and is written only if one of these fields is set.
+ */
 const LINKED_VERSION = 2
-/** What a server stores for each pin of a record besides its texts, and what a list of them needs for each metadata entry or origin. */
+/**
+ * Estimated overhead in a record, not counting the texts: `PIN_BYTES` for each pin, and `ENTRY_BYTES` for each metadata
+ * key, metadata value and origin.
+ */
 const PIN_BYTES = 100
 const ENTRY_BYTES = 8
-/** A record may be this many times as large as its content without counting, up to `FREE_RECORD_BYTES`. */
+/**
+ * Part of each record does not count towards the owner's `recordBytes`: 16 times the size of the content, up to
+ * `FREE_RECORD_BYTES`. For example, content of 100 bytes has 1,600 free record bytes.
+ */
 const FREE_RECORD_FACTOR = 16
 const FREE_RECORD_BYTES = 2048
 
@@ -69,19 +99,29 @@ export const noContent = (owner: string, cid: CidString): OwnedContent => ({ own
 
 export const isPending = ({ request }: OwnedContent): boolean => request?.error === ''
 
-/** Whether it is the claim of a pin, a version or a follow. The claims of uploads and of the trash, and superseded claims, are in no list. */
+/**
+ * Whether an owner's claim appears in its list of pins. The claims of pins, versions and follows do. The claims of
+ * uploads and of the trash, and superseded claims, do not.
+ */
 export const isListed = ({ claimant }: Claim): boolean => !/\/(?:upload$|trash$|superseded:)/.test(claimant)
 
 export const ownClaim = ({ claims }: OwnedContent, claimant: Claimant): Pin | undefined =>
   claims.find((claim) => claim.claimant === claimant)?.pin
 
-/** The owner's pin and versions together. */
+/**
+ * Merges the owner's listed claims (its own pin, versions and follows) into one pin. Returns undefined if there are
+ * none.
+ */
 export function listedPin({ claims }: OwnedContent): Pin | undefined {
   const pins = claims.filter(isListed).map(({ pin }) => pin)
   return pins.length === 0 ? undefined : merge(pins)
 }
 
-/** @param shared - the pin of the cluster, which says where the copies are */
+/**
+ * Returns the pin as its owner sees it, or undefined if the owner has neither a listed claim nor a request.
+ *
+ * @param shared - the cluster's shared pin, which supplies the allocations
+ */
 export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): OwnedPin | undefined {
   const { request, bytes } = content
   if (request !== undefined)
@@ -92,11 +132,17 @@ export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): Owne
   return { pin: { ...pin, allocations }, state: 'pinned', bytes, error: '' }
 }
 
-/** Whether the members should delete the leftover at once, because nothing can bring it back. */
+/**
+ * Whether the members should delete the leftover content at once, because no trash entry or pending request can bring
+ * it back.
+ */
 export const isAbandoned = (content: OwnedContent): boolean =>
   (content.left?.bytes ?? 0) > 0 && content.removed === undefined && !isPending(content)
 
-/** All servers must compute the same, so a change of this formula needs a feature level. */
+/**
+ * Returns how many bytes of this record count towards the owner's `recordBytes`. All servers must compute the same
+ * result, so changing this formula requires a new feature level.
+ */
 function recordBytesOf({ cid, claims, request, removed, left, bytes }: OwnedContent): number {
   let sum = (left === undefined ? 0 : PIN_BYTES) + Buffer.byteLength(request?.error ?? '')
   for (const part of [...claims, request, removed]) {
@@ -108,7 +154,10 @@ function recordBytesOf({ cid, claims, request, removed, left, bytes }: OwnedCont
   return sum === 0 ? 0 : Math.max(0, sum + cid.length - Math.min(FREE_RECORD_BYTES, FREE_RECORD_FACTOR * bytes))
 }
 
-/** The leftover after a change. The leader may have fetched a part of a pin that was pending, so that leaves one too. */
+/**
+ * Computes the leftover after a change of the record. A pending request that ends without a claim also produces a
+ * leftover, because the leader may already have fetched part of the content.
+ */
 export function leftoverAfter(before: OwnedContent, after: OwnedContent, index: number): Leftover | undefined {
   const covers = ({ claims }: OwnedContent, mode: PinMode): boolean =>
     claims.some(({ pin }) => pin.mode === 'recursive' || mode === 'direct')
@@ -122,6 +171,7 @@ export function leftoverAfter(before: OwnedContent, after: OwnedContent, index: 
   return left === undefined || covers(after, left.mode) ? undefined : left
 }
 
+/** Returns what this record adds to each of its owner's usage counters. */
 export function usageOf(content: OwnedContent): Usage {
   const { owner, claims, request, removed, newer, left } = content
   const bytes = content.bytes - Math.min(content.bytes, newer?.sharedBytes ?? 0)
@@ -149,6 +199,7 @@ export function adding(content: OwnedContent, claim: Claim, bytes: number): Owne
   return { ...content, claims, bytes: Math.max(content.bytes, bytes) }
 }
 
+/** Removes the claims for which `hasEnded` is true. */
 export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
   const claims = content.claims.filter((claim) => !hasEnded(claim))
   return claims.length > 0
@@ -156,20 +207,23 @@ export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolea
     : { ...content, claims, bytes: 0, newer: undefined, older: undefined }
 }
 
-/** Lets the owner's trash keep a removed pin until `keptUntilMs`, or for longer if it does already. */
+/**
+ * Puts a removed pin into the owner's trash. If the entry has a retention period, a trash claim keeps the content until
+ * `keptUntilMs`. A longer retention period of an earlier entry stays in force.
+ */
 export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedContent {
   const claimant = ownerClaimant(content.owner, 'trash')
   const earlierMs = ownClaim(content, claimant) && content.removed?.keptUntilMs
   const keptUntilMs = Math.max(entry.keptUntilMs ?? 0, earlierMs ?? 0) || undefined
   const trashed = { ...content, removed: { ...entry, keptUntilMs } }
   if (keptUntilMs === undefined) return trashed
-  // Records have whole seconds.
+  // Round up, because pin records store times in whole seconds.
   const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
   const pin = { ...entry.pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
   return adding(trashed, { claimant, pin }, entry.bytes)
 }
 
-/** @returns undefined if there is nothing to store */
+/** @returns the encoded record, or undefined if the record is empty and need not be stored */
 export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
   const { owner, cid, claims, bytes, request, removed, newer, older = [], left } = content
   if (claims.length === 0 && request === undefined && removed === undefined && left === undefined) return undefined

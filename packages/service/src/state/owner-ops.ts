@@ -1,4 +1,7 @@
-/** The commands that only owners have, and their bytes after the kind (`ops.ts`). Only for groups of feature level 9. */
+/**
+ * Defines the commands that manage owners and their claims, and encodes the bytes that follow the kind byte (`ops.ts`).
+ * These commands require feature level 9.
+ */
 
 import { type ByteReader, type ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, OwnerChanges, OwnerLimits, Pin } from '@quorate/client/api'
@@ -8,15 +11,19 @@ import { readOwnerName } from './stored-owner.ts'
 
 export interface NewClaim {
   readonly pin: Pin
-  /** The measured size. Without it the pin is pending, unless the owner has that content already. */
+  /**
+   * The measured size of the content. If it is omitted, the pin becomes a pending request, unless the owner already
+   * claims that content.
+   */
   readonly bytes?: number | undefined
-  /** The claim of an upload without a pin. It needs an expiry. */
+  /** True if the claim keeps an upload that is not pinned. Such a claim must have an expiry. */
   readonly isUnpinned?: boolean | undefined
-  /** Another pin of the owner, which ends when this one is pinned. */
+  /** The CID of another pin of the owner, which is removed when this claim is made. */
   readonly replaces?: CidString | undefined
   /**
-   * With `replaces`: the size of the blocks that both CIDs have, or 0 if it is not known. Only for groups of feature level 10. Without it, the replaced pin
-   * is not kept until this one has its copies, and the quota must have room for both.
+   * Set together with `replaces`: the size of the blocks that both CIDs share, or 0 if it is unknown. Requires feature
+   * level 10. If it is omitted, the replaced pin is removed without waiting for the new pin's copies, and the quota
+   * must have room for both pins.
    */
   readonly sharedBytes?: number | undefined
 }
@@ -24,13 +31,22 @@ export interface NewClaim {
 export type OwnerOperation = { readonly owner: string } & (
   | { readonly kind: 'owner-create'; readonly limits: OwnerLimits; readonly createdMs: number }
   | { readonly kind: 'owner-set'; readonly limits: OwnerChanges }
-  /** Fails unless the owner has nothing but tokens. */
+  /** Removes an owner and its tokens. Fails if the owner still has anything else, such as pins, names or trash. */
   | { readonly kind: 'owner-remove' }
-  /** Each claim is made or refused by itself, in this order. `isUnlimited`: for the restore of a backup. */
+  /**
+   * Adds claims in the given order. Each claim is accepted or refused separately. `isUnlimited` ignores the owner's
+   * quota and its limit on pins, and is used to restore a backup.
+   */
   | { readonly kind: 'owner-claim'; readonly claims: readonly NewClaim[]; readonly isUnlimited: boolean }
-  /** Makes a pending pin pinned, or failed if there are no bytes. Its allocations may differ from those of the pending one. */
+  /**
+   * Completes a pending pin. It becomes pinned if `claim.bytes` is set, and otherwise fails with `error`. The claim
+   * must equal the pending request, except for its allocations.
+   */
   | { readonly kind: 'owner-settle'; readonly claim: NewClaim; readonly error: string }
-  /** Forgets leftovers, and begins to count the owner's records and leftovers. Only for groups of feature level 10. */
+  /**
+   * Clears leftovers (`owned-content.ts`) after the members were asked to delete them. The first sweep of an owner also
+   * starts the accounting of its record bytes and leftovers. Requires feature level 10.
+   */
   | { readonly kind: 'owner-sweep'; readonly swept: readonly SweptLeftover[] }
 )
 
@@ -38,7 +54,7 @@ export interface SweptLeftover {
   readonly cid: CidString
   /** The log index of the leftover. If the CID has a newer leftover by now, the command does not change it. */
   readonly index: number
-  /** A member still has the content, so the leftover stays without its bytes. */
+  /** True if a member still stores the content. The leftover is then kept, with its size set to 0. */
   readonly remains: boolean
 }
 
@@ -48,16 +64,22 @@ export type OwnerErrorCode =
   | 'OWNER_IN_USE'
   | 'TOO_MANY_OWNERS'
   | 'OVER_QUOTA'
-  /** A pending replacement stays pending, because the old versions of earlier ones take the room for its own. */
+  /**
+   * A replacement must stay pending. The old content of earlier replacements is still kept, and leaves no room to keep
+   * the old content of this one.
+   */
   | 'REPLACEMENTS_WAITING'
-  /** It lacks a size or an expiry, or is not one that an owner can make. */
+  /** The claim lacks a required size or expiry, or is of a kind that an owner cannot make. */
   | 'INVALID_CLAIM'
 
-/** The flags of a claim. An upload without a pin replaces nothing, so they never occur together. */
+/** The flags of an encoded claim. They never occur together, because an upload without a pin replaces nothing. */
 const UNPINNED = 1
 const WITH_SHARED_BYTES = 2
 
-/** Longer errors are cut off, because each failed pin stores one. */
+/**
+ * Maximum length of the error of a failed pin. Longer errors are truncated, because the state stores one for each
+ * failed pin.
+ */
 export const MAX_ERROR_LENGTH = 1000
 
 export const claimsIn = (operation: OwnerOperation): readonly NewClaim[] =>

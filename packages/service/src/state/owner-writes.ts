@@ -1,6 +1,7 @@
 /**
- * Applies the commands that change owners and their claims, as a part of a batch (`pin-batch.ts`). Every change of a claim goes through `#plan`, which
- * keeps the owner's record, its usage and the pin of the cluster in step.
+ * Applies the commands that change owners and their claims, as part of a batch (`pin-batch.ts`). Every change of a
+ * claim goes through `#plan`. That method keeps three things consistent: the owner's record of the CID, the owner's
+ * usage counters, and the cluster's shared pin.
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
@@ -45,13 +46,19 @@ import {
   withUsage
 } from './stored-owner.ts'
 
-/** No claim makes the record of an owner larger than this, so that it fits into a snapshot. */
+/**
+ * Maximum size of an owner's record of one CID, so that the record fits into a snapshot. A claim that would exceed it
+ * is refused.
+ */
 const MAX_OWNED_BYTES = 512 * 1024
-/** If one CID replaces more pins than this, the earliest of them count in full again. */
+/**
+ * Maximum number of replaced CIDs that one CID is linked to. Beyond it, the earliest ones lose the discount for shared
+ * blocks, and count towards the owner's usage with their full size.
+ */
 const MAX_OLDER = 16
 const NOTHING = new Uint8Array(0)
 
-/** The change of one CID for one owner. `pin` is undefined if the owner has none. */
+/** A change of one owner's pin of one CID. `before` or `after` is undefined if the owner has no pin at that point. */
 export interface OwnerChange {
   readonly owner: string
   readonly cid: CidString
@@ -60,7 +67,7 @@ export interface OwnerChange {
   readonly index: number
 }
 
-/** What a change of an owner's claims makes of the pin of the cluster. */
+/** The planned effect of an owner's change on the cluster's shared pin. `write` carries it out. */
 export interface SharedChange {
   readonly before: Pin | undefined
   readonly after: Pin | undefined
@@ -68,7 +75,11 @@ export interface SharedChange {
   write(): void
 }
 
-/** @param added - without allocations, such a claim takes those of the pin */
+/**
+ * Plans the change of the cluster's shared pin when an owner adds or removes claims.
+ *
+ * @param added - the new claims. A claim without allocations inherits the allocations of the pin
+ */
 export type ShareClaims = (
   index: number,
   cid: CidString,
@@ -81,7 +92,7 @@ interface CommandContext {
   readonly removal?: Removal | undefined
 }
 
-/** A change that is checked, and not yet made. */
+/** A change that has passed its checks. `write` carries it out. */
 export interface PlannedChange {
   write(): void
 }
@@ -92,10 +103,12 @@ export const missing = (owner: string): Refused => ({
 })
 
 export class OwnerWrites {
-  /** The owners that this batch has changed; undefined for one that it has removed. */
+  /**
+   * The owners that this batch has changed, by name. The value is undefined for an owner that the batch has removed.
+   */
   readonly changed = new Map<string, StoredOwner | undefined>()
   readonly changes: OwnerChange[] = []
-  /** The index at which each owner was removed. */
+  /** The owners that this batch has removed, with the log index of each removal. */
   readonly removed = new Map<string, number>()
   readonly #batch: BatchAccess
   readonly #stored: ReadonlyMap<string, StoredOwner>
@@ -178,7 +191,11 @@ export class OwnerWrites {
     return { result: { ok: true, kind: 'batch' } }
   }
 
-  /** @param how - `takesOver`: another claimant of the same owner, whose claim ends */
+  /**
+   * Checks a new claim against the owner's limits. Returns the planned change, or the refusal.
+   *
+   * @param how - `takesOver` names another claimant of the same owner, whose claim the new one replaces
+   */
   planClaim(
     step: CommandContext,
     name: string,
@@ -217,7 +234,8 @@ export class OwnerWrites {
     }
     const asPending = (): PlannedChange | Refused => {
       const after = { ...before, request: { pin, error: '', replaces: replaced?.cid } }
-      // Several pending pins may replace the same one, so they get one spare pin together.
+      // A pending replacement may exceed `maxPins` by one. The allowance is one pin for the whole owner, because
+      // several pending pins may replace the same pin.
       return attempt(after, excessOf(limited, withUsage(rest, usageOf(before), usageOf(after)), replacedPins))
     }
     if (size === undefined) return asPending()
@@ -227,13 +245,15 @@ export class OwnerWrites {
     if (replaced === undefined || old === undefined || sharedBytes === undefined)
       return attempt(after, excessOf(limited, { ...grown, pins: grown.pins - replacedPins }, 0), old)
     if (old.claims.length > 0 && sharedBytes > 0) [old, after] = linked(old, after, Math.min(sharedBytes, size))
-    // A follow keeps its current content until the successor has its copies. The quota judges what is left after that.
+    // A follow keeps its current content only until the successor has its copies. The quota is checked against the
+    // usage that remains after that.
     const isLeaving =
       !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.claimant === claimant)
     const usage = withUsage(grown, usageOf(replaced), usageOf(old))
     const excess = excessOf(limited, usage, 0, isLeaving ? usageOf(old).bytes : 0)
     const mustWait = excess === undefined && mustAwaitReplacements(limited, usage)
-    // It may fit once the leader has measured what the two have in common.
+    // Keep the pin pending, because it may fit once the leader has measured the blocks that the old and new content
+    // share.
     if ((excess !== undefined || mustWait) && bytes === undefined && isPin) return asPending()
     if (!mustWait) return attempt(after, excess, old)
     return {
@@ -242,7 +262,11 @@ export class OwnerWrites {
     }
   }
 
-  /** @returns `skipped`: a replacement that was itself pending or had failed. The new claim takes its place */
+  /**
+   * Finds the content that a new claim replaces. The claim may name a CID that is itself only a pending or failed
+   * replacement. That request is then returned as `skipped`, and the new claim replaces the pin that the request would
+   * have replaced.
+   */
   #replacedBy(
     name: string,
     claimant: Claimant,
@@ -258,7 +282,10 @@ export class OwnerWrites {
       : { replaced: read(earlier), skipped: replaced! }
   }
 
-  /** Ends the owner's own pin. From feature level 10 on, a superseded claim keeps its content until the successor has its copies. */
+  /**
+   * Removes the owner's own pin, because it is being replaced. From feature level 10 on, a superseded claim keeps the
+   * old content until the successor has its copies.
+   */
   #replacing(step: CommandContext, before: OwnedContent, { pin: successor, sharedBytes }: NewClaim): OwnedContent {
     const own = ownerClaimant(before.owner)
     const pin = ownClaim(before, own)
@@ -299,9 +326,12 @@ export class OwnerWrites {
   }
 
   /**
-   * Ends all that the owner has pinned or asked for, or the one claim of an upload, a series or the trash.
+   * Removes claims of an owner on a CID. For the owner's own claimant, it removes the request and all claims, except
+   * the trash claim and superseded claims. For any other claimant, such as an upload, a series or the trash, it removes
+   * only that claim.
    *
-   * @param expected - ends only this claim or request, and only if it has not been made again. For expiry
+   * @param expected - used for expiry. If given, only this claim or request is removed, and only if it has not been
+   *   renewed
    */
   unpin(step: CommandContext, name: string, claimant: Claimant, cid: CidString, expected?: Pin): CommandOutcome {
     const before = this.#read(name, cid)
@@ -319,7 +349,8 @@ export class OwnerWrites {
         ? claim.claimant !== ownerClaimant(name, 'trash') && successorOf(claim) === undefined
         : claim.claimant === claimant && isMeant(claim.pin)
     let rest = request === undefined ? before : { ...before, request: undefined }
-    // The retention period of a replaced pin begins again when it is released, unless its entry of the trash was purged.
+    // When a superseded claim is removed, the retention period of the replaced pin starts again, unless its trash entry
+    // was purged.
     const { keptUntilMs } = step.removal ?? {}
     if (successorOf({ claimant }) !== undefined && keptUntilMs !== undefined && rest.removed !== undefined)
       rest = keeping(rest, { ...rest.removed, keptUntilMs })
@@ -330,7 +361,7 @@ export class OwnerWrites {
     return { result: { ok: true, kind: 'unpin', pin: removed }, record: encodePin(removed) }
   }
 
-  /** Deletes entries of the owner's trash, and ends the claims that keep their content. */
+  /** Deletes entries of the owner's trash, and removes the claims that keep their content. */
   purge(step: CommandContext, name: string, entries: readonly PurgedEntry[]): void {
     for (const { cidBytes, removedAtMs } of entries) {
       const before = this.#read(name, cidFromBytes(cidBytes))
@@ -340,7 +371,7 @@ export class OwnerWrites {
     }
   }
 
-  /** Ends all that the owner has of a CID, also in its trash. */
+  /** Removes everything that the owner has of a CID, including its trash entry. */
   erase(step: CommandContext, name: string, cid: CidString): void {
     if (this.#batch.get(ownedKey(name, cid)) !== undefined)
       this.#plan(step, this.#read(name, cid), noContent(name, cid), true).write()
@@ -350,7 +381,7 @@ export class OwnerWrites {
     return ownClaim(this.#read(name, cid), claimant) !== undefined
   }
 
-  /** Ends the claim of a series, and lets the owner's own pin keep what it has kept. */
+  /** Transfers the claim of a series to the owner's own pin, so that the content stays pinned. */
   handOver(step: CommandContext, name: string, claimant: Claimant, cid: CidString): void {
     const before = this.#read(name, cid)
     const pin = merge([ownerClaimant(name), claimant].flatMap((one) => ownClaim(before, one) ?? []))
@@ -359,26 +390,35 @@ export class OwnerWrites {
     this.#plan(step, before, after).write()
   }
 
-  /** Ends claims. What the owner's pins no longer keep goes to its trash, where it counts for as long as it is kept. */
+  /**
+   * Removes the claims for which `hasEnded` is true. Content that the owner's remaining pins do not cover moves to its
+   * trash, and counts towards its quota during the retention period.
+   */
   #removing({ removal }: CommandContext, before: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
     const { owner, bytes, removed: earlier } = before
     const after = ending(before, hasEnded)
     const listed = listedPin(before)
     if (removal === undefined || listed === undefined || keepsAllOf(listedPin(after), listed)) return after
     const kept = ownClaim(before, ownerClaimant(owner, 'trash'))
-    // An entry that keeps content is always made. `excessOf` limits those, by refusing new pins.
+    // A full trash skips only entries without a retention period. An entry that retains content is always created, and
+    // `excessOf` limits their number by refusing new pins.
     const usage = this.get(owner)!
     const isFull =
       (earlier === undefined && usage.trashed >= MAX_RECORDS_OF_A_KIND) ||
-      // The other half is for pins, so that removing some always makes room for others.
+      // The trash may use only half of the record limit. The other half is reserved for pins, so that removing pins
+      // always makes room for new ones.
       (kept === undefined && usage.recordBytes > recordLimitOf(usage) / 2)
     if (removal.keptUntilMs === undefined && isFull) return after
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
-    // In this order, because content that has no claim for a moment loses its links to other versions.
+    // Add the trash claim before removing the other claims, because a record without claims loses its `newer` and
+    // `older` links.
     return ending(keeping(before, { ...removal, pin, bytes }), hasEnded)
   }
 
-  /** Nothing else may change this CID between the plan and its `write`. */
+  /**
+   * Plans the change of an owner's record from `before` to `wanted`. Nothing else may change this CID between this call
+   * and the `write` of the plan.
+   */
   #plan(
     { index }: CommandContext,
     before: OwnedContent,
@@ -427,12 +467,15 @@ export class OwnerWrites {
   }
 }
 
-/** Whether the end of the owner's own pin leaves nothing that counts for `maxPins`. */
+/**
+ * Whether removing the owner's own pin lowers its number of pins, because nothing else in this record counts towards
+ * `maxPins`.
+ */
 const endsWithPin = (content: OwnedContent): boolean =>
   usageOf(content).pins === 1 &&
   content.claims.every((claim) => !isListed(claim) || claim.claimant === ownerClaimant(content.owner))
 
-/** Records that two versions share blocks, which then count for the newer one alone. */
+/** Links an old version to its successor, so that their shared blocks count only towards the size of the successor. */
 function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number): [OwnedContent, OwnedContent] {
   const older = [...(successor.older ?? []).filter((cid) => cid !== old.cid), old.cid].slice(-MAX_OLDER)
   return [
@@ -441,16 +484,19 @@ function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number)
   ]
 }
 
-/** The content with a measured claim. */
+/** Returns the record after adding a claim whose size is known. */
 function claiming(before: OwnedContent, claim: Claim, bytes: number): OwnedContent {
   const { owner, removed } = before
-  // An upload does not shorten or narrow an earlier one of the same root.
+  // A repeated upload of the same root must not shorten the expiry or narrow the mode of the earlier upload.
   const earlier = isListed(claim) ? undefined : ownClaim(before, claim.claimant)
   let after = adding(before, earlier === undefined ? claim : { ...claim, pin: merge([claim.pin, earlier]) }, bytes)
-  // So the links between versions never form a circle, in which shared blocks would count for none of them.
+  // Clear `newer`, so that the links between versions never form a cycle. In a cycle, the shared blocks would not count
+  // for any version.
   after = { ...after, newer: undefined }
   if (claim.claimant === ownerClaimant(owner)) after = { ...after, request: undefined }
-  // An entry of the trash that a pin hides stays only while it keeps content, because the pin may be removed at a server that keeps nothing.
+  // A pin that covers the content of a trash entry hides the entry. The hidden entry is dropped, unless it still
+  // retains content. It must then stay, because the pin might later be removed through a server that has no retention
+  // period.
   const isHidden = removed !== undefined && isListed(claim) && keepsAllOf(claim.pin, removed.pin)
   return isHidden && !ownClaim(before, ownerClaimant(owner, 'trash')) ? { ...after, removed: undefined } : after
 }

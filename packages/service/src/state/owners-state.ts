@@ -1,4 +1,7 @@
-/** Reads the owners and their claims, and publishes their changes. A part of `pinset-state.ts`, which applies the commands (`owner-writes.ts`). */
+/**
+ * Provides read access to the owners and their claims, and notifies listeners of changes. It is a part of
+ * `pinset-state.ts`, which changes the owners through `owner-writes.ts`.
+ */
 
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
@@ -20,14 +23,17 @@ import { OWNED_PREFIX, OWNER_PREFIX, PENDING_PREFIX, PIN_PREFIX, type StateStore
 import { recordIn } from './stored-claims.ts'
 import { decodeOwner, type StoredOwner } from './stored-owner.ts'
 
-/** Limits of the changes that are kept in memory, for all owners together. */
+/** Limits on the number and total size of the changes kept in memory, for all owners together. */
 const REMEMBERED_CHANGES = 10_000
 const REMEMBERED_BYTES = 16 * 1024 * 1024
 
-/** A list of pending pins ends after about this many bytes. */
+/** `pending` stops reading records after about this many bytes. */
 const PENDING_BYTES = 256 * 1024
 
-/** Of all lists of owners. More would fill the threads that also write the log, and the peer would take its disk for slow. */
+/**
+ * Maximum number of pages that are read concurrently, for the lists of all owners together. More reads would occupy the
+ * thread pool that also writes the log, and the peer would conclude that its disk is slow.
+ */
 const PAGES_AT_ONCE = 2
 
 type ChangeListener = (change: OwnedChange) => void
@@ -35,7 +41,7 @@ type PendingListener = (owner: string, cid: CidString, expireAtMs?: number) => v
 
 export class OwnersState {
   readonly #current: () => StateStore
-  /** Changed in place, after each batch is written. */
+  /** All owners, by name. The map is updated in place after each batch is written. */
   #owners = new Map<string, StoredOwner>()
   #sortedNames: readonly string[] | undefined
   readonly #withPending = new Set<string>()
@@ -43,53 +49,57 @@ export class OwnersState {
     REMEMBERED_CHANGES,
     REMEMBERED_BYTES
   )
-  /** `#recent` has every change of an owner after both of these indexes. So a busy owner does not interrupt the readers of the others. */
+  /**
+   * For each owner, `#recent` contains every change after the greater of `#loadedAt` and the owner's entry in
+   * `#droppedAt`. Dropped changes are tracked per owner, so that a busy owner does not force the readers of other
+   * owners to start over.
+   */
   #loadedAt = 0
   readonly #droppedAt = new Map<string, number>()
   readonly #listeners = new Map<string, Set<ChangeListener>>()
   readonly #reads = new Semaphore(PAGES_AT_ONCE)
   readonly #pendingListeners = new Set<PendingListener>()
 
-  /** @param current - the database, which a restore replaces */
+  /** @param current - returns the current database. Restoring a snapshot replaces the database */
   constructor(current: () => StateStore) {
     this.#current = current
   }
 
-  /** By name. The map changes in place. */
+  /** All owners, by name. The map is updated in place. */
   get all(): ReadonlyMap<string, StoredOwner> {
     return this.#owners
   }
 
-  /** Sorted. The same array until an owner is created or removed. */
+  /** The sorted names of all owners. Returns the same array until an owner is created or removed. */
   names(): readonly string[] {
     this.#sortedNames ??= [...this.#owners.keys()].sort()
     return this.#sortedNames
   }
 
-  /** The owners that have pending pins. */
+  /** The names of the owners that have pending pins. */
   withPending(): readonly string[] {
     return [...this.#withPending]
   }
 
-  /** All that the owner has of a CID. */
+  /** Reads the owner's record of a CID. Returns undefined if there is none. */
   async content(owner: string, cid: CidString): Promise<OwnedContent | undefined> {
     const [record] = await this.#getMany([ownedKey(owner, cid)])
     return record && decodeOwned(record)
   }
 
-  /** The same for all its CIDs, in the order of their bytes. */
+  /** Yields pages of all the owner's records, sorted by the bytes of their CIDs. */
   async *contentPages(owner: string, options: PageOptions = {}): AsyncGenerator<readonly OwnedContent[]> {
     for await (const page of this.#scan(OWNED_PREFIX, owner, options)) yield page.map(([, value]) => decodeOwned(value))
   }
 
-  /** @returns undefined unless the owner has a pin or a version of it */
+  /** Reads the owner's pin of a CID. @returns undefined if the owner has no pin, version or request for the CID */
   async pin(owner: string, cid: CidString): Promise<OwnedPin | undefined> {
     const key = ownedKey(owner, cid)
     const [record] = await this.#getMany([key])
     return record && (await this.#pinsOf([[key, record]]))[0]
   }
 
-  /** In the order of the CIDs' bytes. No page is empty. */
+  /** Yields the owner's pins, sorted by the bytes of their CIDs. No page is empty. */
   async *pages(owner: string, options: PageOptions = {}): AsyncGenerator<readonly OwnedPin[]> {
     for await (const page of this.#scan(OWNED_PREFIX, owner, options)) {
       const pins = await this.#pinsOf(page)
@@ -97,7 +107,10 @@ export class OwnersState {
     }
   }
 
-  /** The entries of its trash that no pin of the owner hides, in the same order. No page is empty. */
+  /**
+   * Yields the entries of the owner's trash, sorted by the bytes of their CIDs. Entries whose content the owner has
+   * pinned again are omitted. No page is empty.
+   */
   async *trashPages(owner: string, options: PageOptions = {}): AsyncGenerator<readonly OwnedTrashEntry[]> {
     if (!this.#owners.get(owner)?.trashed) return
     for await (const page of this.contentPages(owner, options)) {
@@ -106,7 +119,10 @@ export class OwnersState {
     }
   }
 
-  /** Some of the CIDs whose `request` is pending, without reading the owner's other claims. */
+  /**
+   * Returns up to `limit` records of the owner that have a pending request. It uses an index, so it does not read the
+   * owner's other records.
+   */
   async pending(owner: string, limit: number, options: AbortOptions = {}): Promise<readonly OwnedContent[]> {
     const keys: string[] = []
     for await (const page of this.#scan(PENDING_PREFIX, owner, options)) {
@@ -124,7 +140,10 @@ export class OwnersState {
     return found.filter(({ request }) => request?.error === '')
   }
 
-  /** The records of all owners that have such a part. A page is of one owner, and is not empty. */
+  /**
+   * Yields the records of all owners in which the field `part` is set. Each page belongs to one owner, and no page is
+   * empty.
+   */
   async *having(
     part: 'request' | 'removed' | 'left',
     options: AbortOptions = {}
@@ -140,9 +159,11 @@ export class OwnersState {
   }
 
   /**
-   * Calls `listener` with each change of the owner's pins, from now on or after a log index. If some are no longer in memory, the first call is `restored`.
+   * Calls `listener` with each future change of the owner's pins. If `after` is given, first replays the changes after
+   * that log index. If some of those changes have been dropped from memory, the listener first gets a `restored`
+   * change.
    *
-   * @returns stops the calls
+   * @returns a function that unsubscribes the listener
    */
   follow(owner: string, listener: ChangeListener, after?: number): () => void {
     if (after !== undefined) {
@@ -158,13 +179,18 @@ export class OwnersState {
     }
   }
 
-  /** @param listener - is called when a pending pin is added, changed or removed. After a restore, the CID is empty @returns stops the calls */
+  /**
+   * Calls `listener` when a pending pin is added, changed or removed. After a snapshot is restored, it is called with
+   * an empty CID for each owner that has pending pins.
+   *
+   * @returns a function that unsubscribes the listener
+   */
   onPending(listener: PendingListener): () => void {
     this.#pendingListeners.add(listener)
     return () => void this.#pendingListeners.delete(listener)
   }
 
-  /** For `pinset-state.ts`: the database is new. */
+  /** Loads the owners from the database. `pinset-state.ts` calls this after it has opened or restored the database. */
   async load(): Promise<void> {
     const { store, totals } = this.#current()
     const owners = new Map<string, StoredOwner>()
@@ -182,7 +208,9 @@ export class OwnersState {
     for (const owner of this.#withPending) for (const listener of this.#pendingListeners) listener(owner, '')
   }
 
-  /** For `pinset-state.ts`: a batch is written. */
+  /**
+   * Updates the owners in memory and notifies the listeners. `pinset-state.ts` calls this after it has written a batch.
+   */
   publish({ changed, changes, removed }: Pick<OwnerWrites, 'changed' | 'changes' | 'removed'>): void {
     for (const [name, owner] of changed) {
       if (owner === undefined || !this.#owners.has(name)) this.#sortedNames = undefined
@@ -192,7 +220,7 @@ export class OwnersState {
       else this.#withPending.delete(name)
     }
     for (const change of changes) this.#publish(change)
-    // A later owner of the same name must not get these changes.
+    // A later owner with the same name must not be sent the changes of the removed owner.
     for (const [name, index] of removed) this.#droppedAt.set(name, Math.max(index, this.#droppedAt.get(name) ?? 0))
   }
 
@@ -210,7 +238,7 @@ export class OwnersState {
 
   async #pinsOf(page: readonly (readonly [key: string, value: Uint8Array])[]): Promise<OwnedPin[]> {
     const contents = page.map(([key, value]) => ({ key, content: decodeOwned(value) }))
-    // A pin that all peers hold has no allocations to look up.
+    // Only pins with allocations need the cluster's shared pin. A pin that is replicated to all peers has none.
     const placed = contents.filter(({ content }) => (listedPin(content)?.replicationFactorMax ?? -1) > 0)
     const values = await this.#getMany(placed.map(({ key }) => PIN_PREFIX + key.slice(key.lastIndexOf('/') + 1)))
     const shared = new Map(placed.map(({ key }, at) => [key, values[at] && decodePin(recordIn(values[at])).pin]))
@@ -241,6 +269,6 @@ export class OwnersState {
   }
 }
 
-/** The entry of the trash, unless a pin of the owner keeps as much. */
+/** Returns the record's trash entry, unless a pin of the owner already keeps all of that content. */
 export const visibleEntry = (content: OwnedContent | undefined): OwnedTrashEntry | undefined =>
   content?.removed !== undefined && !keepsAllOf(listedPin(content), content.removed.pin) ? content.removed : undefined

@@ -1,9 +1,16 @@
-/** Defines how a command changes the record of a peer. No command gives a storing member other rights: it must be removed first. Called by `pin-batch.ts`. */
+/**
+ * Defines how a command changes the record of a peer. No command can give a storing member more rights, so such a
+ * member must be removed before it can join in another role. Called by `pin-batch.ts`.
+ */
 
 import type { Refused } from './ops.ts'
 import type { PeerRecord } from './peer-record.ts'
 
-/** @param index - of the command, which names the session of a client */
+/**
+ * Returns the record of a peer after a command, or the refusal of the command.
+ *
+ * @param index - the log index of the command. For `client-join`, it becomes the ID of the client's session
+ */
 export function nextPeerRecord(
   kind: 'peer-record' | 'client-join' | 'peer-admit',
   given: PeerRecord,
@@ -16,7 +23,7 @@ export function nextPeerRecord(
   if (kind === 'client-join' && given.admitted === true && before === undefined)
     return { code: 'PEER_NOT_FOUND', message: `${peerId} was removed from the cluster` }
   const storing = before?.storing ?? given.storing
-  // A peer writes its own record, which does not contain the `draining` mark. The mark of the stored record is kept.
+  // A peer proposes its own record without the `draining` flag, so the flag is taken from the stored record.
   return {
     peerId,
     peername,
@@ -25,7 +32,8 @@ export function nextPeerRecord(
     ...(kind === 'client-join' && { session: index }),
     ...(holdsPins === false && { holdsPins }),
     ...(storing !== undefined && { storing }),
-    // A server needs its admission until it is in the configuration, because its join may fail after this command.
+    // A joining server stays `admitted` until it is in the Raft configuration, because its join may still fail after
+    // this command.
     ...(kind === 'peer-record' && given.admitted === true && before?.admitted === true && { admitted: true })
   }
 }

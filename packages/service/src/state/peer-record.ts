@@ -1,4 +1,4 @@
-/** The record of a member, as the log and the state store it. */
+/** Defines the record of a member, and its encoding in the log and the state. */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { MultiaddrString, PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -8,19 +8,28 @@ export interface PeerRecord {
   readonly peerId: PeerIdString
   readonly peername: string
   readonly addresses: readonly MultiaddrString[]
-  /** The pins of this member move to other peers, and it gets no new ones. */
+  /** The member is being drained: its pins are moved to other peers, and it is allocated no new pins. */
   readonly draining?: true
-  /** Set only for a client: the session of its writes, which is the index of the command that added the client. */
+  /**
+   * The ID of the session for a client's writes, which is the log index of the command that added the client. It is set
+   * only for clients.
+   */
   readonly session?: number
-  /** A client that holds no pins. */
+  /** Set to false for a client that stores no content. */
   readonly holdsPins?: false
-  /** The peer may only store. Only for groups of feature level 5, like `admitted`. */
+  /**
+   * Set for a storing member, and says whether its copies count towards the replication factor. This field and
+   * `admitted` require feature level 5.
+   */
   readonly storing?: StoringCopies
-  /** The peer may join, and has not yet. In a `client-join`: the command fails if the peer has no record any more. */
+  /**
+   * The peer is permitted to join, but has not joined yet. In a `client-join` command, this flag makes the command fail
+   * if the peer's record was deleted in the meantime.
+   */
   readonly admitted?: true
 }
 
-/** The bits of the byte after the addresses. The byte is absent if no bit is set. */
+/** The flags in the byte that follows the addresses. The byte is omitted if no flag is set. */
 const RECORD_FLAG = { draining: 1, client: 2, withoutPins: 4, storing: 8, counted: 16, admitted: 32 } as const
 const ALL_RECORD_FLAGS = 63
 

@@ -1,9 +1,12 @@
 /**
- * Applies the commands of one batch in memory, before the batch is written: changed records, changes to publish, sessions and the digest. Called by
- * `pinset-state.ts`. The commands that change pins are in `pin-writes.ts`.
+ * Applies the commands of one batch in memory, before the batch is written to the database. It collects the changed
+ * records, the changes to publish, the sessions and the new digest. Called by `pinset-state.ts`. The commands that
+ * change pins are in `pin-writes.ts`.
  *
- * The digest is a CRC-32 over the index, the effect and the result of every command so far. Peers with the same state at the same index have the
- * same digest, also if their batches differ. If a peer applies a command twice or differently, its digest differs from then on.
+ * The *digest* lets peers detect that their states have diverged. It is a running CRC-32 over the index, the outcome
+ * and the effect of every command so far. Peers with the same state at the same index have the same digest, even if
+ * they grouped the commands into different batches. If a peer applies a command twice or differently, its digest
+ * differs from then on.
  */
 
 import { crc32 } from 'node:zlib'
@@ -53,7 +56,10 @@ export class PinBatch {
   peers: Map<PeerIdString, PeerRecord>
   tokens: TokenTable
   names: StoredNames
-  /** The current value of each pin, entry of the trash and revoked token that a command names; undefined if there is none. `load` reads them. */
+  /**
+   * The current value of each database key that the commands of this batch use, or undefined if the key does not exist.
+   * `load` reads the values in advance.
+   */
   readonly #values = new Map<string, Uint8Array | undefined>()
   readonly #touched = new Set<string>()
   readonly #touchedPeers = new Set<PeerIdString>()
@@ -63,7 +69,7 @@ export class PinBatch {
   readonly #sessions: SessionTable
   readonly #digestHead = Buffer.alloc(7)
 
-  /** Changes `sessions` in place. */
+  /** The batch changes `sessions` in place. */
   constructor(
     { pinCount, digest }: Totals,
     peers: Map<PeerIdString, PeerRecord>,
@@ -110,7 +116,10 @@ export class PinBatch {
     for (const [position, key] of keys.entries()) this.#values.set(key, values[position])
   }
 
-  /** Applies the command at `index`. If its session has already applied or rejected the command, this returns that result instead. */
+  /**
+   * Applies the command at log index `index`. A retry of a command that its session has already applied returns the
+   * stored result instead. A command that its session does not accept returns a refusal.
+   */
   apply(index: number, operation: DecodedOperation): OpResult {
     const { stamp } = operation
     if (operation.kind === 'session-open') {
@@ -152,7 +161,7 @@ export class PinBatch {
     return { result }
   }
 
-  /** @param effect - the bytes that were written or deleted */
+  /** Adds the outcome of a command to the digest. @param effect - the bytes that were written or deleted */
   #chain(index: number, outcome: number, effect?: Uint8Array): void {
     if (this.digest === undefined) return
     const head = this.#digestHead
@@ -266,7 +275,10 @@ export class PinBatch {
     return this.#done(index, { ok: true, kind: 'token' }, effect)
   }
 
-  /** For an owner that is removed. No backup brings its tokens back for a later owner of the same name. */
+  /**
+   * Revokes the tokens and upload URLs of a removed owner. The IDs of the tokens are recorded, so that a backup cannot
+   * restore them for a later owner with the same name.
+   */
   #endTokensOf(owner: string): void {
     for (const { id, upload } of [...this.tokens.group('limited', owner), ...this.tokens.group('uploads', owner)]) {
       this.tokens = this.tokens.without(id)
@@ -304,7 +316,7 @@ export class PinBatch {
     else names.set(id, name)
     this.names = names
     this.#set(NAME_PREFIX + id, name && encodeName(name))
-    // Digests are shown to readers, so no key may go into them.
+    // The private key must stay out of the digest, because callers with read access can see digests.
     this.#chain(index, OUTCOME.name, name === undefined ? Buffer.from(id) : encodeName(withoutKey(name)))
     return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
   }
@@ -327,7 +339,10 @@ export class PinBatch {
     for (const { key, value } of this.#sessions.takeChanges()) yield { key: SESSION_PREFIX + key, value }
   }
 
-  /** Copies the map before the first change, because readers use the old one until the batch is written. */
+  /**
+   * Returns a peer map that this batch may change. The map is copied before the first change, because readers use the
+   * old map until the batch is written.
+   */
   #ownPeers(): Map<PeerIdString, PeerRecord> {
     if (this.#touchedPeers.size === 0) this.peers = new Map(this.peers)
     return this.peers

@@ -1,10 +1,11 @@
 /**
- * Encodes a pin as bytes. The log, the LevelDB of the state and snapshots contain the same bytes, so the peer that proposes a pin encodes
- * it once. Used by `ops.ts` and `pinset-state.ts`.
+ * Encodes a pin as bytes, called its *record*. The log, the state's database and snapshots all contain the same bytes,
+ * so a pin is encoded only once, by the peer that proposes it. Used by `ops.ts` and `pinset-state.ts`.
  *
- * As in IPFS Cluster (`api/types.go`, `Pin.ProtoMarshal`), `userAllocations` are not stored, times have a resolution of one second, and
- * `mode` is derived from `maxDepth`. Unlike IPFS Cluster, every pin is decoded into a new object. IPFS Cluster reuses one object, so a pin
- * can inherit the name, metadata and expiry of an earlier one, and the pinsets of its peers can diverge.
+ * As in IPFS Cluster (`api/types.go`, `Pin.ProtoMarshal`), `userAllocations` are not stored, times have a resolution of
+ * one second, and `mode` is derived from `maxDepth`. Unlike in IPFS Cluster, every pin is decoded into a new object.
+ * IPFS Cluster reuses one object, so a pin can inherit the name, metadata and expiry of an earlier pin, and the pinsets
+ * of its peers can diverge.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -18,15 +19,18 @@ import {
 } from '@quorate/client/api'
 
 /**
- * The first byte of every record. A peer rejects other versions as malformed, so a new version may be proposed only once every peer can
- * read it.
+ * The first byte of every record. A peer rejects other versions as malformed, so a new version may be proposed only
+ * once every peer can read it.
  */
 const PIN_RECORD_VERSION = 1
 
-/** The position in this list is stored on disk. New types must be added at the end. */
+/** A record stores the type of a pin as its position in this list. New types must be added at the end. */
 const PIN_TYPES: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin', 'shard-pin']
 
-/** Set in the byte of the type if the pin is protected. Peers of feature level 1 cannot read it. */
+/**
+ * The bit in the type byte that marks a protected pin. Releases that support only feature level 1 cannot read such a
+ * record.
+ */
 const PROTECTED = 0x80
 
 /** @throws {TypeError} if `cid` is not a CID in canonical form */
@@ -49,8 +53,9 @@ export function cidFromBytes(bytes: Uint8Array): CidString {
 
 /**
  * Encodes a pin.
+ *
  * @throws {TypeError} if it contains an invalid CID
- * @throws {RangeError} if a number is out of range. Replication factors and depth are integers from -1
+ * @throws {RangeError} if a number is out of range. Replication factors and the depth must be integers of at least -1
  */
 export function encodePin(pin: Pin): Uint8Array {
   const type = PIN_TYPES.indexOf(pin.type)
@@ -63,14 +68,15 @@ export function encodePin(pin: Pin): Uint8Array {
   writer.varint(pin.replicationFactorMax + 1)
   writer.varint(pin.maxDepth + 1)
   writer.varint(pin.shardSizeBytes)
-  // 0 means that the pin never expires, as in the API. A pin that expires in the first second of 1970 cannot be expressed.
+  // 0 means that the pin never expires, as in the API. A pin that expires in the first second of 1970 cannot be
+  // expressed.
   writer.varint(pin.expireAtMs === undefined ? 0 : Math.max(0, Math.floor(pin.expireAtMs / 1000)))
   writer.varint(Math.max(0, Math.floor(pin.timestampMs / 1000)))
   writer.string(pin.name)
   writeStrings(writer, pin.allocations)
   writeStrings(writer, pin.origins)
   const metadata = Object.entries(pin.metadata)
-  // By code unit and not by locale, because all peers must produce the same bytes.
+  // Sort by code unit and not by locale, because all peers must produce the same bytes.
   metadata.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))
   writer.varint(metadata.length)
   for (const [key, value] of metadata) {
@@ -136,12 +142,15 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
   return { pin, cidBytes }
 }
 
-/** The name in a record. Searches read it from every pin, so it skips the rest. */
+/**
+ * Reads only the name from a record. A search reads the name of every pin, so decoding the other fields would be too
+ * slow.
+ */
 export function nameOf(record: Uint8Array): string {
   const reader = new ByteReader(record)
   reader.skip(2)
   reader.skip(reader.varint())
-  // Replication factors, depth, shard size, expiry and timestamp.
+  // Skip the two replication factors, the depth, the shard size, the expiry and the timestamp.
   for (let number = 0; number < 6; number++) reader.varint()
   return reader.string()
 }
@@ -149,17 +158,21 @@ export function nameOf(record: Uint8Array): string {
 /** Whether the pin of a record is protected. */
 export const isProtected = (record: Uint8Array): boolean => (record[1]! & PROTECTED) !== 0
 
-/** The beginning of a record, which is enough for long lists. */
+/** The first fields of a record. Long lists need only these, so they avoid decoding the whole pin. */
 export interface PinHead {
   readonly cid: CidString
   readonly type: PinType
   readonly mode: PinMode
   readonly timestampMs: number
-  /** Whether the peer holds the pin, as `concerns` of the tracker tells it from the whole pin. */
+  /** Whether the given peer must hold the pin. It equals the result of `concerns` in `pins/tracker/decide.ts`. */
   readonly isHeld: boolean
 }
 
-/** @param peer - its ID in UTF-8 */
+/**
+ * Decodes only the first fields of a record.
+ *
+ * @param peer - the ID of the peer for which `isHeld` is computed, in UTF-8
+ */
 export function readPinHead(record: Uint8Array, peer: Buffer): PinHead {
   const reader = new ByteReader(record)
   reader.u8()
@@ -178,16 +191,17 @@ export function readPinHead(record: Uint8Array, peer: Buffer): PinHead {
   return { cid, type, mode: modeOf(maxDepth), timestampMs, isHeld: isHeld && type !== 'meta-pin' }
 }
 
-/** Reads the key of a record. @throws {MalformedError} */
+/** Reads only the CID from a record, in the hex form of `idOfCid`. @throws {MalformedError} */
 export function readPinKey(record: Uint8Array): string {
   const reader = new ByteReader(record)
   reader.skip(2)
   return reader.string('hex')
 }
 
-/** The key of a pin in lists: the hex of its CID's bytes. */
+/** Returns the key by which a pin is sorted and paged in lists: the bytes of its CID in hex. */
 export const idOfCid = (cidBytes: Uint8Array): string =>
-  // A copy, because V8 has to allocate memory outside its heap for the `buffer` of a short array.
+  // Copying is cheaper than wrapping, because accessing the `buffer` of a short array makes V8 allocate memory outside
+  // its heap.
   (Buffer.isBuffer(cidBytes) ? cidBytes : Buffer.from(cidBytes)).toString('hex')
 
 const modeOf = (maxDepth: number): PinMode => (maxDepth === 0 ? 'direct' : 'recursive')

@@ -1,12 +1,16 @@
 /**
- * Reads and writes pins as text, in the format of `ipfs-cluster-service state export`: one JSON object for each line. Like `state import`
- * of IPFS Cluster, this also reads objects with any layout, and the array that releases before 0.12 wrote. Used by `cli/state-command.ts`.
+ * Reads and writes pins as text, in the format of `ipfs-cluster-service state export`: one JSON object per line. Like
+ * IPFS Cluster's `state import`, the reader also accepts objects with any layout, and the JSON array that releases
+ * before 0.12 wrote. Used by `cli/state-command.ts` and `features/move-in/`.
  */
 
 import { decodeWithLineFeeds, encodeLine, isInvalidText, type Pin, parseJson, pinCodec } from '@quorate/client/api'
 import { completePin } from './complete-pin.ts'
 
-/** The maximum size of one object. A pin has a few kilobytes. The limit matters for a file in which an object never ends. */
+/**
+ * Maximum size of one JSON object. A pin has only a few kilobytes, so this limit only guards against a file in which an
+ * object is never closed.
+ */
 const MAX_PIN_CHARACTERS = 16 * 1024 * 1024
 
 export const writePinLine = (pin: Pin): string => encodeLine(pinCodec, pin)
@@ -18,10 +22,12 @@ export class PinFileError extends Error {
 }
 
 /**
- * Reads the pins in the order of the file. Each result has all pins that ended in one chunk.
+ * Reads the pins in the order of the file. For each chunk of input, it yields the pins that were completed in that
+ * chunk.
  *
- * @param name - the name of the file, for errors
- * @throws {PinFileError} with the number and the line of the pin that cannot be read, or if there is none
+ * @param name - the name of the file, for error messages
+ * @throws {PinFileError} if the file has no pins, or if a pin cannot be read. The message gives the number and line of
+ *   that pin
  */
 export async function* readPins(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly Pin[]> {
   let number = 0
@@ -42,7 +48,7 @@ export async function* readPins(chunks: AsyncIterable<Uint8Array>, name: string)
     }
     yield pins
   }
-  // An empty input is usually what an export that failed has left. Its import would unpin everything.
+  // An empty file is usually the result of a failed export, and importing it would unpin everything.
   if (number === 0) throw new PinFileError(`There are no pins in ${name}. Nothing was changed`)
 }
 
@@ -55,12 +61,12 @@ const CLOSE_LIST = 0x5d
 const OPEN = 0x7b
 const CLOSE = 0x7d
 const SPACE = 0x20
-/** In the middle of files that were joined. */
+/** A byte order mark can appear between objects if several files were concatenated. */
 const BYTE_ORDER_MARK = 0xfeff
 
 /**
- * Returns the end of the line that starts at `at`, if the line is one complete object. This is the usual case, and much faster than a
- * search by character.
+ * Returns the position of the end of the line that starts at `at`, if that line is one complete object. Otherwise
+ * returns undefined. This fast path handles the usual case without scanning character by character.
  */
 function endOfLine(text: string, at: number): number | undefined {
   if (text.charCodeAt(at) !== OPEN) return undefined
@@ -71,11 +77,11 @@ function endOfLine(text: string, at: number): number | undefined {
 
 interface ObjectText {
   readonly text: string
-  /** The line in which the object begins, from 1 on. */
+  /** The number of the line in which the object begins, starting at 1. */
   readonly line: number
 }
 
-/** Returns the texts of the objects that end in each chunk. */
+/** For each chunk of input, yields the texts of the objects that were completed in that chunk. */
 async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly ObjectText[]> {
   const splitter = new ObjectSplitter(name)
   try {
@@ -85,19 +91,23 @@ async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): A
     }
   } catch (cause) {
     if (!isInvalidText(cause)) throw cause
-    // Programs write backups in Unicode, so other bytes are more likely damage than another encoding.
+    // Programs write exports in Unicode, so invalid bytes more likely mean damage than another encoding. No other
+    // encoding is tried.
     const advice = 'If it was saved as Windows-1252 (ANSI), save it as UTF-8'
     throw new PinFileError(`${name} is not text in UTF-8 or UTF-16 (line ${splitter.line}). ${advice}`, { cause })
   }
   splitter.end()
 }
 
-/** Finds JSON objects in a text. Only white space, and the brackets and commas of an array, may be between them. */
+/**
+ * Splits a text into its JSON objects. Only white space, and the brackets and commas of an array, may appear between
+ * the objects.
+ */
 class ObjectSplitter {
   line = 1
   readonly #name: string
   #text = ''
-  /** The position up to which the text was searched. */
+  /** The position up to which `#text` has been scanned. */
   #at = 0
   /** The position and the line at which the current object begins. */
   #start = 0
@@ -114,7 +124,8 @@ class ObjectSplitter {
     this.#text += chunk
     const text = this.#text
     const objects: ObjectText[] = []
-    // Without a line feed, each object would search the whole chunk for one.
+    // Skip the fast path if the chunk has no line feed. Otherwise `endOfLine` would scan the whole chunk again for each
+    // object.
     const hasLines = chunk.includes('\n')
     for (; this.#at < text.length; this.#at++) {
       const end = this.#depth === 0 && hasLines ? endOfLine(text, this.#at) : undefined
@@ -141,7 +152,7 @@ class ObjectSplitter {
     }
   }
 
-  /** Reads a character within an object. */
+  /** Processes one character inside an object. Returns true if the character closes the object. */
   #endsObject(code: number): boolean {
     if (code === QUOTE) this.#inString = !this.#inString
     else if (this.#inString) this.#at += code === BACKSLASH ? 1 : 0
@@ -150,7 +161,7 @@ class ObjectSplitter {
     return this.#depth === 0
   }
 
-  /** Drops the text before the object that has not ended yet. */
+  /** Drops the text that has been processed, and keeps only the incomplete last object. */
   keepRest(): void {
     const start = this.#depth === 0 ? this.#at : this.#start
     this.#text = this.#text.slice(start)
@@ -162,7 +173,12 @@ class ObjectSplitter {
       )
   }
 
-  /** @throws {PinFileError} if the text is cut off, because the import of the first part of a backup would unpin the rest */
+  /**
+   * Checks that the input is complete.
+   *
+   * @throws {PinFileError} if the text is truncated, because importing only the first part of an export would unpin the
+   *   rest
+   */
   end(): void {
     if (this.#depth > 0) throw new PinFileError(`${this.#name} ends in the middle of a pin (line ${this.#firstLine})`)
     if (this.#inList)

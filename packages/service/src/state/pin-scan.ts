@@ -1,19 +1,29 @@
 /**
- * Searches the pinset by name and metadata, one page at a time. There is no index: a search reads the records in the order of the CIDs, and decodes only
- * their names. It ends after a short time even if it has found nothing, and the next call continues. So no search blocks a peer, however many pins there
- * are. Called by `pinset-state.ts`.
+ * Searches the pinset by name and metadata, one page at a time. There is no index. A search reads the records in the
+ * order of their CIDs, and decodes a whole record only if its name matches. Each call returns after a short time, even
+ * if it has found nothing, and the next call continues from there. So a search never blocks a peer, however many pins
+ * there are. Called by `pinset-state.ts`.
  */
 
 import { type CidString, cidFromBytes, type Pin, type PinPage, type PinSearch } from '@quorate/client/api'
 import { decodePin, nameOf } from './pin-codec.ts'
 
-/** One call searches at least so many pins, which takes a few milliseconds, and then until the time is over. The first results must be there within 50 ms. */
+/**
+ * One call scans at least `SCAN_PINS` pins, which takes a few milliseconds, and continues until `SCAN_MS` has passed.
+ * The goal is to deliver the first results within 50 ms.
+ */
 const SCAN_PINS = 8_192
 const SCAN_MS = 40
-/** One answer has pins of about this size, so that many searches at a time need little memory. A thousand ordinary pins have half of it. */
+/**
+ * Approximate maximum size of the pins in one page of results, so that many concurrent searches need little memory. A
+ * thousand ordinary pins take half of this size.
+ */
 export const SCAN_RESULT_BYTES = 256 * 1024
 
-/** @returns whether a pin with this name and metadata is wanted. Upper and lower case of the name are the same */
+/**
+ * Returns the predicates that test the name and the metadata of a pin against a search. Names are compared
+ * case-insensitively. The metadata predicate is undefined if the search has no condition on metadata.
+ */
 export function matcherOf({ name, prefix, metadata }: PinSearch): {
   readonly name: (name: string) => boolean
   readonly metadata: ((metadata: Pin['metadata']) => boolean) | undefined
@@ -34,7 +44,11 @@ export function matcherOf({ name, prefix, metadata }: PinSearch): {
   }
 }
 
-/** @param pages - the records after `query.after`, in the order of the keys, which are `/p/` and the CID in hex */
+/**
+ * Returns one page of search results.
+ *
+ * @param pages - the records after `query.after`, sorted by key. A key is `/p/` followed by the CID in hex
+ */
 export async function scanPins(
   pages: AsyncIterable<readonly [key: string, record: Uint8Array][]>,
   query: PinSearch

@@ -1,8 +1,10 @@
 /**
- * Applies the commands that change pins and the trash, as a part of a batch (`pin-batch.ts`). `claims.ts` has the rules.
+ * Applies the commands that change pins and the trash, as part of a batch (`pin-batch.ts`). The rules for combining
+ * claims are in `claims.ts`.
  *
- * A command without a scope was proposed below feature level 8. It takes a pin for one claim of the operators, because servers of earlier releases apply
- * the same log and compare digests.
+ * A command without a scope was proposed below feature level 8, before claims existed. Such a command treats the whole
+ * pin as a single claim of the operators. It must have exactly the effect that it has in earlier releases, because
+ * their servers apply the same log and compare checksums of the state (digests).
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
@@ -49,16 +51,25 @@ export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cid
 export const supersededKey = (cidBytes: Uint8Array): string => SUPERSEDED_PREFIX + idOfCid(cidBytes)
 export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
 
-/** The keys that a command may need because a record that it reads refers to them. No command follows more than one such link. */
+/**
+ * Returns the keys that an owner's record refers to, so that the batch can load them too. No command follows more than
+ * one such reference in a row.
+ */
 export function linkedKeys(key: string, value: Uint8Array | undefined): readonly string[] {
   if (value === undefined || !key.startsWith(OWNED_PREFIX)) return []
   const { owner, older = [], request } = decodeOwned(value)
   return [older, request?.replaces ?? []].flat().flatMap((cid) => [ownedKey(owner, cid), pinKey(cidToBytes(cid))])
 }
 
-/** Limit of a stored pin, so that its record fits into a snapshot. The operators' claim is never refused, and adds less than this. */
+/**
+ * Maximum size of a stored pin with its claims, so that it fits into a snapshot. The operators' claim is exempt from
+ * this limit and is never refused. It adds less than this size.
+ */
 const MAX_STORED_BYTES = 768 * 1024
-/** The claims of owners stop earlier, so that they cannot take the room of versions and mirrors. */
+/**
+ * A lower size limit for adding the claims of owners, so that owners cannot use up the room that versions and mirrors
+ * need.
+ */
 const MAX_SHARED_BYTES = 640 * 1024
 const NOTHING = new Uint8Array(0)
 
@@ -104,7 +115,10 @@ export class PinWrites {
     return this.#series.all
   }
 
-  /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
+  /**
+   * Adds to `keys` the database keys that a command may read, so that the batch can load them in advance. If an earlier
+   * command in the batch adds a CID to a series, the keys of that CID were already added for the earlier command.
+   */
   addKeys(operation: DecodedOperation, keys: Set<string>): void {
     for (const { cid, claimant } of 'endings' in operation ? operation.endings : []) {
       const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
@@ -146,7 +160,7 @@ export class PinWrites {
     const first = this.changes.length
     const performed = this.#perform(index, command)
     const successor = command.kind === 'series-write' ? command.series.versions[0]?.cid : undefined
-    // The newest version of a series is the successor of what the series drops.
+    // When a series unpins old content, report its newest version as the successor of that content.
     for (const entry of successor === undefined ? [] : this.changes.slice(first))
       if (entry.change.type === 'unpin') entry.change = { ...entry.change, successor: successor! }
     return performed
@@ -182,7 +196,7 @@ export class PinWrites {
     }
   }
 
-  /** The caller has checked that the pin is not protected. */
+  /** Removes the claims and the trash entry that an erasure selects. Check first that the pin is not protected. */
   erase(index: number, { cid, claimant }: ClaimRemoval): void {
     const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
     const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
@@ -200,7 +214,10 @@ export class PinWrites {
     this.#batch.chain(index, OUTCOME.purged, entry)
   }
 
-  /** A command with the claimant of an owner. Its pins have a command of their own, because each has a size and a result. */
+  /**
+   * Applies a command whose scope names a claimant of an owner. Owners cannot pin this way. They use `owner-claim`,
+   * because each of their pins has a size and its own result.
+   */
   #performFor(owner: string, step: CommandContext, scope: ClaimScope, command: PinCommand): CommandOutcome {
     const { claimant } = scope
     if (command.kind === 'unpin') return this.owners.unpin(step, owner, claimant, command.cid)
@@ -215,7 +232,7 @@ export class PinWrites {
     return this.#ended(step)
   }
 
-  /** Repeats the changes of an owner's claims in the pin of the cluster. */
+  /** Plans how a change of an owner's claims is copied into the cluster's shared pin. */
   #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Claimant[]): SharedChange {
     const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
     const cidBytes = cidToBytes(cid)
@@ -274,7 +291,10 @@ export class PinWrites {
       : this.#release(step, removable.before, removable.hasEnded)
   }
 
-  /** Makes every check of both pins before it changes one. */
+  /**
+   * Replaces one pin with another. All checks on both pins come before the first change, so that a refusal changes
+   * nothing.
+   */
   #replace(step: CommandContext, command: Command<'replace'>): CommandOutcome {
     const removable = this.#removable(step, command)
     if ('result' in removable) return removable
@@ -294,8 +314,9 @@ export class PinWrites {
   }
 
   /**
-   * The pin went to the trash when it was replaced. Its retention period begins again now, unless the entry was purged meanwhile.
-   * The operators take the claim over if the pin was protected since, and would lose content.
+   * Removes a superseded claim. The pin was moved to the trash when it was replaced. Its retention period starts again
+   * at this point, unless the trash entry has been purged. If the pin has been protected in the meantime and would lose
+   * content, the claim is transferred to the operators instead.
    */
   #endSuperseded({ index, removal }: CommandContext, before: StoredPin, claimant: Claimant): CommandOutcome {
     const step = { index, removal: undefined, scope: { claimant } }
@@ -314,9 +335,11 @@ export class PinWrites {
   }
 
   /**
-   * An `unpin` or a `replace` of the operators ends the claims of all features, unless a root is among them. Any other command ends one claim.
+   * Checks whether a command may remove claims, and selects them. An `unpin` or a `replace` by the operators removes
+   * their claim and the claims of all features that act for them. It is refused if a sharded root claims the pin. Any
+   * other command removes only the claim of its own claimant.
    *
-   * @returns the claims that the command ends, or its refusal
+   * @returns the stored pin and a predicate that selects the claims to remove, or the refusal of the command
    */
   #removable(
     step: CommandContext,
@@ -345,7 +368,12 @@ export class PinWrites {
     return { before, hasEnded: isTotal ? isOfOperators : (claim) => claim.claimant === claimant }
   }
 
-  /** @param after - what is left of the pin */
+  /**
+   * Removes the claims for which `hasEnded` is true. If the command has a removal and the remaining claims keep less
+   * content, records the pin in the trash.
+   *
+   * @param after - the pin that remains, or undefined if no claim remains
+   */
   #release(
     step: CommandContext,
     before: StoredPin,
@@ -354,7 +382,8 @@ export class PinWrites {
   ): CommandOutcome {
     const { index, removal } = step
     const { cidBytes } = before
-    // The trash does not rely on the claims of owners, because they may end without it.
+    // Ignore the claims of owners when deciding about the trash, because an owner can remove its claim without creating
+    // an entry in the operators' trash.
     const { pin } = withoutOwners(before) ?? before
     const record = pin === before.pin ? recordIn(before.value) : encodePin(pin)
     if (removal !== undefined && !keepsAllOf(withoutOwners(after)?.pin, pin)) {
@@ -378,7 +407,10 @@ export class PinWrites {
     this.#write(index, cidBytes, undefined, change)
   }
 
-  /** Every change of a pin goes through here, which keeps the index of the superseded claims in step. */
+  /**
+   * Writes or deletes a pin. Every change of a pin goes through this method, so that the index of pins with superseded
+   * claims stays up to date.
+   */
   #write(
     index: number,
     cidBytes: Uint8Array,
@@ -395,7 +427,9 @@ export class PinWrites {
     this.changes.push({ change: hidden ? { ...change, hidden } : change, index })
   }
 
-  /** Changes what belongs to the pin, and no claim. */
+  /**
+   * Changes the allocations or the protection, which belong to the pin as a whole. The claims keep their own options.
+   */
   #changeShared(step: CommandContext, command: Command<'reallocate' | 'protect'>): CommandOutcome {
     const cannot = `cannot ${command.kind === 'protect' ? 'protect' : 'move'} ${command.cid}`
     const before = this.#read(step, command.cidBytes)
@@ -438,7 +472,10 @@ export class PinWrites {
 type HasEnded = (claim: Pick<Claim, 'claimant'>) => boolean
 type PinChange = Extract<PinsetChange, { type: 'pin' }>
 
-/** A command without a scope may still arrive after the level has risen. It must not drop the claims that a pin has by then. */
+/**
+ * Whether the pin must be stored with its claims. A command without a scope can still arrive after the cluster has
+ * reached feature level 8. It must not drop the claims that the pin has by then.
+ */
 const usesClaims = ({ scope }: CommandContext, { value }: StoredPin): boolean => scope !== undefined || hasClaims(value)
 
 function changeOf({ pin, claims }: ClaimedPin, before: { readonly pin: Pin } | undefined): PinChange {

@@ -1,14 +1,16 @@
 /**
- * The replicated state of a peer, in LevelDB: the pinset, the trash, the addresses of the peers, and the sessions of writers. Consensus calls `apply`
- * with committed commands, and the tracker receives the changes (step 7 of `docs/design/architecture.md`).
+ * The replicated state of a server, stored in LevelDB. It contains the pinset, the trash, the addresses of the peers,
+ * the sessions of writers, and the tokens, names, owners and denials. Consensus calls `apply` with committed commands,
+ * and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in `docs/design/architecture.md`).
  *
- * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of `apply` writes one LevelDB
- * batch, which also contains the applied index. After a crash, the state is therefore that of some earlier index, and the log replays the
- * rest. `apply` does not sync. `flush` does, and returns the index up to which the log may be compacted.
+ * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of
+ * `apply` writes one LevelDB batch, which also contains the applied index. After a crash, the database therefore holds
+ * the state at some earlier index, and the remaining commands are replayed from the log. `apply` does not sync to disk.
+ * `flush` does, and returns the index up to which the log may be compacted.
  *
- * `pin-batch.ts` defines the effect of each command, `state-store.ts` handles crashes, `snapshot-format.ts` defines snapshots, and
- * `generations.ts` restores them. A restored snapshot replaces the state. IPFS Cluster merges instead (`dsstate.Unmarshal`), so pins that
- * were deleted in the meantime reappear.
+ * `pin-batch.ts` defines the effect of each command, `state-store.ts` handles crashes, `snapshot-format.ts` defines
+ * snapshots, and `generations.ts` switches to a restored database. A restored snapshot replaces the whole state. IPFS
+ * Cluster merges a snapshot into its state instead (`dsstate.Unmarshal`), which makes deleted pins reappear.
  */
 
 import { rm } from 'node:fs/promises'
@@ -60,65 +62,83 @@ import {
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
 import { TokenTable } from './token-table.ts'
 
-/** The addresses of the peers, as each peer has published its own. */
+/** The replicated records of the members, with the name and addresses that each member has published. */
 export interface PeerRecords {
-  /** Sorted by peer ID. Returns the same array until a record changes. */
+  /** Returns all records, sorted by peer ID. It returns the same array until a record changes. */
   list(): readonly PeerRecord[]
   get(peer: PeerIdString): PeerRecord | undefined
 }
 
-/** The pin of a CID, and its entry of the trash. */
+/** The pin of a CID and its trash entry. Either may be missing. */
 export interface PinAndEntry {
   readonly pin: Pin | undefined
   readonly entry: TrashEntry | undefined
 }
 
-/** The pinset and the claims of owners at one moment. */
+/** A consistent view of the pinset and of the owners' records at one log index. */
 export interface StateView extends PinsetView {
-  /** As `pages`, with the pins as they would be without owners. A page may be empty. */
+  /**
+   * Like `pages`, but each pin is derived without the claims of owners. Pins that only owners claim are omitted, so a
+   * page may be empty.
+   */
   pagesWithoutOwners(options?: AbortOptions): AsyncIterable<readonly PinRecord[]>
-  /** What all owners have, owner by owner. */
+  /** Yields the records of all owners, sorted by owner and then by CID. */
   ownedPages(options?: AbortOptions): AsyncIterable<readonly OwnedContent[]>
 }
 
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
-  /** The stored pins with their keys, in the order of `list`. */
+  /** Yields the encoded pins with their database keys, in the same order as `list`. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
-  /** The same, with the pins as they would be without owners. @param withSuperseded - whether superseded claims count. They do by default */
+  /**
+   * Like `records`, but each pin is derived without the claims of owners.
+   *
+   * @param withSuperseded - whether to include superseded claims. The default is true
+   */
   recordsWithoutOwners(
     options?: AbortOptions,
     withSuperseded?: boolean
   ): AsyncIterable<[key: string, record: Uint8Array]>
-  /** Leaves out the pins that have only superseded claims. */
+  /** Searches the pins by name and metadata. Pins that have only superseded claims are omitted. */
   scan(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
   readonly denials: Omit<DenialsState, 'load' | 'publish'>
   claims(cid: CidString): Promise<ClaimedPin | undefined>
-  /** The same as `list`, with the claims. */
+  /** Like `list`, but yields each pin with its claims. */
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
-  /** Only the pins that have a superseded claim, many at a time. */
+  /** Yields pages of the pins that have a superseded claim. */
   supersededPages(options?: AbortOptions): AsyncIterable<readonly ClaimedPin[]>
-  /** The same as `get`, but without superseded claims. Undefined for a pin that has no others. */
+  /** Like `get`, but ignores superseded claims. Returns undefined if the pin has only superseded claims. */
   listed(cid: CidString): Promise<Pin | undefined>
   isHidden(cid: CidString): Promise<boolean>
   withEntry(cid: CidString): Promise<PinAndEntry>
-  /** All entries of the trash, also those that a pin hides, in the order of `list`. */
+  /**
+   * Yields all entries of the trash, in the same order as `list`. This includes entries whose CID has been pinned
+   * again.
+   */
   trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
   readonly peerRecords: PeerRecords
-  /** The access tokens and upload URLs. Another table after each change. */
+  /** Returns the access tokens and upload URLs. Each change produces a new table. */
   tokens(): TokenTable
-  /** The cluster's own IPNS names, with their keys. Another map after each change, in which unchanged names are the same objects. */
+  /**
+   * Returns the cluster's own IPNS names with their private keys. Each change produces a new map, in which the
+   * unchanged names are still the same objects.
+   */
   names(): StoredNames
-  /** The versions of names and the follows, by ID. Another map after each change. */
+  /** Returns all series (`series.ts`) by ID. Each change produces a new map. */
   series(): ReadonlyMap<string, Series>
-  /** @param listener - is called after names have changed. Must not throw @returns stops the calls */
+  /**
+   * Calls `listener` after each change of the names. The listener must not throw.
+   *
+   * @returns a function that unsubscribes the listener
+   */
   watchNames(listener: () => void): () => void
-  /** The same for the access tokens. */
+  /** Calls `listener` after each change of the access tokens. @returns a function that unsubscribes the listener */
   watchTokens(listener: () => void): () => void
   /**
-   * True if the state on disk was damaged, for example by a power loss. The new state starts empty at index 0, and is rebuilt from the newest
-   * snapshot, if necessary that of another peer, and the log. The damaged database is kept in the folder `damaged`.
+   * True if the state on disk was found damaged, for example after a power loss, and was discarded. The new state
+   * starts empty at index 0. It is rebuilt from the log and the newest snapshot, which comes from another peer if
+   * necessary. The damaged database is kept in the folder `damaged`.
    */
   readonly discarded: boolean
   /** Flushes and closes the state. Lists that are still being read fail. */
@@ -126,11 +146,16 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
 }
 
 export interface PinsetStateInit {
-  /** The state owns this folder and creates it if it does not exist. */
+  /** The folder for the exclusive use of the state. It is created if it does not exist. */
   readonly folder: string
-  /** Called in the order of the log, after the batch with the changes was written. Must not throw. */
+  /**
+   * Called for each change of the pinset, in log order, after the batch with that change was written. Must not throw.
+   */
   readonly onChange?: PinsetListener
-  /** Without it the checksums are not compared, so that commands can save what is left of a damaged state. */
+  /**
+   * Called if a table of the database has a wrong checksum. If it is omitted, the checksums are not verified, so that
+   * offline commands can salvage what is left of a damaged state.
+   */
   readonly onDamagedTable?: OnDamagedTable | undefined
 }
 
@@ -158,7 +183,7 @@ interface Generation extends PinsetStateInit {
   readonly discarded: boolean
 }
 
-/** Returns undefined if the database is damaged or its batches have a gap. */
+/** Opens one generation of the state. Returns undefined if its database is damaged or a batch is missing. */
 async function openGeneration({
   folder,
   name,
@@ -187,7 +212,7 @@ class LevelPinsetState implements PinsetState {
   readonly #folder: string
   readonly #onChange: PinsetListener
   #store: StateStore
-  /** A copy of all peer records in memory, because each dial reads them. There are at most a few hundred. */
+  /** All peer records, cached in memory because every dial reads them. There are at most a few hundred. */
   #peers = new Map<PeerIdString, PeerRecord>()
   #sortedPeers: { readonly of: ReadonlyMap<PeerIdString, PeerRecord>; readonly list: readonly PeerRecord[] } | undefined
   #tokens = TokenTable.empty
@@ -195,7 +220,10 @@ class LevelPinsetState implements PinsetState {
   #series: ReadonlyMap<string, Series> = new Map()
   readonly #nameListeners = new Set<() => void>()
   readonly #tokenListeners = new Set<() => void>()
-  /** The same as in the database. `apply` changes it before it writes the batch. If the write fails, this object is no longer used. */
+  /**
+   * The sessions of writers, cached in memory. `apply` changes this table before it writes the batch. That is safe,
+   * because the state is not used again after a failed write.
+   */
   #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
   readonly #lock = new Lock()
@@ -375,7 +403,8 @@ class LevelPinsetState implements PinsetState {
     const cidBytes = cidToBytes(cid)
     const done = this.#store.use()
     try {
-      // In this order, because a batch may be written between the reads: if the pin is gone, its entry is there.
+      // Read the pin before the trash entry, because a batch may be written between the two reads. If the first read
+      // misses a pin that was just removed, the second read finds its entry.
       const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
       return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
     } finally {
@@ -520,7 +549,8 @@ class LevelPinsetState implements PinsetState {
     }
     this.#store = fresh
     await this.load()
-    // Readers of the old database may finish, and consensus does not wait for them. Files that remain are deleted at the next start.
+    // Close and delete the old database once its readers have finished, without making consensus wait. Any files that
+    // remain are deleted at the next start.
     void old
       .retire()
       .then(() => rm(join(this.#folder, old.name), { recursive: true, force: true }))
@@ -528,7 +558,10 @@ class LevelPinsetState implements PinsetState {
     this.#onChange({ type: 'restored' }, index)
   }
 
-  /** Creates an empty database that is used from the next start on. Until then, reads use the old one. */
+  /**
+   * Discards the state by switching to an empty database, which takes effect at the next start. Until then, reads use
+   * the old database.
+   */
   discard(): Promise<void> {
     return this.#lock.run(async () => {
       const name = await nextGeneration(this.#folder, this.#store.name)
@@ -564,21 +597,30 @@ async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; va
   }
 }
 
-/** More than LevelDB's write buffer, which `flush` writes to a table. */
+/**
+ * The free space that a flush requires. It exceeds the size of LevelDB's write buffer, which a flush writes to a table.
+ */
 const FLUSH_BYTES = 20 * 1024 * 1024
-/** On a small volume, this part of it is enough. It is less than what consensus reserves (`disk-reserve.ts` of `@quorate/raft`). */
+/**
+ * On a small volume, a flush requires only this fraction of the volume to be free. This is less than the space that
+ * consensus reserves (`disk-reserve.ts` of `@quorate/base`).
+ */
 const FLUSH_PART = 1 / 32
 
 /**
- * If LevelDB runs out of space while it writes a table, it rejects all writes until it is opened again.
+ * Checks that the disk has enough free space for a flush. If LevelDB runs out of space while it writes a table, it
+ * rejects all writes until it is opened again.
  *
- * @throws {Error} with the code `ENOSPC` if that could happen
+ * @throws {Error} with the code `ENOSPC` if too little space is free
  */
 function assertSpace(folder: string): void {
   assertFree(folder, Math.min(FLUSH_BYTES, Math.floor((spaceOf(folder)?.totalBytes ?? 0) * FLUSH_PART)))
 }
 
-/** Whether LevelDB has failed. Consensus keeps the snapshot after a `StorageFailedError`. */
+/**
+ * Whether an error comes from LevelDB. `restore` reports such an error as a `StorageFailedError`, so that consensus
+ * keeps the snapshot.
+ */
 function isOfDatabase(error: unknown): boolean {
   return (
     error instanceof Error &&

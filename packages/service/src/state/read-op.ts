@@ -29,13 +29,19 @@ const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim',
 const ERASE_KINDS = ['erase-begin', 'erase-list', 'erase'] as const
 const DENIAL_KINDS = ['deny-add', 'deny-remove', 'deny-restore'] as const
 
-/** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
+/**
+ * Upper bound for the numbers in a session stamp. The keys of the session table have a fixed number of digits, so
+ * larger numbers would not fit.
+ */
 const STAMP_LIMIT = 2 ** 48
 
-/** A command as read from the log. `record` contains the encoded pin, which the state stores without encoding it again. */
+/**
+ * A command as decoded from the log. Where a pin has a `record`, that is the encoded pin, which the state can store
+ * without encoding it again.
+ */
 export type DecodedOperation = DecodedKind &
   WithRemoval & {
-    /** Undefined if the command is not part of a session. */
+    /** The session and sequence number of the command. Undefined if the command is not part of a session. */
     readonly stamp?: SessionStamp
   }
 
@@ -52,7 +58,7 @@ type DecodedKind =
   | DecodedPinChange
   | {
       readonly kind: 'replace'
-      /** Of the pin that is replaced. */
+      /** The CID of the pin that is replaced. */
       readonly cid: CidString
       readonly cidBytes: CidBytes
       readonly successor: CidString
@@ -83,7 +89,7 @@ type DecodedKind =
   | { readonly kind: 'session-open' }
   | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
-/** Decodes a command. Returns any problem as `error`, and never throws. */
+/** Decodes a command. It never throws for invalid input, but returns a command of the kind `error`. */
 export function decodeOperation(payload: Uint8Array): DecodedOperation {
   const reader = new ByteReader(payload)
   return orError(() => {
@@ -96,7 +102,8 @@ export function decodeOperation(payload: Uint8Array): DecodedOperation {
     const stamp = { session: reader.varint(), sequence: reader.varint(), answeredThrough: reader.varint() }
     if (Math.max(stamp.session, stamp.sequence, stamp.answeredThrough) >= STAMP_LIMIT)
       throw new MalformedError('a number in its stamp is 2^48 or more')
-    // From here on, a problem is the result of this number in the session, like any other result.
+    // The stamp is valid, so it is kept even if the rest cannot be decoded. The session then stores the error as the
+    // result for this sequence number.
     return { ...orError(() => decodeInSession(reader)), stamp }
   })
 }
@@ -154,7 +161,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       if (!SCOPED_KINDS.includes(inner) && !(inner === KIND.purge && isOfOwner(scope)))
         throw new MalformedError(`a command of kind ${inner} changes no claims`)
       const operation = decodeKind(inner, reader)
-      // The trash of an owner is looked up by CID. That of the operators takes any bytes, as earlier releases do.
+      // Purging an owner's trash needs valid CIDs, so they are checked here. Purging the operators' trash accepts any
+      // bytes, as earlier releases do.
       if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) cidFromBytes(cidBytes)
       return { ...operation, scope }
     }
@@ -274,10 +282,10 @@ const decodeUnpinned = (cidBytes: CidBytes): DecodedPinChange => ({
 })
 
 /**
- * Rejects a command from another peer if it contains a pin beyond the limits. Must be called before the command enters the log, because
- * every peer must apply what is in the log.
+ * Decodes a command from another peer, and rejects it if one of its pins exceeds the limits. This check must happen
+ * before the command enters the log, because every peer must apply whatever is in the log.
  *
- * @throws {BadRequestError}
+ * @throws {BadRequestError} if a pin exceeds the limits
  */
 export function checkCommand(payload: Uint8Array): DecodedOperation {
   const operation = decodeOperation(payload)

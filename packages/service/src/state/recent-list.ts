@@ -1,6 +1,6 @@
 /**
- * The latest items of a list, up to a number and a total size. `change-feed.ts` and `api/events/event-log.ts` keep pins in it, whose names and metadata
- * can be large.
+ * A list that keeps only its latest items, limited both by number and by total size. The size limit is needed because
+ * `change-feed.ts` and `api/events/event-log.ts` store pins in it, whose names and metadata can be large.
  */
 
 /** An item and its approximate size. */
@@ -23,7 +23,12 @@ export class RecentList<Item extends Sized> {
     return this.#items
   }
 
-  /** Items are dropped only when there are twice as many as the limit, so that this is rare. @returns the dropped ones, the oldest first */
+  /**
+   * Appends an item. The list may grow to twice its limits, and is then trimmed back to the limits, so that trimming is
+   * rare.
+   *
+   * @returns the dropped items, oldest first
+   */
   push(item: Item): readonly Item[] {
     this.#items.push(item)
     this.#bytes += item.bytes
@@ -40,7 +45,7 @@ export class RecentList<Item extends Sized> {
   }
 }
 
-/** The approximate memory that a value of plain objects, arrays and strings takes. */
+/** Estimates the memory, in bytes, that a value made of plain objects, arrays and strings occupies. */
 export function approximateBytes(value: unknown): number {
   if (typeof value === 'string') return 16 + value.length
   if (typeof value !== 'object' || value === null) return 8

@@ -1,8 +1,9 @@
 /**
- * An entry of the trash: a removed pin, with the time of its removal and who asked for it (decision 0051). `pin-writes.ts` writes the entries.
+ * Encodes the entries of the trash. An entry is a removed pin, with the time of its removal and who requested it
+ * (decision 0051). `pin-writes.ts` writes the entries.
  *
- * A new pin of the same CID does not delete the entry, but hides it while it keeps as much content. So no sequence of pins and unpins releases content
- * that the peers must keep.
+ * Pinning the same CID again does not delete the entry. The entry is only hidden while the new pin keeps at least the
+ * same content. So no sequence of pins and unpins can release content before its retention period is over.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -11,7 +12,7 @@ import type { Removal, TrashEntry } from '@quorate/ports'
 import { decodePin } from './pin-codec.ts'
 
 const ENTRY_VERSION = 1
-/** Longer names are cut off, because each entry has one. */
+/** Maximum length of the name of whoever removed a pin. Longer names are truncated, because every entry stores one. */
 export const MAX_BY_LENGTH = 200
 
 export function writeRemoval(writer: ByteWriter, { removedAtMs, keptUntilMs, by }: Removal): void {
@@ -46,20 +47,25 @@ export function encodeEntry(removal: Removal, record: Uint8Array): Uint8Array {
   return writer.finish()
 }
 
-/** Whether `pin` keeps all content of the removed pin of the same CID. A direct pin keeps only the first block, and only a shard leads to the next one. */
+/**
+ * Whether `pin` keeps all the content that `removed`, a pin of the same CID, kept. A direct pin keeps only the root
+ * block, so it does not cover a recursive pin. A shard is covered only by a pin of the same type, because only such a
+ * pin references the next shard.
+ */
 export const keepsAllOf = (pin: Pin | undefined, removed: Pin): boolean =>
   pin !== undefined &&
   (pin.mode === 'recursive' || removed.mode === 'direct') &&
   (pin.type === removed.type || !isPart(removed))
 
-/** Whether it is a part of sharded content other than its root. */
+/** Whether a pin is a part of sharded content, other than the root. */
 export const isPart = ({ type }: Pin): boolean => type === 'shard-pin' || type === 'clusterdag-pin'
 
 /**
- * Returns the entry after the removal of a pin. While the content of an earlier entry is kept, the new one keeps it at least as long, and as whole.
+ * Returns the encoded trash entry for a pin that is being removed. If an earlier entry of the CID still retains
+ * content, the new entry retains at least the same content for at least as long.
  *
- * @param record - `pin` as it is stored
- * @param earlier - the entry of the same CID, if there is one
+ * @param record - the encoded form of `pin`
+ * @param earlier - the existing entry of the same CID, if there is one
  */
 export function nextEntry(removal: Removal, pin: Pin, record: Uint8Array, earlier: Uint8Array | undefined): Uint8Array {
   const old = earlier && decodeEntry(earlier)

@@ -1,6 +1,7 @@
 /**
- * Opens databases whose content the peer finds again by itself: its pending pins and unpins, the addresses of the cluster network, and which blocks its
- * IPFS node has pinned. A damaged one must not keep the peer from starting. Used by `tracker/`, `network/` and `migrations/`.
+ * Opens databases whose content a peer can rebuild by itself: its pending pins and unpins, the addresses of the cluster
+ * network, and which blocks its IPFS node has pinned. Damage to such a database must not prevent the peer from
+ * starting. Used by `pins/tracker/`, `cluster/network/` and `agent/migrations/`.
  */
 
 import { existsSync, writeFileSync } from 'node:fs'
@@ -17,14 +18,17 @@ interface Repairing {
 
 const damageNoteIn = (folder: string): string => join(folder, 'damaged')
 
-/** Has the next `openRenewable` delete the database in `folder`. LevelDB notices some damage only when it reads a record. */
+/**
+ * Marks the database in `folder` as damaged, so that the next `openRenewable` deletes it. This is needed because
+ * LevelDB notices some damage only when it reads a record.
+ */
 export function noteDamage(folder: string): void {
   writeFileSync(damageNoteIn(folder), '')
 }
 
 /** Calls `openOnce`. If the database in `folder` is damaged, deletes it and calls `openOnce` again. */
 export async function openRenewable<T>(folder: string, logger: Logger, openOnce: () => Promise<T>): Promise<T> {
-  // Its owner may write to the database while it opens it.
+  // `openOnce` may write to the database, so it is allowed to use the disk reserve if the disk is full.
   const open = (): Promise<T> => withRoom(folder, 0, openOnce)
   if (existsSync(damageNoteIn(folder))) await rm(folder, { recursive: true, force: true })
   try {
@@ -37,7 +41,10 @@ export async function openRenewable<T>(folder: string, logger: Logger, openOnce:
   }
 }
 
-/** Opens a database. If it is damaged, calls `onDamage`, and then keeps everything in the database that can still be read. */
+/**
+ * Opens a database. If it is damaged, calls `onDamage` and repairs the database, keeping every record that can still be
+ * read.
+ */
 export async function openRepaired(
   store: LevelDatastore,
   folder: string,
@@ -55,8 +62,8 @@ export async function openRepaired(
   }
 }
 
-/** Closes a database, and keeps everything in it that can still be read. */
+/** Closes a database and repairs it, keeping every record that can still be read. */
 export async function repair(store: LevelDatastore, folder: string): Promise<void> {
-  // The type of `Level` also covers browsers, where databases cannot be repaired.
+  // The cast is needed because the type `Level` also covers browsers, where `repair` does not exist.
   await startSafely(store.db, () => (store.db.constructor as unknown as Repairing).repair(folder))
 }

@@ -1,4 +1,7 @@
-/** Checks the replication factors of a pin, from a request or from a backup. The messages are those of IPFS Cluster. */
+/**
+ * Checks the replication factors of a pin that comes from a request or a backup. The error messages match IPFS
+ * Cluster's.
+ */
 
 import { InvalidPinError } from '@quorate/client/api'
 

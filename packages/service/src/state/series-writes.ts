@@ -1,4 +1,7 @@
-/** Applies the commands that change the versions of a name or a follow (`series.ts`), and the claims that follow from them. `pin-writes.ts` calls it. */
+/**
+ * Applies the commands that change a series (`series.ts`), and adds or removes the claims of the series accordingly.
+ * Called by `pin-writes.ts`.
+ */
 
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claim, Claimant } from '@quorate/ports'
@@ -23,7 +26,7 @@ import {
 } from './series.ts'
 import { SERIES_PREFIX } from './state-store.ts'
 
-/** What a series needs of the pins in the same batch. */
+/** The operations on pins that a series command uses within its batch. */
 interface PinAccess {
   read(step: CommandContext, cid: CidString): StoredPin | undefined
   claim(step: CommandContext, pin: Pin): CommandOutcome
@@ -34,7 +37,7 @@ interface PinAccess {
 }
 
 export class SeriesWrites {
-  /** By ID. Each change replaces the map. */
+  /** All series, by ID. Each change replaces the map. */
   all: ReadonlyMap<string, Series>
   readonly #batch: BatchAccess
   readonly #pins: PinAccess
@@ -53,7 +56,7 @@ export class SeriesWrites {
     const before = this.all.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#pins.failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
-    // Before the name changes, so that it does not point to content that is refused.
+    // Check this before updating the name, so that the name never points to content whose claim is refused.
     if (pin !== undefined && this.#batch.isErased(pin.cid))
       return this.#pins.failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
@@ -67,10 +70,15 @@ export class SeriesWrites {
     return this.#pins.ended(step)
   }
 
-  /** A claim stays while a name points to its content. The operators take it over if the pin is protected, or if the series ends without a successor. */
+  /**
+   * Stores the series, and removes its claims on content that it does not need any more. A claim on retired content
+   * stays while a name points to that content. A claim is transferred to the operators if the pin is protected, or if
+   * the series drops the CID without retiring it, as when it ends without a successor.
+   */
   #retireClaims(step: CommandContext, series: Series, before: Series | undefined, claimant: Claimant): void {
     const needed = cidsOf(series)
-    // Read before the series changes, because it says who claims a pin of an earlier feature level.
+    // Read the pins before the series changes. For a pin that was stored before claims existed, the claims are derived
+    // from the series.
     const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))]
       .filter((cid) => !needed.includes(cid))
       .flatMap((cid) => this.#pins.read(step, cid) ?? [])
@@ -88,7 +96,10 @@ export class SeriesWrites {
     }
   }
 
-  /** Without claims, a pin is removed if it has the mark of a series, and no series or name needs it. */
+  /**
+   * The counterpart of `#retireClaims` below feature level 8, where there are no claims. A retired pin is removed if it
+   * has the `MANAGED_BY` mark, is not protected, and no series or name needs it.
+   */
   #retirePins(step: CommandContext, series: Series): void {
     const all = new Map(this.all).set(series.id, series)
     const isNeeded = (cid: CidString): boolean => seriesWith(all, cid).some((other) => cidsOf(other).includes(cid))
@@ -112,7 +123,11 @@ export class SeriesWrites {
     this.#batch.chain(index, OUTCOME.series, record)
   }
 
-  /** As `write` and `#retireClaims`, but the owner's own pin takes a claim over, and a protection keeps none. */
+  /**
+   * Like `write`, but for the series of an owner. There are two differences from `#retireClaims`: a claim is
+   * transferred to the owner's own pin instead of the operators, and the protection of a pin does not prevent the
+   * removal of a claim.
+   */
   writeOwned(
     owner: string,
     step: CommandContext,
@@ -126,7 +141,7 @@ export class SeriesWrites {
     const needed = cidsOf(series)
     if (needed.length > 0 && this.#owners.get(owner) === undefined)
       return this.#pins.failed(step, 'OWNER_NOT_FOUND', missing(owner).message)
-    // Before the name changes, so that it does not point to content that is refused.
+    // Check the claim before updating the name, so that the name never points to content whose claim is refused.
     const replaces = sharedBytes === undefined ? undefined : series.versions[0]?.cid
     const planned =
       pin && this.#owners.planClaim(step, owner, claimant, { pin, bytes, replaces, sharedBytes }, { takesOver })
@@ -146,7 +161,7 @@ export class SeriesWrites {
     return this.#pins.ended(step)
   }
 
-  /** Takes a CID out of each series whose claim on it has ended. */
+  /** Removes a CID from each series whose claim on it has been removed. */
   leave(step: CommandContext, cid: CidString, hasEnded: (claimant: Claimant) => boolean): void {
     for (const series of seriesWith(this.all, cid))
       if (hasEnded(claimantOf(series)) && cidsOf(series).includes(cid)) this.#setSeries(step, withoutPin(series, cid))

@@ -1,8 +1,10 @@
 /**
- * A series is content that is replaced from time to time: the versions of a name, or a pin that follows a name. This file defines its stored record and
- * the rules of the state machine for it (decision 0060). `series-writes.ts` applies them.
+ * A *series* is content that is replaced from time to time. It is either the versions of one of the cluster's own IPNS
+ * names, or a *follow*: a pin that tracks whatever a name points to. This file defines the stored record of a series
+ * and the rules for changing it (decision 0060). `series-writes.ts` applies the rules.
  *
- * Every CID in `versions` and `pending` has a claim of the series: a write adds the claim, and the CID leaves the series when the claim ends.
+ * The series has a claim on every CID in `versions` and `pending`. The write that adds a CID also adds the claim, and
+ * when the claim is removed, the CID is removed from the series.
  */
 
 import { hash } from 'node:crypto'
@@ -15,29 +17,38 @@ import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
 
 export interface Series {
-  /** The key of a name of the cluster, or the canonical `/ipns/…` path that is followed. That of an owner begins with `<owner>/`. */
+  /**
+   * The key ID of one of the cluster's names, or the canonical `/ipns/…` path that is followed. The ID of an owner's
+   * series begins with `<owner>/`.
+   */
   readonly id: string
   /** The log index of the last change. 0 if the series is not stored. */
   readonly revision: number
   /** How many versions stay pinned. */
   readonly keep: number
-  /** The highest number that a version has had. */
+  /** The highest version number that has been assigned. */
   readonly lastNumber: number
-  /** The newest first. A follow has one, or none after it has ended. */
+  /** The versions, newest first. A follow has one version, or none after it has ended. */
   readonly versions: readonly { number: number; cid: CidString; atMs: number; by: string }[]
-  /** Pinned, and waiting for their copies. */
+  /** New content that is already pinned, and is waiting for its copies before it becomes a version. */
   readonly pending: readonly { cid: CidString; atMs: number }[]
-  /** Not needed any more. A write ends their claims, and keeps only those here to which a name points. */
+  /**
+   * CIDs that the series does not need any more. Applying a write removes the claims on them and drops them from this
+   * list, except for the CIDs to which a name still points.
+   */
   readonly retired: readonly CidString[]
   readonly follow?: FollowState | undefined
 }
 
 export interface FollowState {
-  /** As the caller has written it. */
+  /** The followed path, exactly as the caller wrote it. */
   readonly path: string
-  /** The options of each pin, as a query string. */
+  /** The pin options for the followed content, as a query string. */
   readonly options: string
-  /** The highest sequence number that was seen of each IPNS key on the way, the most recent key last. */
+  /**
+   * The highest sequence number seen for each IPNS key that was met while resolving the path. The most recently seen
+   * key comes last.
+   */
   readonly sequences: readonly (readonly [key: string, sequence: string])[]
   readonly error: string
 }
@@ -66,10 +77,13 @@ function parse(json: unknown): Series {
   })
   return schema.parse(json)
 }
-/** Made when it is first needed. */
+/** The schema of a series, created on first use. */
 let schema: z.ZodType<Series> | undefined
 
-/** The members are written in a fixed order, because the bytes are part of the digest. */
+/**
+ * Encodes a series as JSON. The fields are written in a fixed order, because the bytes go into the digest that peers
+ * compare.
+ */
 export function encodeSeries(series: Series): Uint8Array {
   const { id, revision, keep, lastNumber, retired, follow } = series
   const json = {
@@ -103,16 +117,19 @@ export function readSeries(json: unknown): Series {
   }
 }
 
-/** The content that a series needs. */
+/** Returns the CIDs that a series needs: its versions and its pending content. */
 export const cidsOf = ({ versions, pending }: Series): CidString[] => [...versions, ...pending].map(({ cid }) => cid)
 
-/** The content that a series may have a claim on. */
+/** Returns all CIDs on which a series may have a claim, including the retired ones. */
 export const listedBy = (series: Series): CidString[] => [...cidsOf(series), ...series.retired]
 
-/** Such a series is not stored. */
+/** Whether a series lists no CIDs. An empty series is not stored. */
 export const isEmpty = (series: Series): boolean => listedBy(series).length === 0
 
-/** A hash, because the path of a follow may be long, and each of its claims names the claimant. */
+/**
+ * Returns the claimant of a series. It contains a hash of the ID, because the ID of a follow can be a long path, and
+ * every claim stores its claimant.
+ */
 export function claimantOf({ id }: Pick<Series, 'id'>): Claimant {
   const owner = ownerIn(id)
   const claimant = `series:${hash('sha256', id).slice(0, 32)}` as const
@@ -121,12 +138,17 @@ export function claimantOf({ id }: Pick<Series, 'id'>): Claimant {
 
 const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString, readonly Series[]>>()
 
-/** The series that list a CID, sorted by ID. Cached, because each unpin asks. @param all - must not change afterwards */
+/**
+ * Returns the series that list a CID, sorted by ID. The result comes from a cached index, because every unpin needs it.
+ *
+ * @param all - all series. The map is the key of the cache, so it must not be modified afterwards
+ */
 export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): readonly Series[] {
   let byCid = listings.get(all)
   if (byCid === undefined) {
     const lists = new Map<CidString, Series[]>()
-    // The order of the map depends on when it was loaded, and the digest must not.
+    // Sort, because the order of the map depends on when the peer loaded it, and the digest must be the same on all
+    // peers.
     for (const series of [...all.values()].sort((a, b) => (a.id < b.id ? -1 : 1))) {
       for (const listed of new Set(listedBy(series))) {
         if (!lists.has(listed)) lists.set(listed, [])
@@ -139,7 +161,10 @@ export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): re
   return byCid.get(cid) ?? []
 }
 
-/** The series after a pin was removed. A follow ends with its pin, and gives up its successor. */
+/**
+ * Returns the series without a CID that was unpinned. A follow ends when its current content is unpinned, and its
+ * pending content is then retired.
+ */
 export function withoutPin(series: Series, cid: CidString): Series {
   const versions = series.versions.filter((version) => version.cid !== cid)
   const pending = series.pending.filter((entry) => entry.cid !== cid)
@@ -147,7 +172,9 @@ export function withoutPin(series: Series, cid: CidString): Series {
   return { ...series, versions, pending: [], retired: [...series.retired, ...pending.map((entry) => entry.cid)] }
 }
 
-/** Whether the value of a name leads into this content, with whichever version of its CID. */
+/**
+ * Whether the value of a name is a path whose root is `cid`. CIDv0 and CIDv1 of the same content are treated as equal.
+ */
 export function pointsInto(value: string | undefined, cid: CidString): boolean {
   const [, namespace, root = ''] = (value ?? '').split('/')
   if (namespace === 'ipns') return false
@@ -158,18 +185,24 @@ export function pointsInto(value: string | undefined, cid: CidString): boolean {
   }
 }
 
-/** Only the names of the series' own owner count, because nobody may keep content at the cost of another. */
+/**
+ * Whether a name points into the content of `cid`. Only names with the same owner as the series are considered, so that
+ * nobody can keep content pinned at another owner's expense.
+ */
 export const isNamed = (names: StoredNames, cid: CidString, { id }: Pick<Series, 'id'>): boolean =>
   names.values().some(({ label, published }) => ownerIn(label) === ownerIn(id) && pointsInto(published?.value, cid))
 
-/** Only for groups of feature level 7. All of it is applied, or nothing. */
+/**
+ * The command that changes a series, and optionally a claim and a name. Either all of it is applied or nothing.
+ * Requires feature level 7.
+ */
 export interface SeriesWrite {
   readonly kind: 'series-write'
-  /** Replaces the series, unless that has another revision. */
+  /** The new series. The command fails if its `revision` differs from the revision of the stored series. */
   readonly series: Series
-  /** The claim of the series. Without a scope, it is added only if its CID is not pinned. */
+  /** A claim to add for the series. If the command has no scope, the pin is added only if its CID is not pinned yet. */
   readonly pin?: Pin | undefined
-  /** As in a `name-update`. */
+  /** A name to update in the same command, under the rules of `name-update`. */
   readonly name?: StoredName | undefined
 }
 

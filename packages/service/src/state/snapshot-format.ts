@@ -1,16 +1,18 @@
 /**
- * Defines the format of a snapshot: the whole state as a byte stream in chunks of at most 1 MiB. Raft stores it, and sends it to peers that
- * are far behind. `snapshot-records.ts` supplies and stores its records.
+ * Defines the format of a snapshot: the whole state as a byte stream in chunks of at most 1 MiB. Raft stores snapshots,
+ * and sends them to peers that are far behind. `snapshot-records.ts` reads the records from the database and writes
+ * them back. The stream has three parts:
  *
- *   magic `QSNP`, version byte, varint index, varint digest
- *   records: kind byte, length-prefixed bytes. First the pins by the bytes of their CIDs, then the peer records by peer ID, then the
- *   session records by key: length-prefixed key, value. Then the access tokens by ID, the entries of the trash by CID,
- *   the IDs of revoked tokens, the IPNS names by ID, the series by ID, the owners by name, their claims by owner and CID, the denials by multihash,
- *   and the lists of erased blocks
- *   kind 0, varint number of pins, of peer records, and of session records; of each further kind, if there are any
+ * 1. The header: the magic `QSNP`, a version byte, and the log index and the digest as varints.
+ * 2. The records, each a kind byte followed by length-prefixed bytes. They come in this order: pins by the bytes of
+ *    their CIDs, peer records by peer ID, session records by key, access tokens by ID, trash entries by CID, the IDs of
+ *    revoked tokens, IPNS names by ID, series by ID, owners by name, the owners' records by owner and CID, denials by
+ *    multihash, and the lists of erased blocks. A session record consists of a length-prefixed key and a value.
+ * 3. The trailer: the kind byte 0, followed by the numbers of pins, peer records and session records as varints. Each
+ *    further kind adds its number only if it has any records.
  *
- * The snapshot of a state at an index has the same bytes on every peer. A chunk may end in the middle of a record. Raft's manifest has the
- * checksums of the chunks. The counts at the end reveal a truncated stream.
+ * The snapshot at a given index has the same bytes on every peer. A chunk may end in the middle of a record. The
+ * checksums of the chunks are in Raft's manifest. The numbers in the trailer reveal a truncated stream.
  */
 
 import { setImmediate as turn } from 'node:timers/promises'
@@ -21,7 +23,10 @@ import type { Totals } from './state-store.ts'
 
 const MAGIC = Buffer.from('QSNP')
 const SNAPSHOT_VERSION = storeFormats.snapshots.version
-/** The same layout, but the digest cannot be used (`cluster/consensus/digest-reset.ts`). */
+/**
+ * The version of a snapshot that has the same layout, but whose digest is not usable
+ * (`cluster/consensus/digest-reset.ts`).
+ */
 const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
 const RECORD = {
   end: 0,
@@ -53,17 +58,23 @@ const RECORD_NAMES = [
   'denial',
   'erased'
 ] as const
-/** Their counts are written only if there are any. */
+/** The kinds of records whose number appears in the trailer only if it is not zero. */
 const FURTHER_KINDS = ['token', 'removed', 'revoked', 'name', 'series', 'owner', 'owned', 'denial', 'erased'] as const
 
-/** Half of what Raft's store accepts, so that a record of the maximum size still fits into the buffer. */
+/**
+ * The size at which a chunk is emitted. It is half of what Raft's snapshot store accepts, which leaves room for a large
+ * last record.
+ */
 const CHUNK_BYTES = 512 * 1024
 const MAX_CHUNK_BYTES = 1024 * 1024
-/** Larger than any record, because a command in the log has at most 1 MiB. */
+/**
+ * Maximum size of a record that the reader accepts. No valid record reaches it, because a command in the log has at
+ * most 1 MiB.
+ */
 const MAX_RECORD_BYTES = 2 * 1024 * 1024
 /**
- * The number of records that are read between two turns of the event loop. Processing them takes a few milliseconds. A whole chunk would
- * take about 30.
+ * Number of records that are read before yielding to the event loop. Processing them takes a few milliseconds, whereas
+ * a whole chunk would take about 30 ms.
  */
 const RECORDS_PER_TURN = 256
 
@@ -88,7 +99,7 @@ const noCounts = (): Record<StoredRecord['kind'], number> => ({
   erased: 0
 })
 
-/** Writes the stream. Holds one chunk and one record in memory. */
+/** Encodes a snapshot as a stream of chunks. Keeps only one chunk and one record in memory. */
 export async function* writeSnapshot(
   { appliedIndex, digest }: Pick<Totals, 'appliedIndex' | 'digest'>,
   records: AsyncIterable<StoredRecord>
@@ -133,14 +144,17 @@ function* cut(bytes: Uint8Array): Generator<Uint8Array> {
     yield bytes.subarray(start, start + MAX_CHUNK_BYTES)
 }
 
-/** The format of a snapshot, from its first chunk; undefined if it is not a snapshot. */
+/**
+ * Reads the format version from the first chunk of a snapshot. Returns undefined if the chunk does not begin a
+ * snapshot.
+ */
 export function snapshotVersionOf(chunk: Uint8Array): number | undefined {
   return MAGIC.equals(chunk.subarray(0, MAGIC.length)) ? chunk[MAGIC.length] : undefined
 }
 
 /**
- * Reads the stream record by record. Each record is a copy, so it remains valid. Yields to the event loop regularly, even if the whole
- * stream is in memory.
+ * Reads the stream record by record. Each record is a copy, so it remains valid. Yields to the event loop regularly,
+ * even if the whole stream is in memory.
  * @throws {SnapshotUnreadableError} if it is not a valid snapshot of `index`. Some errors are found only at the end.
  */
 export async function* readSnapshot(index: number, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<SnapshotRecord> {
@@ -237,7 +251,7 @@ class ChunkedBytes {
     for (;;) {
       const [byte = 0] = await this.take(1)
       bytes.push(byte)
-      // `ByteReader` rejects a longer number.
+      // Stop after 8 bytes. `ByteReader` then rejects a varint that is still incomplete.
       if (byte < 0x80 || bytes.length === 8) return new ByteReader(Uint8Array.from(bytes)).varint()
     }
   }

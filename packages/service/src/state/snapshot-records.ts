@@ -1,3 +1,8 @@
+/**
+ * Converts between the database of the state and the records of a snapshot (`snapshot-format.ts`). Used by
+ * `pinset-state.ts` to take and to restore snapshots.
+ */
+
 import { MalformedError } from '@quorate/base'
 import { SessionTable } from '@quorate/raft'
 import { decodeTokenRecord } from './access-token.ts'
@@ -32,11 +37,15 @@ import { decodeDenial, hashOfCid } from './stored-denial.ts'
 import { decodeName } from './stored-name.ts'
 import { decodeOwner } from './stored-owner.ts'
 
-/** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
+/**
+ * Maximum number of entries in one write batch of a restore. It is enough for LevelDB's full speed, and amounts to a
+ * few hundred kilobytes for typical pins.
+ */
 const RESTORE_BATCH_ENTRIES = 2000
 /** The maximum size of one batch of a restore. */
 const RESTORE_BATCH_BYTES = 4 * 1024 * 1024
 
+/** Yields all records of a database view, in the order of the snapshot format. */
 export async function* recordsOf(
   store: StateStore,
   snapshot: LevelSnapshot,
@@ -59,11 +68,16 @@ export async function* recordsOf(
   for await (const [, value] of scan(store.store, ERASED_PREFIX, { snapshot, signal })) yield { kind: 'erased', value }
 }
 
-/** Fills an empty database from a snapshot and checks every record. @throws {SnapshotUnreadableError} */
+/**
+ * Fills an empty database from a snapshot, and validates every record.
+ *
+ * @throws {SnapshotUnreadableError} if the snapshot is invalid
+ */
 export async function fill(store: StateStore, index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const filling = new Filling()
   try {
-    // Only the last batch sets index, count and digest, because the database is not read before `makeCurrent`.
+    // Only the last batch writes the index, the pin count and the digest. This is safe, because nothing reads the
+    // database before `makeCurrent`.
     for await (const record of readSnapshot(index, chunks)) {
       filling.add(record)
       if (filling.writes.length < RESTORE_BATCH_ENTRIES && filling.bytes < RESTORE_BATCH_BYTES) continue
@@ -72,7 +86,8 @@ export async function fill(store: StateStore, index: number, chunks: AsyncIterab
     }
     SessionTable.of(filling.sessions)
   } catch (error) {
-    // Errors of the tables mean that the snapshot has an invalid record.
+    // These errors come from decoding the records or from building the session table, so the snapshot has an invalid
+    // record.
     if (!(error instanceof MalformedError || error instanceof RangeError)) throw error
     throw new SnapshotUnreadableError(`cannot read the snapshot at index ${index}: ${error.message}`, { cause: error })
   }
@@ -89,7 +104,10 @@ class Filling {
   bytes = 0
   pinCount = 0
   digest: number | undefined = 0
-  /** At most a few hundred, because the session table has a limit. */
+  /**
+   * The session records, collected for validation. There are at most a few hundred, because the size of the session
+   * table is limited.
+   */
   readonly sessions: { readonly key: string; readonly value: Uint8Array }[] = []
 
   /** Starts the next batch. */

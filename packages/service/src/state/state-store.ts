@@ -1,28 +1,30 @@
 /**
- * One LevelDB database of the state. This file defines its keys and totals, and checks when it opens a database that no batch is missing.
- * `pinset-state.ts` uses one database, and a second one during a restore.
+ * One LevelDB database of the state. This file defines its keys and totals. When it opens a database, it checks that no
+ * batch is missing. `pinset-state.ts` uses one database, and a second one while it restores a snapshot.
  *
- *   /c/<owner>/<hex of the CID>    all that an owner has of a CID (`owned-content.ts`)
+ *   /c/<owner>/<hex of the CID>    an owner's record of a CID (`owned-content.ts`)
  *   /d/<hex of the multihash>      a denial (`stored-denial.ts`)
- *   /e/<hex of the multihash>/<n>  a chunk of the list of blocks below an erased one (`erase-ops.ts`)
+ *   /e/<hex of the multihash>/<n>  a chunk of the list of blocks below an erased block (`erase-ops.ts`)
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
  *   /o/<name>                      an owner, with its limits and usage (`stored-owner.ts`)
- *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex keeps the order of the bytes
- *   /q/<owner>/<hex of the CID>    no value: that pin of the owner is pending
+ *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex sorts like the bytes
+ *   /q/<owner>/<hex of the CID>    index of the owners' pending pins, with empty values
  *   /r/<peer id>                   a peer record
  *   /s/<session>[/<page>]          a session of a writer and its results (`SessionTable` of `@quorate/raft`)
  *   /t/<token id>                  an access token (`access-token.ts`)
- *   /v/<token id>                  the ID of a revoked token, so that no backup brings it back
+ *   /u/<hex of the CID>            index of the pins that have a superseded claim, with empty values
+ *   /v/<token id>                  the ID of a revoked token, so that no backup can restore it
  *   /x/<hex of the CID>            an entry of the trash (`removed-pin.ts`)
  *   /m/books                       the totals: format version, applied index, number of pins, digest
- *   /m/durable                     everything up to this index is on disk
- *   /b/<index, 14 hex digits>      one batch: the index of the state after it, and before it
+ *   /m/durable                     the log index up to which everything is synced to disk
+ *   /b/<index, 14 hex digits>      one batch. The key has the applied index after it, the value the index before it
  *
- * Batches are written without a sync, and each contains the totals. If the process crashes, no data is lost, because the kernel has all
- * written data. After a power loss, an earlier batch can be missing although a later one exists, because pages reach the disk in any order
- * and LevelDB silently skips damaged blocks of its log. The `/b/` keys detect this. From the durable index to the applied index they must
- * form an unbroken chain. If they do not, the database is discarded and rebuilt from the snapshot and the log.
+ * Batches are written without a sync, and each contains the totals. If the process crashes, no data is lost, because
+ * the kernel has all written data. After a power loss, an earlier batch can be missing although a later one exists,
+ * because pages reach the disk in any order and LevelDB silently skips damaged blocks of its log. The `/b/` keys detect
+ * this: they must form an unbroken chain from the durable index to the applied index. If they do not, the database is
+ * discarded and rebuilt from the snapshot and the log.
  */
 
 import { readdir } from 'node:fs/promises'
@@ -52,16 +54,22 @@ export const PENDING_PREFIX = '/q/'
 export const PEER_PREFIX = '/r/'
 export const SESSION_PREFIX = '/s/'
 export const TOKEN_PREFIX = '/t/'
-/** An index of the pins that have a superseded claim. Snapshots leave it out, because it follows from the pins. */
+/**
+ * The prefix of the index of pins that have a superseded claim. Snapshots omit this index, because it can be rebuilt
+ * from the pins.
+ */
 export const SUPERSEDED_PREFIX = '/u/'
 export const REVOKED_PREFIX = '/v/'
 export const TRASH_PREFIX = '/x/'
 const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'
-/** The version of the databases and records in this folder. */
+/** The format version of the state's database and its records. */
 const FORMAT_VERSION = storeFormats.state.version
-/** The version of a state whose digest cannot be used. It stays until the digest begins again (`cluster/consensus/digest-reset.ts`). */
+/**
+ * The format version of a state whose digest is not usable. The state keeps this version until the digest is reset
+ * (`cluster/consensus/digest-reset.ts`).
+ */
 const VERSION_WITHOUT_DIGEST = storeFormats.state.predecessors[0].version
 
 /** After this many batches, the state is synced automatically, so that the check at the next start is short. */
@@ -70,13 +78,19 @@ const MAX_BATCHES_UNSYNCED = 20_000
 export interface Totals {
   readonly appliedIndex: number
   readonly pinCount: number
-  /** A checksum over all commands that were ever applied (`pin-batch.ts`), an unsigned 32-bit number. Undefined after a migration. */
+  /**
+   * An unsigned 32-bit checksum over all commands that were ever applied (`pin-batch.ts`). It is undefined after a
+   * migration from the previous format, until the digest is reset.
+   */
   readonly digest: number | undefined
 }
 
 export type StoreWrite = { readonly key: string; readonly value: Uint8Array | undefined }
 
-/** Called before a database with a wrong checksum is discarded. It throws if the database must stay, because nothing can rebuild it. */
+/**
+ * Called before a database with a wrong checksum is discarded. The callback throws to keep the database if nothing
+ * could rebuild it.
+ */
 export type OnDamagedTable = (error: Error) => Promise<void>
 
 export class StateStore {
@@ -85,7 +99,7 @@ export class StateStore {
   #totals: Totals
   /** The indexes of batches that may not be on disk yet, in order. */
   #unsynced: number[] = []
-  /** The number of active readers, plus one for the owner until `retire`. */
+  /** The number of active readers, plus one until `retire` is called. */
   #users = 1
   readonly #allDone = Promise.withResolvers<void>()
   readonly #reads: ShortReads
@@ -140,7 +154,7 @@ export class StateStore {
     if (this.#unsynced.length >= MAX_BATCHES_UNSYNCED) await this.flush()
   }
 
-  /** Writes entries without totals, into a database that is not in use yet. */
+  /** Bulk-loads entries without updating the totals. Only for a database that is not in use yet. */
   async load(writes: Iterable<StoreWrite>): Promise<void> {
     await this.#batchOf(writes).write()
   }
@@ -161,7 +175,8 @@ export class StateStore {
     const batches = this.#unsynced
     this.#unsynced = []
     await makeDurable(this.store)
-    // Only after the sync, and in one batch. Until this batch is on disk, the chain from the earlier durable index still is.
+    // Record the durable index only after the sync, and delete the batch keys in the same write. If this write is lost,
+    // the chain from the previous durable index is still complete.
     const batch = beginBatch(this.store)
     batch.put(DURABLE_KEY, encodeNumbers(appliedIndex))
     for (const index of batches) batch.del(batchKey(index))
@@ -178,7 +193,10 @@ export class StateStore {
     return this.#reads.getMany(keys)
   }
 
-  /** Returns a consistent view and its totals. A batch that is being written is in both or in neither. */
+  /**
+   * Returns a consistent view of the database and the totals of that view. A batch that is being written is included in
+   * both or in neither.
+   */
   async view(): Promise<{ snapshot: LevelSnapshot; totals: Totals }> {
     const snapshot = this.store.db.snapshot()
     return { snapshot, totals: await readTotals(this.store, snapshot) }
@@ -195,7 +213,7 @@ export class StateStore {
     }
   }
 
-  /** Closes the database after the last reader has finished, and resolves then. */
+  /** Waits until the last reader has finished, and then closes the database. */
   async retire(): Promise<void> {
     this.#release()
     await this.#allDone.promise
@@ -211,7 +229,7 @@ export class StateStore {
     if (--this.#users === 0) this.#allDone.resolve()
   }
 
-  /** Returns true if the batches lead from the durable index to the applied one without a gap. */
+  /** Returns true if the batch keys form an unbroken chain from the durable index to the applied index. */
   async #checkChain(): Promise<boolean> {
     const durableBytes = await readKey(this.store, DURABLE_KEY)
     const durable = durableBytes === undefined ? 0 : (decodeNumbers(durableBytes)[0] ?? 0)
@@ -241,7 +259,7 @@ async function readTotals(store: LevelDatastore, snapshot?: LevelSnapshot): Prom
   throw new MalformedError(`the totals have the version ${version}, which no release writes`)
 }
 
-/** The format of a database of the state; undefined if it is empty. */
+/** Reads the format version of a state database. Returns undefined if the database is empty. */
 export async function stateVersionOf(store: LevelDatastore): Promise<number | undefined> {
   const bytes = await readKey(store, TOTALS_KEY)
   return bytes && new ByteReader(bytes).varint()
@@ -270,8 +288,9 @@ function decodeNumbers(bytes: Uint8Array): number[] {
 }
 
 /**
- * Returns true if the folder has files of a database but lacks `CURRENT`, which says which of them are valid. LevelDB would then create a
- * new database and add the contents of an old log to it, so that the last part of a state would look like the whole state.
+ * Returns true if the folder has database files but lacks `CURRENT`, the file that tells LevelDB which of them are
+ * valid. LevelDB would then create a new database and replay only the old write-ahead log into it. The most recent part
+ * of the state would be mistaken for the whole state.
  */
 async function lacksCurrent(folder: string): Promise<boolean> {
   const names: string[] = await readdir(folder).catch((error: NodeJS.ErrnoException) => {

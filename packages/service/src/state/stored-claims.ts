@@ -1,16 +1,23 @@
 /**
- * How the state stores a pin with its claims. A pin that only the operators claim is its record (`pin-codec.ts`). Any other is:
+ * Defines how the state stores a pin with its claims. There are two forms:
  *
- *   the byte 2, the record of the derived pin, the number of claims, and for each the claimant and its record. That is empty if it equals the first record
+ * - The short form is just the pin's record (`pin-codec.ts`). It is used for a pin that only the operators claim.
+ * - The long form is the byte 2, the record of the derived pin, the number of claims, and then the claimant and the
+ *   record of each claim. A claim's record is left empty if it equals the record of the derived pin.
  *
- * From feature level 10 on, the first byte is 3 if a claim is superseded, and 4 if the pin is hidden because it has no other claims.
+ * From feature level 10 on, the first byte of the long form is 3 if a claim is superseded. It is 4 if the pin is hidden
+ * from the API because it has only superseded claims.
  *
- * The record of an owner's claim has only the copies, the depth and the times, because thousands of owners may have the same CID.
+ * The claim of an owner is stored with only its replication factors, depth and times, because thousands of owners may
+ * claim the same CID.
  *
- * Only groups of feature level 8 write this form. It leaves the state only in snapshots, because clients of earlier releases cannot read it.
+ * The long form requires feature level 8. It is sent to other peers only inside snapshots, because clients of earlier
+ * releases cannot read it.
  *
- * Earlier levels stored every pin as its record. The claims of such a pin follow from the series and its marks when it is read, so no migration is
- * needed. A pin of the operators that has a mark is therefore stored in the long form. `pins/shards/` derives the claims of sharded roots.
+ * Below level 8, every pin was stored in the short form. When such a pin is read, its claims are derived from the
+ * series that list it and from the marks in its metadata (`marks.ts`), so no migration is needed. For this reason, a
+ * pin of the operators that happens to have a mark must be stored in the long form. `pins/shards/` derives the claims
+ * of sharded roots.
  */
 
 import { ByteReader, ByteWriter, MalformedError, orUndefined } from '@quorate/base'
@@ -41,16 +48,20 @@ const WITH_SUPERSEDED = 3
 const HIDDEN = 4
 const SAME = new Uint8Array(0)
 
+/** Whether a stored pin is in the long form, which lists its claims. */
 export const hasClaims = (stored: Uint8Array): boolean => stored[0] === WITH_CLAIMS || hasSuperseded(stored)
 export const hasSuperseded = (stored: Uint8Array | undefined): boolean =>
   stored?.[0] === WITH_SUPERSEDED || isHidden(stored)
 export const isHidden = (stored: Uint8Array | undefined): boolean => stored?.[0] === HIDDEN
 
-/** The record of the derived pin. */
+/** Returns the record of the derived pin from a stored value in either form. */
 export const recordIn = (stored: Uint8Array): Uint8Array =>
   hasClaims(stored) ? new ByteReader(stored.subarray(1)).bytes() : stored
 
-/** Whether the record of the pin alone would be read as the claim of another claimant. */
+/**
+ * Whether the pin has a mark in its metadata. In the short form, such a pin would be read as the claim of a claimant
+ * other than the operators.
+ */
 export const isMarked = (pin: Pin): boolean => isManaged(pin) || markedClaimant(pin) !== OPERATORS
 
 function markedClaimant({ metadata, expireAtMs }: Pin): Claimant {
@@ -91,7 +102,10 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
   return { ...bare(shared), replicationFactorMin, replicationFactorMax, maxDepth, mode, ...times }
 }
 
-/** The record of the pin as it would be without owners; undefined if only owners have claims. Backups and exports save a superseded claim as a pin. */
+/**
+ * Returns the record of the pin as it would be without the claims of owners, or undefined if no other claim remains.
+ * Superseded claims are included by default, because backups and exports save them as pins.
+ */
 export function recordWithoutOwners(stored: Uint8Array, withSuperseded = true): Uint8Array | undefined {
   if (!hasClaims(stored)) return stored
   const claimed = decodeClaims(stored, new Map())
@@ -101,7 +115,10 @@ export function recordWithoutOwners(stored: Uint8Array, withSuperseded = true): 
   return rest && encodePin(rest.pin)
 }
 
-/** The record of the pin as the API lists it, without the options of superseded claims. Undefined if it has no other claims. */
+/**
+ * Returns the record of the pin as the API lists it, which ignores superseded claims. Returns undefined if the pin has
+ * only superseded claims.
+ */
 export function listedRecordIn(stored: Uint8Array): Uint8Array | undefined {
   if (!hasSuperseded(stored)) return recordIn(stored)
   const pin = unlessHidden(decodeClaims(stored, new Map()))
@@ -133,15 +150,18 @@ export function readClaimant(reader: ByteReader): Claimant {
   return text
 }
 
-/** The mark of a series counts only if a series lists the pin, because restored pins have it too. */
+/**
+ * Derives the claims of a pin that is stored in the short form. The `MANAGED_BY` mark is trusted only if a series lists
+ * the pin, because pins restored from a backup carry the mark too.
+ */
 function claimsOfRecord(pin: Pin, all: ReadonlyMap<string, Series>): ClaimedPin {
-  // Owners came after claims, so theirs are always stored.
+  // Ignore the series of owners. Owners were introduced after claims, so their claims are always stored explicitly.
   const listing = seriesWith(all, pin.cid).filter(({ id }) => ownerIn(id) === undefined)
   const own: Claim = { claimant: markedClaimant(pin), pin }
   if (listing.length === 0) return { pin, claims: [own] }
   const claims = listing.map((series, at): Claim => {
     const claimant = claimantOf(series)
-    // Name and metadata are stored once, because a thousand follows may share the pin.
+    // Only the first claim gets the name and metadata, because a thousand follows may share the pin.
     if (isManaged(pin) && at === 0) return { claimant, pin }
     const isVersion = series.follow === undefined && cidsOf(series).includes(pin.cid)
     const expireAtMs = isManaged(pin) ? pin.expireAtMs : undefined

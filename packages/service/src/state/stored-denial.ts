@@ -1,4 +1,7 @@
-/** A denial in the state, and the commands that change the list (decision 0069). `denial-writes.ts` applies them. Only for groups of feature level 9. */
+/**
+ * Defines the stored record of a denial (an entry in the list of content that the cluster refuses), and the commands
+ * that change this list (decision 0069). `denial-writes.ts` applies the commands. They require feature level 9.
+ */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
@@ -10,29 +13,36 @@ const RECORD_VERSION = 1
 
 export type NewDenial = Omit<Denial, 'erased'>
 export interface StoredDenial extends NewDenial, DeniedBlock {
-  /** Of the list of the blocks below it (`erase-ops.ts`). */
+  /** The number of chunks in the stored list of the blocks below the denied block (`erase-ops.ts`). */
   readonly chunkCount: number
-  /** Whether that list has all of them. */
+  /** Whether the stored list contains all blocks below the denied block. */
   readonly isComplete: boolean
 }
 export const NOT_ERASED = { erasedIndex: 0, chunkCount: 0, isComplete: false } as const
-/** By `hashOfCid`. */
+/** All denials, keyed by the result of `hashOfCid`. */
 export type StoredDenials = ReadonlyMap<string, StoredDenial>
 
 export type DenialOperation =
-  /** An existing denial keeps its CID, its time and its `erasedIndex`. */
+  /** Adds a denial. If the block is already denied, the denial keeps its CID, its time and its `erasedIndex`. */
   | { readonly kind: 'deny-add'; readonly denial: NewDenial }
   | { readonly kind: 'deny-remove'; readonly cid: CidString }
-  /** Those of a backup. Existing denials stay as they are, except that they may become erased. */
+  /**
+   * Restores the denials of a backup. An existing denial is not changed, except that it is marked as erased if the
+   * backup says so.
+   */
   | { readonly kind: 'deny-restore'; readonly denials: readonly Denial[] }
 
 export type DenialErrorCode = 'DENIAL_NOT_FOUND' | 'TOO_MANY_DENIALS'
 
-/** The multihash in hex, which all spellings of a CID share. @throws {TypeError} if it is not a CID */
+/**
+ * Returns the multihash of a CID in hex. It is the same for all CID versions and codecs of a block.
+ *
+ * @throws {TypeError} if `cid` is not a CID
+ */
 export function hashOfCid(cid: CidString): string {
   const bytes = cidToBytes(cid)
   let start = 0
-  // Version 0 is only a multihash. In version 1 it follows the varint of the codec.
+  // A CIDv0 is just a multihash. In a CIDv1, the multihash follows the version byte and the varint of the codec.
   if (bytes[0] === 1) for (start = 2; bytes[start - 1]! >= 0x80; ) start++
   return Buffer.from(bytes.subarray(start)).toString('hex')
 }
@@ -42,7 +52,7 @@ export const shownDenial = ({ erasedIndex, chunkCount: _count, isComplete: _is, 
   erased: erasedIndex > 0
 })
 
-/** The caller has checked the reason and the path. */
+/** Builds the denial for a request. The reason and the path must have been validated already. */
 export const newDenial = ({ cid, path, reason, by }: DenialRequest, deniedAtMs: number): NewDenial => ({
   cid,
   path,
@@ -96,7 +106,7 @@ export function decodeDenial(bytes: Uint8Array): StoredDenial {
   return denial
 }
 
-/** The bytes after the kind (`ops.ts`). */
+/** Writes the body of a denial command, which follows the kind byte that `ops.ts` writes. */
 export function writeDenialOperation(writer: ByteWriter, operation: DenialOperation): ByteWriter {
   if (operation.kind === 'deny-add') return writeDenial(writer, operation.denial)
   if (operation.kind === 'deny-remove') return writer.bytes(cidToBytes(operation.cid))

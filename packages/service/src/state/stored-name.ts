@@ -1,17 +1,21 @@
 /**
- * The cluster's own IPNS names in the state: their record, and the commands that change them (decision 0053). `pin-batch.ts` applies the commands, and
- * `names/own/` proposes them. Nothing here reads a key or a signed record, so applying needs no cryptography.
+ * Defines the stored record of the cluster's own IPNS names, and the commands that change them (decision 0053).
+ * `pin-batch.ts` applies the commands, and `features/names/own/` proposes them. Keys and signed records are treated as
+ * opaque bytes, so applying a command needs no cryptography.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { NameValue, PeerIdString } from '@quorate/client/api'
 import { type KeyType, MAX_LABEL_CHARACTERS, MAX_RECORD_BYTES, ownerIn } from '@quorate/ports'
 
-/** Limits the memory that names use on all peers. */
+/** Maximum number of names in a cluster. It bounds the memory that names use on every peer. */
 export const MAX_NAMES = 1000
-/** Of these, for one owner and for all owners together. The rest is kept for the operators. */
+/**
+ * Maximum number of names for each owner, and for all owners together. The rest of `MAX_NAMES` is reserved for the
+ * operators.
+ */
 export const MAX_OWNER_NAMES = { each: 20, all: 800 } as const
-/** An RSA key of 8192 bits has about 4,700. */
+/** Maximum size of a private key. An RSA key of 8192 bits takes about 4,700 bytes. */
 const MAX_KEY_BYTES = 8 * 1024
 const RECORD_VERSION = 1
 const KEY_TYPES: readonly KeyType[] = ['ed25519', 'rsa', 'secp256k1']
@@ -25,25 +29,31 @@ export interface StoredName {
   readonly id: PeerIdString
   readonly label: string
   readonly keyType: KeyType
-  /** The private key, as a libp2p protobuf. Empty in a `name-update`. */
+  /** The private key in libp2p's protobuf encoding. It is empty in a `name-update` command. */
   readonly key: Uint8Array
-  /** The key was made elsewhere, so the network may have records that the cluster has not seen. */
+  /**
+   * True if the key was generated outside the cluster. The network may then have IPNS records that the cluster has not
+   * seen.
+   */
   readonly isImported: boolean
   readonly createdMs: number
-  /** The log index of the last change. In a `name-update`: the revision that it replaces. */
+  /**
+   * The log index of the last change. In a `name-update` command, it is the revision that the command expects to
+   * replace.
+   */
   readonly revision: number
   /** The highest sequence number that the cluster has signed or seen. `published.sequence <= highestSequence` */
   readonly highestSequence: bigint
   readonly published: StoredPublication | undefined
 }
 
-/** By ID. */
+/** All names of the cluster, by the ID of their key. */
 export type StoredNames = ReadonlyMap<PeerIdString, StoredName>
 
-/** Only for groups of feature level 7. */
+/** The commands that change names. They require feature level 7. */
 export type NameOperation =
   | { readonly kind: 'name-create'; readonly name: StoredName }
-  /** Replaces all but the key, unless the name has another revision. */
+  /** Replaces all fields of a name except its key. Fails if the stored name has a different revision. */
   | { readonly kind: 'name-update'; readonly name: StoredName }
   | { readonly kind: 'name-remove'; readonly id: PeerIdString }
 
@@ -51,7 +61,10 @@ export type NameErrorCode = 'NAME_EXISTS' | 'NAME_NOT_FOUND' | 'NAME_CHANGED' | 
 
 export const withoutKey = (name: StoredName): StoredName => ({ ...name, key: new Uint8Array(0) })
 
-/** What a command at `index` makes of its name; `name` is undefined if it removes it. */
+/**
+ * Computes the effect of the command at log index `index`. Returns the new record of the name, or a refusal. The
+ * returned `name` is undefined if the command removes the name.
+ */
 export function nextName(
   names: StoredNames,
   operation: NameOperation,
@@ -87,7 +100,11 @@ export function nextName(
   return { id, name: { ...name, key: before?.key ?? name.key, revision: index } }
 }
 
-/** Why an owner cannot have one more; undefined if it can. @param present - the labels or IDs of all that exist */
+/**
+ * Returns the reason why an owner cannot have one more name or follow, or undefined if it can.
+ *
+ * @param present - the labels or IDs of all existing ones
+ */
 export function lackOfRoom(
   present: readonly string[],
   owner: string,
@@ -102,7 +119,7 @@ export function lackOfRoom(
 
 export function encodeName(name: StoredName): Uint8Array {
   const writer = new ByteWriter().u8(RECORD_VERSION)
-  // `blank-keys.ts` finds the key by its type.
+  // `blank-keys.ts` relies on the key following directly after its type.
   writer.string(name.id).string(name.label).string(name.keyType).bytes(name.key)
   writer.u8(name.isImported ? 1 : 0)
   writer.varint(name.createdMs).varint(name.revision).string(String(name.highestSequence))
@@ -122,7 +139,7 @@ export function decodeName(bytes: Uint8Array): StoredName {
   if (version !== RECORD_VERSION) throw new MalformedError(`the record of a name has the unknown version ${version}`)
   const [id, label, type] = [reader.string(), reader.string(), reader.string()]
   const keyType = KEY_TYPES.find((known) => known === type)
-  // IDs are keys in the state.
+  // The ID becomes part of a database key, so only letters and digits are allowed.
   if (!/^[A-Za-z0-9]{1,128}$/.test(id) || keyType === undefined || label.length > MAX_LABEL_CHARACTERS)
     throw new MalformedError('it is not the record of a name')
   const name = {
@@ -160,7 +177,7 @@ function readLimited(reader: ByteReader, maxBytes: number): Uint8Array {
   return new Uint8Array(bytes)
 }
 
-/** In decimal digits, because it has 64 bits. */
+/** Reads a sequence number. It is stored as decimal digits, because its 64 bits do not fit into a JavaScript number. */
 function readSequence(reader: ByteReader): bigint {
   const digits = reader.string()
   if (!/^\d{1,20}$/.test(digits)) throw new MalformedError('the sequence of a name is not a number')

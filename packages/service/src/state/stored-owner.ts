@@ -1,14 +1,17 @@
-/** An owner in the state: its limits and its usage (decision 0068). `owner-writes.ts` changes both, and checks the limits before a claim is made. */
+/**
+ * Defines the stored record of an owner, which has its limits and its usage (decision 0068). `owner-writes.ts` updates
+ * the record, and checks the limits before it adds a claim.
+ */
 
 import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { errorCodes, type Owner, parseOwnerName } from '@quorate/client/api'
 
-/** Every server has all owners in memory. */
+/** Maximum number of owners. It is limited because every server keeps all owners in memory. */
 export const MAX_OWNERS = 20_000
 /**
- * For each owner, whatever its limits are: of pins that are pending or have failed, of uploads without a pin, and of entries of the trash. They may have no
- * bytes that count for the quota, and yet every server stores them.
+ * A fixed limit for every owner, which applies separately to its pending or failed pins, its uploads without a pin, and
+ * its trash entries. These records may use none of the owner's quota, but every server still has to store them.
  */
 export const MAX_RECORDS_OF_A_KIND = 100_000
 
@@ -23,9 +26,14 @@ const COUNTERS = [
   'abandoned'
 ] as const
 /**
- * The counters that are not in bytes are numbers of CIDs. `pending + failed <= pins`. Content that only a superseded claim keeps counts in
- * `supersededBytes` and not in `bytes`, because the quota judges the usage after a replacement. `recordBytes` counts names, metadata and origins. The
- * last three count the content that no claim keeps any more (`Leftover`), and `abandoned` the part of it that the trash cannot bring back.
+ * The usage counters of an owner. `bytes` and the counters that end in `Bytes` are sizes. The others are numbers of
+ * CIDs, and `pending + failed <= pins`.
+ *
+ * - `supersededBytes` is the size of content that only a superseded claim keeps. It is not included in `bytes`, because
+ *   the quota applies to the usage that remains after a replacement.
+ * - `recordBytes` is the size of the names, metadata and origins of the owner's pins.
+ * - `leftovers` and `leftoverBytes` measure content that has no claim any more, but may still be stored (`Leftover`).
+ * - `abandoned` is the number of leftovers that cannot be restored from the trash.
  */
 export type Usage = Readonly<Record<(typeof COUNTERS)[number], number>>
 export const NO_USAGE: Usage = {
@@ -43,33 +51,43 @@ export const NO_USAGE: Usage = {
   abandoned: 0
 }
 
-/** `isCounted` is 1 after the owner's first `owner-sweep`, which needs feature level 10. Until then its records and leftovers are not counted. */
+/**
+ * An owner as the state stores it. `isCounted` changes from 0 to 1 at the owner's first `owner-sweep`, which requires
+ * feature level 10. Until then, its `recordBytes` and leftovers are not tracked.
+ */
 export type StoredOwner = Owner & Usage & { readonly isCounted: number }
 
 const SETTINGS = ['quotaBytes', 'maxPins', 'maxCopies', 'createdMs'] as const
-/** The numbers in a record, by its version. Version 2 needs feature level 10, and is written only if version 1 cannot describe the owner. */
+/**
+ * The numeric fields of a record, for each record version. Version 2 requires feature level 10, and is written only if
+ * version 1 cannot represent the owner.
+ */
 const NUMBERS: Readonly<Record<number, readonly (keyof Usage | (typeof SETTINGS)[number] | 'isCounted')[]>> = {
   1: [...SETTINGS, ...FIRST_COUNTERS],
   2: [...SETTINGS, ...COUNTERS, 'isCounted']
 }
 
-/** The limit of `recordBytes`. It is separate from the quota, so that an owner whose content fills its quota can still name its pins. */
+/**
+ * Returns an owner's limit for `recordBytes`. This limit is separate from the quota, so that an owner whose content
+ * fills the quota can still give names to its pins.
+ */
 export const recordLimitOf = ({ quotaBytes }: Owner): number => (quotaBytes === 0 ? Infinity : quotaBytes + 2_000_000)
 
-/** The owner after the usage of one CID has changed. */
+/** Returns the owner with updated counters, after the usage of one CID has changed from `before` to `after`. */
 export function withUsage(owner: StoredOwner, before: Usage, after: Usage): StoredOwner {
   const changed = { ...owner }
   for (const counter of COUNTERS) changed[counter] += after[counter] - before[counter]
-  // Records from before the counting began were never added.
+  // Clamp at zero, because records that were created before the accounting began were never added to the counter.
   changed.recordBytes = owner.isCounted ? Math.max(0, changed.recordBytes) : 0
   return changed
 }
 
 /**
- * Why a claim does not fit; undefined if it does. Only what grows is compared with its limit, because a limit may have been lowered.
+ * Returns a message that explains which limit a claim would exceed, or undefined if the claim fits. Only the counters
+ * that the claim increases are checked, because an owner may already be above a limit that was lowered.
  *
  * @param sparePins - how many pins the owner may have beyond `maxPins`
- * @param spareBytes - how many bytes it may have beyond its quota
+ * @param spareBytes - how many bytes the owner may use beyond its quota
  */
 export function excessOf(
   before: StoredOwner,
@@ -79,7 +97,7 @@ export function excessOf(
 ): string | undefined {
   const has = `${errorCodes['over-quota'].message}: the owner ${before.name}`
   const size = (bytes: number): string => formatBytes(bytes, 'si')
-  // Without a quota, the sum must still be a number that can be stored.
+  // Even without a quota, the total must stay a safe integer, so that it can be stored.
   const quotaBytes = before.quotaBytes || Number.MAX_SAFE_INTEGER
   if (after.bytes > Math.max(before.bytes, quotaBytes + spareBytes))
     return `${has} uses ${size(before.bytes)} of its quota of ${size(quotaBytes)}, and this content adds ${size(after.bytes - before.bytes)}`
@@ -97,7 +115,10 @@ export function excessOf(
   return undefined
 }
 
-/** Whether a replacement must wait until earlier ones have ended. The first one always fits, also if the quota was lowered below the size of the old version. */
+/**
+ * Whether a replacement must wait for earlier replacements to finish, because the owner would keep too much superseded
+ * content. The first replacement never waits, even if the quota was lowered below the size of the old version.
+ */
 export const mustAwaitReplacements = (before: StoredOwner, after: StoredOwner): boolean =>
   before.superseded > 0 &&
   after.superseded > before.superseded &&
@@ -123,7 +144,11 @@ export function decodeOwner(bytes: Uint8Array): StoredOwner {
   return owner
 }
 
-/** Names are parts of keys in the state. @throws {MalformedError} */
+/**
+ * Reads and validates the name of an owner. Validation is needed because the name becomes part of database keys.
+ *
+ * @throws {MalformedError}
+ */
 export function readOwnerName(reader: ByteReader): string {
   const text = reader.string()
   try {

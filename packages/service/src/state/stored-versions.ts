@@ -1,6 +1,8 @@
 /**
- * Reads the versions that the log, the snapshots and the state contain, without changing a file. They count even if the markers (`markers.ts`) are
- * missing, or if `raft/` or `state/` was copied from another folder. Called by the daemon and the offline commands before they open a store.
+ * Detects data that a newer release has written, by reading the format versions inside the log, the snapshots and the
+ * state. It changes no file. This check works even if the version markers (`node/data-folder/markers.ts`) are missing,
+ * or if `raft/` or `state/` was copied from another folder. The daemon and the offline commands call it before they
+ * open a store.
  *
  * All other failures are ignored here, because the code that opens a store reports or repairs them.
  */
@@ -18,7 +20,7 @@ import { openLevelStore } from './level-store.ts'
 import { snapshotVersionOf } from './snapshot-format.ts'
 import { stateVersionOf } from './state-store.ts'
 
-/** @throws {NewerFormatError} */
+/** @throws {NewerFormatError} if the log, the latest snapshot or the state is too new for this release */
 export async function refuseNewerStores({ folder, consensus }: ServiceConfig): Promise<void> {
   const { dataFolder } = consensus.raft
   const checks = [checkLog(dataFolder), checkSnapshot(dataFolder), checkState(folderLayout(folder).state)]
@@ -44,12 +46,15 @@ async function checkLog(dataFolder: string): Promise<void> {
 async function checkSnapshot(dataFolder: string): Promise<void> {
   const snapshots = openSnapshotStore({ folder: dataFolder })
   const manifest = await snapshots.latest()
-  // A chunk is returned only if its checksum is right.
+  // `readChunk` verifies the checksum, so a damaged version byte cannot be mistaken for a newer version.
   const version = manifest && snapshotVersionOf(await snapshots.readChunk(manifest, 0))
   if (version !== undefined) refuseNewerVersion('snapshots', version, join(dataFolder, 'snapshots'))
 }
 
-/** LevelDB writes to every database that it opens, so this opens a copy. The copy links to the tables, which LevelDB never changes. */
+/**
+ * Checks the version of the state in a temporary copy, because LevelDB writes to every database that it opens. The
+ * table files are symlinked instead of copied, because LevelDB never modifies them.
+ */
 async function checkState(folder: string): Promise<void> {
   for (const generation of (await readdir(folder)).filter((name) => name.startsWith('gen-'))) {
     const database = join(folder, generation)

@@ -1,8 +1,9 @@
 /**
- * The access tokens and upload URLs of the cluster in memory, and what the commands of the log do to them. Called by `pin-batch.ts`.
+ * Keeps the cluster's access tokens and upload URLs in memory, and defines how log commands change them. Called by
+ * `pin-batch.ts`.
  *
- * A table never changes, so readers use the old one until a batch is written. A change copies only a small part, and the comparison of two tables skips
- * the parts that they share.
+ * A table is immutable, so readers can keep using the old table until a batch is written. Each table is split into 256
+ * parts. A change copies only the affected parts, and comparing two tables skips the parts that they share.
  */
 
 import { crc32 } from 'node:zlib'
@@ -26,7 +27,7 @@ function changed<V>(parts: Parts<V>, key: string, value: V | undefined): Parts<V
 type Kind = keyof typeof tokenLimits
 const kindOf = (record: StoredToken): Kind => (record.upload ? 'uploads' : isLimited(record) ? 'limited' : 'plain')
 
-/** A record that was added or replaced, or undefined for one that was removed. */
+/** The ID of a changed token and its new record. The record is undefined if the token was removed. */
 export type TokenChange = readonly [id: string, record: StoredToken | undefined]
 
 export class TokenTable {
@@ -34,7 +35,7 @@ export class TokenTable {
 
   readonly counts: Readonly<Record<Kind, number>>
   readonly #byId: Parts<StoredToken>
-  /** By kind and owner. */
+  /** The records, grouped by kind and owner. */
   readonly #groups: Parts<readonly StoredToken[]>
 
   private constructor(byId: Parts<StoredToken>, groups: Parts<readonly StoredToken[]>, counts: Record<Kind, number>) {
@@ -73,7 +74,11 @@ export class TokenTable {
     for (const part of this.#byId) yield* part.values()
   }
 
-  /** The same array until one of them changes. @param owner - undefined: those of the operators */
+  /**
+   * Returns the records of one kind and one owner. It returns the same array until one of these records changes.
+   *
+   * @param owner - the name of the owner, or undefined for the operators
+   */
   group(kind: Kind, owner?: string): readonly StoredToken[] {
     const key = groupKey(kind, owner)
     return this.#groups[partOf(key)]!.get(key) ?? NONE
@@ -88,7 +93,10 @@ export class TokenTable {
     return record === undefined ? this : this.changedBy(record, false)
   }
 
-  /** With a `#`, the compiler would name the class by an alias that it sets only after `empty`. */
+  /**
+   * Returns a table with the record added or removed. This method uses `private` instead of `#`. With a `#` method, the
+   * compiler would refer to the class through an alias that is still unset when `empty` is initialized.
+   */
   private changedBy(record: StoredToken, isAdded: boolean): TokenTable {
     const kind = kindOf(record)
     const before = this.group(kind, record.owner)
@@ -114,15 +122,17 @@ export class TokenTable {
 const NONE: readonly StoredToken[] = []
 const groupKey = (kind: Kind, owner = ''): string => `${kind} ${owner}`
 
-/** The open upload URLs of one owner, or of the operators. */
+/** Maximum number of unused upload URLs for each owner, and for the operators. */
 export const MAX_UPLOADS_OF_OWNER = 1000
-/** How many expired upload URLs of others one command removes when the cluster has too many. */
+/**
+ * When the cluster is at its limit of upload URLs, one command removes up to this many expired URLs of other owners.
+ */
 const SWEPT_AT_ONCE = 500
 
 const hasIssuer = (tokens: TokenTable, { upload }: StoredToken): boolean =>
   upload?.issuer === undefined || tokens.has(upload.issuer)
 
-/** The table with a new token or upload URL. */
+/** Returns the table with a new token or upload URL added, or the refusal. */
 export function addToken(tokens: TokenTable, record: StoredToken): TokenTable | Refused {
   const kind = kindOf(record)
   if (kind === 'uploads') return addUpload(tokens, record)
@@ -131,14 +141,17 @@ export function addToken(tokens: TokenTable, record: StoredToken): TokenTable | 
   return { code: 'TOO_MANY_TOKENS', message }
 }
 
-/** Also removes upload URLs that have ended. The state has no clock, so it goes by the time of the new one. */
+/**
+ * Adds an upload URL, and removes URLs that have expired or whose issuing token was revoked. The state has no clock, so
+ * the creation time of the new URL serves as the current time.
+ */
 function addUpload(before: TokenTable, record: StoredToken): TokenTable | Refused {
   if (!hasIssuer(before, record)) return { code: 'TOKEN_REVOKED', message: 'unauthorized: invalid token' }
   const hasEnded = (other: StoredToken): boolean =>
     other.upload !== undefined && ((other.expireAtMs ?? 0) <= record.createdMs || !hasIssuer(before, other))
   const ended = before.group('uploads', record.owner).filter(hasEnded)
   if (ended.length === 0 && before.counts.uploads >= tokenLimits.uploads) {
-    // Sorted, because the order of a table depends on when the peer has loaded it.
+    // Sort, so that all peers remove the same URLs. The order of a table depends on when the peer loaded it.
     const all = [...before.values().filter(hasEnded)].sort((a, b) => (a.id < b.id ? -1 : 1))
     ended.push(...all.slice(0, SWEPT_AT_ONCE))
   }
@@ -149,7 +162,7 @@ function addUpload(before: TokenTable, record: StoredToken): TokenTable | Refuse
   return { code: 'TOO_MANY_TOKENS', message: `cannot create an upload URL: ${reason} that are unused and still valid` }
 }
 
-/** The table without an upload URL that is used now. */
+/** Returns the table without an upload URL that is being used, or a refusal if the URL is not valid. */
 export function spendUpload(tokens: TokenTable, id: string): TokenTable | Refused {
   const record = tokens.get(id)
   if (record?.upload !== undefined && hasIssuer(tokens, record)) return tokens.without(id)
