@@ -37,9 +37,9 @@ export interface Target extends AsyncDisposable {
    * Reads a file, or returns undefined if it does not exist. The caller may modify the returned bytes. An error with
    * the code `damaged` means that the file exists but its content is invalid.
    *
-   * @param room - a buffer that the target may use for the result instead of allocating one
+   * @param buffer - memory that the target may use for the result instead of allocating one
    */
-  get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined>
+  get(path: string, signal: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined>
   /**
    * Lists all files below a folder such as `locks`, in any order. The folder `''` stands for the whole target. The
    * listing includes every file whose `put` has resolved.

@@ -3,7 +3,7 @@
 import { type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { copyText, Dialog, tell, tellError } from './dialog.tsx'
+import { copyText, Dialog, showError, showNotice } from './dialog.tsx'
 import { formatCount, formatTime } from './format.ts'
 import { overview } from './live.ts'
 import { MemberState, Role } from './overview.tsx'
@@ -16,7 +16,7 @@ export function Cluster() {
   const [invitation, setInvitation] = useState<Invitation | undefined>(undefined)
   const details = useDetails(members)
   const undrain = (member: EventMember): void => {
-    client.peerUndrain(member.id).then(() => tell(`${nameOf(member)} may hold pins again.`), tellError)
+    client.peerUndrain(member.id).then(() => showNotice(`${nameOf(member)} may hold pins again.`), showError)
   }
   return (
     <main class="cluster">
@@ -27,7 +27,7 @@ export function Cluster() {
           </h1>
           <p>{describeQuorum(members)}</p>
         </div>
-        <button type="button" class="primary" onClick={() => void client.invite().then(setInvitation, tellError)}>
+        <button type="button" class="primary" onClick={() => void client.invite().then(setInvitation, showError)}>
           Invite a machine
         </button>
       </header>
@@ -103,10 +103,10 @@ export function Cluster() {
 /** Returns a sentence that says how many servers can fail before the cluster stops accepting changes. */
 function describeQuorum(members: readonly EventMember[]): string {
   const servers = members.filter(({ role }) => role === 'server')
-  const spare = Math.floor((servers.length - 1) / 2)
-  if (spare <= 0) return 'Every server must be up for changes. With three servers, one may fail.'
+  const tolerance = Math.floor((servers.length - 1) / 2)
+  if (tolerance <= 0) return 'Every server must be up for changes. With three servers, one may fail.'
   const down = servers.filter(({ status }) => status !== 'alive').length
-  const more = spare - down
+  const more = tolerance - down
   if (more < 0)
     return `${down} of ${servers.length} servers are down. The cluster accepts no changes until more of them are up.`
   if (more === 0)
@@ -154,7 +154,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
         action="Make leader"
         onSubmit={async () => {
           await client.peersTransfer(member.id)
-          tell(`${name} leads the cluster.`)
+          showNotice(`${name} leads the cluster.`)
         }}
         onClose={onClose}
       >
@@ -178,7 +178,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
       isDangerous
       onSubmit={async () => {
         await client.peerRemove(member.id)
-        tell(`${name} is not a member any more.`)
+        showNotice(`${name} is not a member any more.`)
       }}
       onClose={onClose}
     >
@@ -193,7 +193,7 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
 /** Starts to drain a member, and resolves at the first progress report. The cluster continues the drain by itself. */
 async function startDrain(member: EventMember): Promise<void> {
   for await (const _ of client.peerDrain(member.id)) break
-  tell(`The pins of ${nameOf(member)} move to other peers.`)
+  showNotice(`The pins of ${nameOf(member)} move to other peers.`)
 }
 
 function JoinCommand({ token, expireAtMs }: Invitation) {

@@ -3,7 +3,7 @@
 import type { Denial } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell, textOf } from './dialog.tsx'
+import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, shortCid, shortName } from './format.ts'
 
@@ -37,7 +37,7 @@ export function Denials() {
       ...(variantsError ? [`Its other CIDs could not be computed, and may still be served: ${variantsError}.`] : []),
       ...(old ? [`These members serve it until they are upgraded: ${old}`] : [])
     ]
-    tell(['The content is denied.', ...warnings].join(' '), warnings.length > 0)
+    showNotice(['The content is denied.', ...warnings].join(' '), warnings.length > 0)
   }
   return (
     <Directory

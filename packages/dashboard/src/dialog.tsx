@@ -14,7 +14,7 @@ const notice = signal<Notice | undefined>(undefined)
 let hiding: ReturnType<typeof setTimeout> | undefined
 
 /** Shows a notice to the user, replacing any previous notice. */
-export function tell(text: string, isError = false): void {
+export function showNotice(text: string, isError = false): void {
   notice.value = { text, isError }
   clearTimeout(hiding)
   // An error stays visible until the user closes it, because error messages take longer to read.
@@ -22,7 +22,7 @@ export function tell(text: string, isError = false): void {
 }
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
-export const tellError = (error: unknown): void => tell(messageOf(error), true)
+export const showError = (error: unknown): void => showNotice(messageOf(error), true)
 
 /**
  * Wraps a function that loads data, so that its error message is passed to `setError`. After a successful load,
@@ -128,10 +128,10 @@ export function saveFile(name: string, content: BlobPart): void {
 export async function copyText(text: string, what: string): Promise<void> {
   try {
     await navigator.clipboard.writeText(text)
-    tell(`${what} copied`)
+    showNotice(`${what} copied`)
   } catch {
     // Browsers allow clipboard access only over HTTPS or on localhost. Show the text instead, so that the user can copy
     // it by hand.
-    tell(text)
+    showNotice(text)
   }
 }

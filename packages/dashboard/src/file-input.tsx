@@ -5,7 +5,7 @@
 import { type AddSource, routes } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { tell, tellError } from './dialog.tsx'
+import { showError, showNotice } from './dialog.tsx'
 import { may } from './session.ts'
 import { enqueue } from './uploads.tsx'
 
@@ -37,11 +37,11 @@ const siteAt = (target: EventTarget | null): string | undefined =>
 
 function addDropped(entries: readonly FileSystemEntry[], site: string | undefined): void {
   if (site !== undefined && (entries.length !== 1 || !entries[0]!.isDirectory))
-    tell(`To publish ${site}, drop one folder that contains the whole site.`, true)
-  else if (site === undefined && !may(routes.add)) tell('You may not add files here.', true)
+    showNotice(`To publish ${site}, drop one folder that contains the whole site.`, true)
+  else if (site === undefined && !may(routes.add)) showNotice('You may not add files here.', true)
   else
     for (const entry of entries)
-      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, site), tellError)
+      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, site), showError)
 }
 
 /** Accepts files that are dropped anywhere on the page. */

@@ -22,7 +22,7 @@ export const summary = computed(() => summarize(overview.value))
  */
 export const connection = signal<'connecting' | 'live' | 'lost'>('connecting')
 /** The error message of the last failed attempt to get updates from the peer. Empty if there was no failure. */
-export const refusal = signal('')
+export const connectionError = signal('')
 
 /** The values from one `stats` event that the charts show. */
 export interface Sample {
@@ -85,19 +85,19 @@ export async function start(): Promise<void> {
   try {
     session.value = await readSession()
   } catch (error) {
-    lose(error)
+    markConnectionLost(error)
     setTimeout(() => void start(), SILENCE_MS)
     return
   }
   connection.value = 'connecting'
-  refusal.value = ''
+  connectionError.value = ''
   if (isOperator()) startEvents()
   else void poll()
 }
 
-function lose(error: unknown): void {
+function markConnectionLost(error: unknown): void {
   connection.value = 'lost'
-  refusal.value = error instanceof Error ? error.message : String(error)
+  connectionError.value = error instanceof Error ? error.message : String(error)
 }
 
 /**
@@ -115,7 +115,7 @@ async function poll(): Promise<void> {
       connection.value = 'live'
       copiesVersion.value++
     } catch (error) {
-      lose(error)
+      markConnectionLost(error)
     }
   }
   clearTimeout(polling)
@@ -146,12 +146,12 @@ function startEvents(): void {
 async function follow(): Promise<void> {
   running = new AbortController()
   const { signal } = running
-  listen()
+  resetSilenceTimer()
   try {
     for await (const { event } of client.events({ types: TYPES, signal })) {
-      listen()
+      resetSilenceTimer()
       connection.value = 'live'
-      refusal.value = ''
+      connectionError.value = ''
       if (event.type === 'stats') onStats(event)
       // `state` is the first event after a reconnection. Reload, because earlier loads may have failed or be stale.
       if (event.type === 'state') copiesVersion.value++
@@ -159,7 +159,7 @@ async function follow(): Promise<void> {
     }
   } catch (error) {
     if (signal.aborted) return
-    lose(error)
+    markConnectionLost(error)
     // Try again, because the peer may accept the request after a restart or a configuration change.
     setTimeout(() => void follow(), SILENCE_MS)
   } finally {
@@ -167,7 +167,7 @@ async function follow(): Promise<void> {
   }
 }
 
-function listen(): void {
+function resetSilenceTimer(): void {
   clearTimeout(silence)
   silence = setTimeout(() => (connection.value = 'lost'), SILENCE_MS)
 }

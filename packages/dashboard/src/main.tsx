@@ -12,7 +12,7 @@ import { Cluster } from './cluster.tsx'
 import { Denials } from './denials.tsx'
 import { Notices } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
-import { connection, overview, refusal, start, summary } from './live.ts'
+import { connection, connectionError, overview, start, summary } from './live.ts'
 import { Names } from './names.tsx'
 import { Overview } from './overview.tsx'
 import { Owners } from './owners.tsx'
@@ -115,7 +115,7 @@ function Start() {
       {isLost || reason !== '' ? (
         <div class="empty" role="alert">
           <h1>The cluster is not ready</h1>
-          <p>{refusal.value || reason}</p>
+          <p>{connectionError.value || reason}</p>
           <p class="quiet">This page tries again by itself.</p>
         </div>
       ) : (

@@ -2,7 +2,7 @@
 
 import { type ClusterName, maxKeyFileBytes } from '@quorate/client'
 import { client } from './api.ts'
-import { Dialog, saveFile, tell, textOf } from './dialog.tsx'
+import { Dialog, saveFile, showNotice, textOf } from './dialog.tsx'
 
 export interface NameDialogProps {
   readonly name: ClusterName
@@ -18,7 +18,7 @@ const LabelField = () => (
 
 export function CreateName({ onClose }: Pick<NameDialogProps, 'onClose'>) {
   const create = async (values: FormData): Promise<void> => {
-    tell(`${(await client.names.create(textOf(values, 'label'))).label} created`)
+    showNotice(`${(await client.names.create(textOf(values, 'label'))).label} created`)
   }
   return (
     <Dialog title="Create a name" action="Create" onSubmit={create} onClose={onClose}>
@@ -33,7 +33,7 @@ export function ImportKey({ onClose }: Pick<NameDialogProps, 'onClose'>) {
     const file = values.get('key') as File
     if (file.size > maxKeyFileBytes) throw new Error(`${file.name} is no key: it has over ${maxKeyFileBytes} bytes`)
     const name = await client.names.import(textOf(values, 'label'), new Uint8Array(await file.arrayBuffer()))
-    tell(`${name.label} imported`)
+    showNotice(`${name.label} imported`)
   }
   return (
     <Dialog title="Import a key" action="Import" onSubmit={importKey} onClose={onClose}>
@@ -49,7 +49,7 @@ export function ImportKey({ onClose }: Pick<NameDialogProps, 'onClose'>) {
 export function PublishName({ name, onClose }: NameDialogProps) {
   const publish = async (values: FormData): Promise<void> => {
     await client.names.publish(name.label, textOf(values, 'value'))
-    tell(`${name.label} published`)
+    showNotice(`${name.label} published`)
   }
   return (
     <Dialog title={`Publish ${name.label}`} action="Publish" onSubmit={publish} onClose={onClose}>
@@ -77,7 +77,7 @@ export function RemoveName({ name, onClose }: NameDialogProps) {
   const remove = async (values: FormData): Promise<void> => {
     if (textOf(values, 'label') !== name.label) throw new Error(`To remove this name, type ${name.label}`)
     await client.names.remove(name.label)
-    tell(`${name.label} removed`)
+    showNotice(`${name.label} removed`)
   }
   return (
     <Dialog title={`Remove ${name.label}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>

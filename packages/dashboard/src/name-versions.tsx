@@ -6,7 +6,7 @@
 import { type NameVersion, routes } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, messageOf, tell } from './dialog.tsx'
+import { Dialog, messageOf, showNotice } from './dialog.tsx'
 import { formatDate, shortCid, shortName } from './format.ts'
 import type { NameDialogProps } from './name-dialogs.tsx'
 import { may } from './session.ts'
@@ -27,7 +27,7 @@ export function Versions({ name: { label }, onClose }: NameDialogProps) {
   const switchTo = async (values: FormData): Promise<void> => {
     const to = Number(values.get('version'))
     await client.versions.rollBack(label, { to })
-    tell(`${label} leads to version ${to}`)
+    showNotice(`${label} leads to version ${to}`)
   }
   const choice = may(routes.rollBack) &&
     versions.some(({ isCurrent }) => !isCurrent) && { action: 'Switch', onSubmit: switchTo }

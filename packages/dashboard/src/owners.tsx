@@ -5,7 +5,7 @@ import type { Owner, OwnerLimits } from '@quorate/client'
 import type { ComponentType } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell, textOf } from './dialog.tsx'
+import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatCount } from './format.ts'
 import { CreateToken } from './tokens.tsx'
@@ -124,7 +124,7 @@ function limitsOf(values: FormData): OwnerLimits {
 function CreateOwner({ onClose }: Pick<OwnerDialogProps, 'onClose'>) {
   const create = async (values: FormData): Promise<void> => {
     const { name } = await client.ownerCreate(textOf(values, 'name'), limitsOf(values))
-    tell(`${name} created. It needs a token to sign in.`)
+    showNotice(`${name} created. It needs a token to sign in.`)
   }
   return (
     <Dialog title="Create an owner" action="Create" onSubmit={create} onClose={onClose}>
@@ -143,7 +143,7 @@ function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
     const changed = Object.entries(limitsOf(values)).filter(([key, value]) => value !== owner[key as keyof OwnerLimits])
     if (changed.length === 0) return
     await client.ownerSet(owner.name, Object.fromEntries(changed))
-    tell(`The limits of ${owner.name} are changed.`)
+    showNotice(`The limits of ${owner.name} are changed.`)
   }
   return (
     <Dialog title={`Limits of ${owner.name}`} action="Change" onSubmit={change} onClose={onClose}>
@@ -156,7 +156,7 @@ function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
 function RemoveOwner({ owner: { name }, onClose }: OwnerDialogProps) {
   const remove = async (values: FormData): Promise<void> => {
     await client.ownerRemove(name, { purgeTrash: values.has('purge-trash') })
-    tell(`${name} removed`)
+    showNotice(`${name} removed`)
   }
   return (
     <Dialog title={`Remove ${name}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>

@@ -3,7 +3,7 @@
 import type { Pin, PinClaim } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell, textOf } from './dialog.tsx'
+import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { isOperator } from './session.ts'
 
 export const copiesWanted = ({ replicationFactorMin: min, replicationFactorMax: max }: Pin): string =>
@@ -31,7 +31,7 @@ export function ChangeCopies({ pin, claims, onClose }: ChangeCopiesProps) {
     const request = { cid, replicationFactorMin: min, replicationFactorMax: max, ...(!isOperator() && { name }) }
     for await (const { error } of client.pinMany([request], { merge: true })) if (error !== '') throw new Error(error)
     // Read the result back, because another claim or a limit can make it differ from the request.
-    tell(`Copies wanted: ${copiesWanted((await client.allocation(cid)).pin)}`)
+    showNotice(`Copies wanted: ${copiesWanted((await client.allocation(cid)).pin)}`)
   }
   const field = (label: string, name: string, value: number) => (
     <label>

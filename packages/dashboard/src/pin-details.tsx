@@ -3,7 +3,7 @@
 import { type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client, contentUrl, linksNeedToken, readContent } from './api.ts'
-import { copyText, Dialog, reporting, saveFile, tell, tellError } from './dialog.tsx'
+import { copyText, Dialog, reporting, saveFile, showError, showNotice } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
 import { ChangeCopies, copiesWanted } from './pin-copies.tsx'
@@ -30,17 +30,17 @@ export function PinDetails({ cid }: { readonly cid: string }) {
 
   const retry = async (): Promise<void> => {
     setStatus(await client.recover(cid))
-    tell('The peers try again now.')
+    showNotice('The peers try again now.')
   }
   const unpin = async (): Promise<void> => {
     await client.unpin(cid)
-    tell('Unpinned')
+    showNotice('Unpinned')
     go({ page: 'pins', search, filter })
   }
   const isProtected = pin?.protected === true
   const toggleProtection = async (): Promise<void> => {
     setPin(await (isProtected ? client.unprotect(cid) : client.protect(cid)))
-    tell(isProtected ? 'The pin can be removed again.' : 'The pin is protected against removal.')
+    showNotice(isProtected ? 'The pin can be removed again.' : 'The pin is protected against removal.')
     refresh()
   }
   const download = async (): Promise<void> => saveFile(pin?.name || cid, await readContent(cid))
@@ -69,7 +69,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
       )}
       <div class="actions">
         {linksNeedToken() ? (
-          <button type="button" class="primary" onClick={() => void download().catch(tellError)}>
+          <button type="button" class="primary" onClick={() => void download().catch(showError)}>
             Download
           </button>
         ) : (
@@ -81,7 +81,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           Copy link
         </button>
         {failuresOf(status).length > 0 && may(routes.recover) && (
-          <button type="button" onClick={() => void retry().catch(tellError)}>
+          <button type="button" onClick={() => void retry().catch(showError)}>
             Retry
           </button>
         )}
@@ -91,7 +91,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           </button>
         )}
         {pin !== undefined && may(isProtected ? routes.unprotect : routes.protect) && (
-          <button type="button" onClick={() => void toggleProtection().catch(tellError)}>
+          <button type="button" onClick={() => void toggleProtection().catch(showError)}>
             {isProtected ? 'Unprotect' : 'Protect'}
           </button>
         )}

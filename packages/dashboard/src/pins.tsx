@@ -3,7 +3,7 @@
 import { routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell, textOf } from './dialog.tsx'
+import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
 import { PinDetails } from './pin-details.tsx'
@@ -81,7 +81,7 @@ function PinDialog({ onClose }: { readonly onClose: () => void }) {
       name: text('name'),
       ...(copies > 0 ? { replicationFactorMin: copies, replicationFactorMax: copies } : {})
     })
-    tell('Pinned. The peers fetch the content now.')
+    showNotice('Pinned. The peers fetch the content now.')
     go({ page: 'pins', cid })
   }
   return (

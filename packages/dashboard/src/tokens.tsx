@@ -3,7 +3,7 @@
 import type { AccessRole, AccessToken, CreatedAccessToken } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell, textOf } from './dialog.tsx'
+import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, formatDate, shortName } from './format.ts'
 import { session } from './session.ts'
@@ -155,7 +155,7 @@ const focus = (element: HTMLElement | null): void => element?.focus()
 function RevokeToken({ token: { id, name }, onClose }: { readonly token: AccessToken; readonly onClose: () => void }) {
   const revoke = async (): Promise<void> => {
     await client.tokenRevoke(id)
-    tell('The token is revoked.')
+    showNotice('The token is revoked.')
   }
   return (
     <Dialog title="Revoke this token?" action="Revoke" isDangerous onSubmit={revoke} onClose={onClose}>

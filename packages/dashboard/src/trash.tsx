@@ -3,7 +3,7 @@
 import { type RemovedPin, routes, type TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, reporting, tell, tellError } from './dialog.tsx'
+import { Dialog, reporting, showError, showNotice } from './dialog.tsx'
 import { formatAgo, formatCount, formatDate, shortCid, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
 import { linkTo, route } from './route.ts'
@@ -53,7 +53,7 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
     unknown > 0 ? `The content of ${pinsOf(unknown)} could not be checked.` : '',
     failed > 0 ? `${pinsOf(failed)} could not be restored: ${reason}` : ''
   ]
-  tell(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
+  showNotice(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
 }
 
 /**
@@ -63,7 +63,7 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
 async function empty(): Promise<void> {
   let count = 0
   for await (const _removed of client.purgePins({ all: true })) count++
-  tell(`${pinsOf(count)} deleted.`)
+  showNotice(`${pinsOf(count)} deleted.`)
 }
 
 export function Trash() {
@@ -113,7 +113,7 @@ export function Trash() {
         ) : listing === undefined ? (
           <p class="empty quiet">Reading the trash…</p>
         ) : (
-          <Removed listing={listing} onRestore={(cid) => void bringBack({ cids: [cid] }).catch(tellError)} />
+          <Removed listing={listing} onRestore={(cid) => void bringBack({ cids: [cid] }).catch(showError)} />
         )}
       </div>
       {asked !== undefined && (

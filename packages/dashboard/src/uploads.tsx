@@ -4,7 +4,7 @@ import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { type AddSource, describeShortfall, routes } from '@quorate/client'
 import { client, contentUrl, uploadClient } from './api.ts'
-import { copyText, messageOf, tell } from './dialog.tsx'
+import { copyText, messageOf, showNotice } from './dialog.tsx'
 import { shortCid } from './format.ts'
 import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
@@ -53,7 +53,7 @@ export function enqueue(name: string, all: readonly AddSource[], site?: string):
   const hidden = filesOf(all).length - files.length
   // Reject an empty folder, so that a failed build does not replace the site.
   if (site !== undefined && files.length === 0) {
-    tell(`${name} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
+    showNotice(`${name} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
     return
   }
   const bytes = files.reduce((sum, { size }) => sum + size, 0)

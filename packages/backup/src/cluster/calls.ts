@@ -7,7 +7,7 @@ import { retry } from '@quorate/base'
 import { ApiError, type Denial, errorCodes, type QuorateClient, TransportError } from '@quorate/client'
 
 /** How long a failed call is retried. This is longer than a leader election or the restart of a peer takes. */
-const PATIENCE_MS = 30_000
+const RETRY_TIMEOUT_MS = 30_000
 
 /**
  * True if the error means that the call is unknown to the release that the peer runs. If the peer is a client, its
@@ -41,7 +41,7 @@ export class ClusterCalls {
   /** Makes a call and retries it after temporary failures. The call must be safe to repeat. */
   repeated<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const isTemporary = (error: unknown): boolean => this.isTemporary(error)
-    const init = { signal, firstPauseMs: 100, longestPauseMs: 2000, timeoutMs: PATIENCE_MS, isTemporary }
+    const init = { signal, firstPauseMs: 100, longestPauseMs: 2000, timeoutMs: RETRY_TIMEOUT_MS, isTemporary }
     return retry(() => this.once(call), init)
   }
 

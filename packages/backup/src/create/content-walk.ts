@@ -73,7 +73,7 @@ export class ContentWalk {
         this.#states = withRoom(this.#states, graph.size)
         if (this.#states[node] !== 0) continue
         this.#states[node] = NEEDED
-        if (graph.holder(node) === NONE) wanted.add(node)
+        if (graph.storedNode(node) === NONE) wanted.add(node)
         else follow(node)
       }
       if (wanted.size === 0) continue
@@ -94,7 +94,7 @@ export class ContentWalk {
       const node = graph.node(cid.bytes)
       if (bytes === undefined || !wanted.delete(node)) continue
       // The same bytes may already have been stored under a CID with another codec.
-      if (graph.holder(node) !== NONE) continue
+      if (graph.storedNode(node) !== NONE) continue
       const block = { cid, bytes }
       this.#states[node] = judge(block)
       if (this.#states[node] !== NEEDED) continue
@@ -121,11 +121,11 @@ export class ContentWalk {
     const counted = new Uint8Array(graph.size)
     const totals = { blockCount: 0, bytes: 0 }
     for (let node = 0; node < graph.size; node++) {
-      const holder = this.#states[node] ? graph.holder(node) : NONE
-      if (holder === NONE || counted[holder] === 1) continue
-      counted[holder] = 1
+      const stored = this.#states[node] ? graph.storedNode(node) : NONE
+      if (stored === NONE || counted[stored] === 1) continue
+      counted[stored] = 1
       totals.blockCount++
-      totals.bytes += graph.locations(holder)[0]!.length
+      totals.bytes += graph.locations(stored)[0]!.length
     }
     return totals
   }

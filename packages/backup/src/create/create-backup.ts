@@ -240,7 +240,7 @@ class Run {
     await writer.flush()
 
     const findGap = graph.gapFinder()
-    const gaps = { dag: findGap, block: (node: number) => (graph.holder(node) === NONE ? node : NONE) }
+    const gaps = { dag: findGap, block: (node: number) => (graph.storedNode(node) === NONE ? node : NONE) }
     const isComplete =
       !this.#hasUnreadableRoot &&
       dag.every((node) => gaps.dag(node) === NONE) &&

@@ -128,8 +128,8 @@ export class BlockGraph {
    * Returns the node under which the preferred copy of this node's block is stored, or `NONE` if the block is not
    * stored. The result can differ from `node`, because a leaf can use the same bytes stored under any codec.
    */
-  holder(node: number): number {
-    return this.#holders(node)[0] ?? NONE
+  storedNode(node: number): number {
+    return this.#storedNodes(node)[0] ?? NONE
   }
 
   /**
@@ -137,26 +137,28 @@ export class BlockGraph {
    */
   locations(node: number): Location[] {
     const locations: Location[] = []
-    for (const holder of this.#holders(node)) {
-      const [car, offset, length] = [this.#get(holder, CAR), this.#get(holder, OFFSET), this.#get(holder, LENGTH)]
+    for (const stored of this.#storedNodes(node)) {
+      const [car, offset, length] = [this.#get(stored, CAR), this.#get(stored, OFFSET), this.#get(stored, LENGTH)]
       locations.push({ car, offset, length })
-      for (const copy of this.#copies.get(holder) ?? []) locations.push(copy)
+      for (const copy of this.#copies.get(stored) ?? []) locations.push(copy)
     }
     return locations.length > 1 ? locations.sort((a, b) => a.car - b.car) : locations
   }
 
-  #holders(node: number): number[] {
+  #storedNodes(node: number): number[] {
     if (!this.isLeaf(node)) return this.#get(node, CAR) === NONE ? [] : [node]
-    const holders: number[] = []
+    const storedNodes: number[] = []
     const hash = this.#get(node, HASH)
     const mask = this.#slots.length - 1
     for (let slot = hash & mask; this.#slots[slot] !== 0; slot = (slot + 1) & mask) {
       const other = this.#slots[slot]! - 1
       if (this.#get(other, HASH) !== hash || this.#get(other, CAR) === NONE) continue
       const cid = other === node ? undefined : this.#cids.subarray(this.#cidStart(node), this.#get(node, CID_END))
-      if (cid === undefined || this.#hasMultihash(other, cid, multihashStart(cid, 0))) holders.push(other)
+      if (cid === undefined || this.#hasMultihash(other, cid, multihashStart(cid, 0))) storedNodes.push(other)
     }
-    return holders.length > 1 ? holders.sort((a, b) => this.#get(a, CAR) - this.#get(b, CAR) || a - b) : holders
+    return storedNodes.length > 1
+      ? storedNodes.sort((a, b) => this.#get(a, CAR) - this.#get(b, CAR) || a - b)
+      : storedNodes
   }
 
   /**
@@ -165,7 +167,7 @@ export class BlockGraph {
    */
   links(node: number): Int32Array | undefined {
     const count = this.#get(node, LINK_COUNT)
-    if ((this.#get(node, CAR) === NONE && this.holder(node) === NONE) || count === UNREADABLE) return undefined
+    if ((this.#get(node, CAR) === NONE && this.storedNode(node) === NONE) || count === UNREADABLE) return undefined
     const first = this.#get(node, FIRST_LINK)
     return count === 0 ? NO_LINKS : this.#links.subarray(first, first + count)
   }

@@ -25,7 +25,7 @@ export class CarWriter implements AsyncDisposable {
   readonly #target: Target
   readonly #carBytes: number
   readonly #signal: AbortSignal
-  readonly #spare: Buffer[] = []
+  readonly #freeBuffers: Buffer[] = []
   readonly #writing = new Set<Promise<void>>()
   readonly #errors: unknown[] = []
   #open: CarBuilder | undefined
@@ -49,7 +49,7 @@ export class CarWriter implements AsyncDisposable {
       if (this.#open !== undefined || this.#writing.size < BUFFERS) break
       await Promise.race(this.#writing)
     }
-    this.#open ??= new CarBuilder(this.#spare.pop() ?? Buffer.allocUnsafeSlow(MAX_CAR_BYTES), block.cid)
+    this.#open ??= new CarBuilder(this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(MAX_CAR_BYTES), block.cid)
     this.#open.add(block, links)
     if (this.#open.length >= this.#carBytes) this.#write()
   }
@@ -70,7 +70,7 @@ export class CarWriter implements AsyncDisposable {
       .then(
         (lengths) => {
           for (const [path, length] of lengths) this.written.set(path, storedBytes(this.#target, length))
-          this.#spare.push(car.buffer)
+          this.#freeBuffers.push(car.buffer)
         },
         (error) => void this.#errors.push(error)
       )

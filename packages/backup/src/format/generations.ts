@@ -8,7 +8,7 @@
 
 import { type BackupInfo, isAhead } from './manifest.ts'
 
-export type Dated = Pick<
+export type BackupSummary = Pick<
   BackupInfo,
   'id' | 'timeMs' | 'isComplete' | 'cluster' | 'index' | 'pinCount' | 'bytes' | 'namesLeftOut'
 > &
@@ -21,7 +21,10 @@ export type Dated = Pick<
  * @returns each cluster's backups in the same order, keyed by the cluster's name. The name is the cluster ID, followed
  *   by `/2`, `/3` and so on for later clusters with the same ID
  */
-export function byCluster<T extends Dated>(backups: readonly T[], nowMs: number = Date.now()): Map<string, T[]> {
+export function byCluster<T extends BackupSummary>(
+  backups: readonly T[],
+  nowMs: number = Date.now()
+): Map<string, T[]> {
   const latest = new Map<string, { backup: T; generation: number }>()
   return Map.groupBy(backups, (backup) => {
     const before = latest.get(backup.cluster)
@@ -36,7 +39,7 @@ export function byCluster<T extends Dated>(backups: readonly T[], nowMs: number 
  * True if the later backup comes from a cluster whose log has started again. Two concurrent backups of one cluster may
  * be out of order, so a lower log index is ignored if both have the same number of pins and bytes.
  */
-function beginsAgain(earlier: Dated, later: Dated): boolean {
+function beginsAgain(earlier: BackupSummary, later: BackupSummary): boolean {
   if (later.pinCount !== earlier.pinCount) return later.index <= earlier.index
   return later.index < earlier.index && later.bytes !== earlier.bytes
 }

@@ -51,8 +51,8 @@ export const damaged = (target: Target, path: string, reason: string): BackupErr
  *
  * @throws {BackupError} `damaged` if the file does not exist
  */
-export async function readFile(target: Target, path: string, signal: AbortSignal, room?: Buffer): Promise<Buffer> {
-  const bytes = await target.get(path, signal, room)
+export async function readFile(target: Target, path: string, signal: AbortSignal, buffer?: Buffer): Promise<Buffer> {
+  const bytes = await target.get(path, signal, buffer)
   if (bytes === undefined) throw new BackupError(`${path} is missing in ${target.name}`, 'damaged')
   return asBuffer(bytes)
 }

@@ -38,7 +38,7 @@ export interface LockOptions {
    * Called once if the command has to wait. The argument describes the other command, for example "a prune (process 17
    * on host1)".
    */
-  readonly onWait?: ((holder: string) => void) | undefined
+  readonly onWait?: ((otherCommand: string) => void) | undefined
 }
 
 export interface Lock extends AsyncDisposable {
@@ -72,15 +72,15 @@ export async function lockTarget(
       if (kind !== 'read' || signal.aborted) throw error
       return { confirm: async () => undefined, [Symbol.asyncDispose]: async () => undefined }
     }
-    const holder = await findHolder(target, lock.name, kind, signal)
-    if (holder === undefined) {
+    const otherCommand = await findConflictingCommand(target, lock.name, kind, signal)
+    if (otherCommand === undefined) {
       held.move()
       return lock
     }
     await held.disposeAsync()
     if (performance.now() >= endMs)
-      throw new BackupError(`${target.name} is in use by ${holder}. Try again when it has ended`, 'locked')
-    if (attempt === 0) onWait?.(holder)
+      throw new BackupError(`${target.name} is in use by ${otherCommand}. Try again when it has ended`, 'locked')
+    if (attempt === 0) onWait?.(otherCommand)
     // The jitter prevents two commands from colliding on every attempt.
     await pauseOrThrow(backoffMs(20, 3000, attempt) * (0.5 + Math.random()), signal)
   }
@@ -100,8 +100,8 @@ class HeldLock implements Lock {
   }
 
   async write(signal: AbortSignal): Promise<void> {
-    const holder = { host: hostname(), pid: process.pid, processes: processSpace() }
-    await putFlag(this.#target, `${this.name}.json`, JSON.stringify(holder), signal)
+    const identity = { host: hostname(), pid: process.pid, processes: processSpace() }
+    await putFlag(this.#target, `${this.name}.json`, JSON.stringify(identity), signal)
     this.#timer = setInterval(() => {
       this.#renewing ??= this.#renew()
     }, LEASE_MS / RENEWALS_PER_LEASE).unref()
@@ -149,7 +149,7 @@ const COMMANDS: Readonly<Record<string, string>> = { create: 'a backup', read: '
  * Looks for an active lock that conflicts with this command's lock, and deletes stale conflicting locks along the way.
  * Returns a description of the other command, or undefined if there is no conflict.
  */
-async function findHolder(
+async function findConflictingCommand(
   target: Target,
   own: string,
   kind: LockKind,

@@ -1,7 +1,7 @@
 /** Applies the retention rules that decide which backups a prune keeps. This module does no I/O. */
 
 import { BackupError } from '../errors.ts'
-import { byCluster, type Dated } from '../format/generations.ts'
+import { type BackupSummary, byCluster } from '../format/generations.ts'
 import { hasShrunk, isAhead } from '../format/manifest.ts'
 
 /**
@@ -28,7 +28,7 @@ type Period = Exclude<keyof KeepRules, 'beforeLossDays'>
 
 const DAY_MS = 24 * 60 * 60 * 1000
 
-const periods: Readonly<Record<Period, (backup: Dated) => number | string>> = {
+const periods: Readonly<Record<Period, (backup: BackupSummary) => number | string>> = {
   last: ({ id }) => id,
   daily: ({ timeMs }) => Math.floor(timeMs / DAY_MS),
   // 1 January 1970 was a Thursday, so adding 3 days makes weeks begin on Monday.
@@ -54,7 +54,7 @@ export function checkRules(rules: KeepRules): void {
  * Classifies a backup by whether it has pins, has content, is complete, and is dated in the future. The rules are
  * applied to each kind separately, so that a run of empty or incomplete backups cannot push out the good ones.
  */
-function kindOf(backup: Dated, nowMs: number): string {
+function kindOf(backup: BackupSummary, nowMs: number): string {
   const { pinCount, bytes, isComplete } = backup
   const state = pinCount === 0 ? 'empty' : bytes === 0 ? 'without content' : 'with content'
   return `${state} ${isComplete} ${isAhead(backup, nowMs)}`
@@ -67,7 +67,11 @@ function kindOf(backup: Dated, nowMs: number): string {
  * @param backups - sorted oldest first
  * @see docs/decisions/0050-backups-are-car-files.md
  */
-export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: number = Date.now()): Set<string> {
+export function chooseKept(
+  backups: readonly BackupSummary[],
+  rules: KeepRules,
+  nowMs: number = Date.now()
+): Set<string> {
   checkRules(rules)
   if (names.every((name) => (rules[name] ?? 0) === 0)) return new Set(backups.map(({ id }) => id))
   const kept = new Set<string>()
@@ -89,13 +93,13 @@ export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: n
  *
  * @param group - the backups of one cluster and one kind, oldest first
  */
-function keptOfKind(group: readonly Dated[], rules: KeepRules, nowMs: number): Dated[] {
+function keptOfKind(group: readonly BackupSummary[], rules: KeepRules, nowMs: number): BackupSummary[] {
   const { beforeLossDays = 0 } = rules
   const byPeriod = names.flatMap((name) => {
     const newestOfPeriods = [...new Map(group.map((backup) => [periods[name](backup), backup])).values()]
     return newestOfPeriods.reverse().slice(0, rules[name] ?? 0)
   })
-  const isBeforeLoss = (backup: Dated, at: number): boolean =>
+  const isBeforeLoss = (backup: BackupSummary, at: number): boolean =>
     beforeLossDays > 0 && hasShrunk(backup, group[at + 1]!) && nowMs - backup.timeMs < beforeLossDays * DAY_MS
   return [...byPeriod, ...group.slice(0, -1).filter(isBeforeLoss)]
 }

@@ -11,20 +11,20 @@ import type { Target } from '../ports.ts'
 
 /**
  * Flags of a graph node. `NEEDED`: a kept pin needs its block. `FOLLOWED`: its links have been walked. `LIVE`: a needed
- * block is stored under this node (see `BlockGraph.holder`).
+ * block is stored under this node (see `BlockGraph.storedNode`).
  */
 const [NEEDED, FOLLOWED, LIVE] = [1, 2, 4]
 
 /**
  * How much of one CAR file is still in use. If a block is stored several times, only the first copy is live and the
- * others are spare copies.
+ * others are duplicates.
  */
 export interface CarUse {
   bytes: number
   liveBytes: number
   liveCount: number
-  /** The other CAR files whose live blocks have a spare copy in this file, as indexes into `graph.cars`. */
-  readonly spareFor: Set<number>
+  /** The other CAR files whose live blocks have a duplicate in this file, as indexes into `graph.cars`. */
+  readonly duplicatesOf: Set<number>
 }
 
 export class LiveBlocks {
@@ -39,7 +39,7 @@ export class LiveBlocks {
 
   constructor(graph: BlockGraph) {
     this.#graph = graph
-    this.uses = graph.cars.map(() => ({ bytes: 0, liveBytes: 0, liveCount: 0, spareFor: new Set() }))
+    this.uses = graph.cars.map(() => ({ bytes: 0, liveBytes: 0, liveCount: 0, duplicatesOf: new Set() }))
   }
 
   isLive(node: number): boolean {
@@ -73,7 +73,7 @@ export class LiveBlocks {
     if (this.#hasUnknownLinks) await this.#refuseLostLinks(target, kept, signal)
     const graph = this.#graph
     for (let node = 0; node < graph.size; node++) {
-      if (graph.holder(node) === node)
+      if (graph.storedNode(node) === node)
         for (const { car, length } of graph.locations(node)) this.uses[car]!.bytes += length
     }
   }
@@ -102,15 +102,15 @@ export class LiveBlocks {
 
   #markBlock(node: number): void {
     this.#flags[node]! |= NEEDED
-    const [first, ...spare] = this.#graph.locations(node)
+    const [first, ...duplicates] = this.#graph.locations(node)
     if (first === undefined) {
       this.hasGap = true
       return
     }
-    for (const { car } of spare) this.uses[car]!.spareFor.add(first.car)
-    const holder = this.#graph.holder(node)
-    if (this.isLive(holder)) return
-    this.#flags[holder]! |= LIVE
+    for (const { car } of duplicates) this.uses[car]!.duplicatesOf.add(first.car)
+    const stored = this.#graph.storedNode(node)
+    if (this.isLive(stored)) return
+    this.#flags[stored]! |= LIVE
     this.uses[first.car]!.liveBytes += first.length
     this.uses[first.car]!.liveCount++
   }

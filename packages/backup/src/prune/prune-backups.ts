@@ -155,8 +155,8 @@ async function carryOut(
   }
   // If the target is too full even for one deletion mark (see `removal.ts`), these indexes are deleted first to make
   // space. An index needs no mark, because it can be rebuilt.
-  const spare = unused.map((car) => indexPathOf(pathOf(car)))
-  const removal = { target, lock, onDeleted, spare }
+  const expendable = unused.map((car) => indexPathOf(pathOf(car)))
+  const removal = { target, lock, onDeleted, expendable }
   await deleteUnmarked(removal, others, signal)
   // Remove the manifests first, so that a listed backup never lacks its content.
   await remove(removal, manifests, signal)

@@ -19,7 +19,7 @@ export interface RemovalComponents {
    * Files that can be deleted without a mark. If the target has no space for even one mark, these files are deleted
    * early and this list is emptied.
    */
-  readonly spare: string[]
+  readonly expendable: string[]
   readonly onDeleted: (path: string) => void
 }
 
@@ -55,8 +55,8 @@ export async function remove(parts: RemovalComponents, paths: readonly string[],
     await lock.confirm(signal)
   } catch (error) {
     await unmark().catch(() => undefined)
-    if (!isFull(error) || (paths.length === 1 && parts.spare.length === 0)) throw error
-    if (paths.length === 1) await deleteUnmarked(parts, parts.spare.splice(0), signal)
+    if (!isFull(error) || (paths.length === 1 && parts.expendable.length === 0)) throw error
+    if (paths.length === 1) await deleteUnmarked(parts, parts.expendable.splice(0), signal)
     await remove(parts, paths.slice(0, paths.length >> 1), signal)
     return await remove(parts, paths.slice(paths.length >> 1), signal)
   }

@@ -52,16 +52,16 @@ export class Repacker {
   }
 
   /**
-   * Copies the live blocks of the given files into new files. If a file contains a spare copy of a block, the file with
-   * the live copy is verified before the spare copy may be deleted.
+   * Copies the live blocks of the given files into new files. If a file contains a duplicate of a block, the file with
+   * the live copy is verified before the duplicate may be deleted.
    *
    * @returns the files that may be deleted. A file must be kept if one of its live blocks is damaged or unreadable, or
-   *   if it has spare copies for a file with such a block
+   *   if it has duplicates for a file with such a block
    */
   async release(cars: readonly number[], signal: AbortSignal): Promise<number[]> {
     const { live, writer } = this.#parts
     const needs = (car: number): number[] =>
-      [car, ...live.uses[car]!.spareFor].filter((other) => live.uses[other]!.liveCount > 0)
+      [car, ...live.uses[car]!.duplicatesOf].filter((other) => live.uses[other]!.liveCount > 0)
     for (const car of cars) if (live.uses[car]!.liveCount > 0) await this.#read(car, true, signal)
     for (const car of cars.flatMap(needs)) if (!this.#isWhole.has(car)) await this.#read(car, false, signal)
     await writer.flush()

@@ -16,14 +16,14 @@ import type { StoredContent } from './stored-content.ts'
  */
 const FILES_IN_MEMORY = 3
 /** Size of the buffer for one CAR file. It has some extra space because encryption makes a file slightly larger. */
-const ROOM_BYTES = MAX_CAR_BYTES + 64 * 1024
+const BUFFER_BYTES = MAX_CAR_BYTES + 64 * 1024
 
 interface OpenFile {
   /** The bytes of the file, or an error if the whole file is damaged or missing. */
   readonly content: Promise<Buffer | Error>
-  readonly room: Buffer
+  readonly buffer: Buffer
   /**
-   * Reference count of the buffer `room`. The cache, each reader, and each block that has not been given back have one
+   * Reference count of `buffer`. The cache, each reader, and each block that has not been given back have one
    * reference each. At 0, the buffer can be reused for another file.
    */
   users: number
@@ -44,7 +44,7 @@ export class BlockReader {
    * Buffers that are available for reuse. Allocating a new buffer for each file would trigger a full garbage collection
    * every time.
    */
-  readonly #spare: Buffer[] = []
+  readonly #freeBuffers: Buffer[] = []
 
   constructor(target: Target, content: StoredContent) {
     this.#target = target
@@ -107,12 +107,12 @@ export class BlockReader {
   }
 
   #take(node: number, location: Location, file: Buffer | Error, hashes: boolean): Block | undefined {
-    if (file instanceof Error) return void this.#content.lose(location, file.message)
+    if (file instanceof Error) return void this.#content.markDamaged(location, file.message)
     const { graph } = this.#content
     const block = { cid: graph.cid(node), bytes: file.subarray(location.offset, location.offset + location.length) }
     if (!hashes || isIntact(block)) return block
     const { message } = damaged(this.#target, graph.cars[location.car]!, `block ${block.cid} does not match its CID`)
-    return void this.#content.lose(location, message)
+    return void this.#content.markDamaged(location, message)
   }
 
   #open(car: number, signal: AbortSignal): OpenFile {
@@ -129,14 +129,14 @@ export class BlockReader {
   }
 
   #read(car: number, signal: AbortSignal): OpenFile {
-    const room = this.#spare.pop() ?? Buffer.allocUnsafeSlow(ROOM_BYTES)
-    const content = readFile(this.#target, this.#content.graph.cars[car]!, signal, room).catch((error: unknown) => {
+    const buffer = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
+    const content = readFile(this.#target, this.#content.graph.cars[car]!, signal, buffer).catch((error: unknown) => {
       if (isDamage(error)) return error
       throw error
     })
     // The pending read has a reference too, in addition to the cache. A prefetched file may never be awaited, and its
     // buffer must not be reused while the read is still filling it.
-    const open = { content, room, users: 2 }
+    const open = { content, buffer, users: 2 }
     content.then(
       () => this.#leave(open),
       () => undefined
@@ -145,6 +145,6 @@ export class BlockReader {
   }
 
   #leave(open: OpenFile): void {
-    if (--open.users === 0 && this.#spare.length < FILES_IN_MEMORY) this.#spare.push(open.room)
+    if (--open.users === 0 && this.#freeBuffers.length < FILES_IN_MEMORY) this.#freeBuffers.push(open.buffer)
   }
 }

@@ -142,7 +142,7 @@ export class PinRestore implements AsyncDisposable {
       if (gap === undefined) await this.sender.send(this.#whole.add(pin, roots))
       else if (this.#wasMissing(pin.cid, gap)) await this.sender.send(this.#incomplete.add(pin, roots), true)
       else {
-        content.blame(gap)
+        content.reportMissingFile(gap)
         this.sender.fail(pin, gap.reason)
       }
     }

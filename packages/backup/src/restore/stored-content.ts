@@ -87,7 +87,7 @@ export class StoredContent {
    *
    * @param message - describes the damage to the file that contains the copy
    */
-  lose({ car, offset }: Pick<Location, 'car' | 'offset'>, message: string): void {
+  markDamaged({ car, offset }: Pick<Location, 'car' | 'offset'>, message: string): void {
     this.#damage.add(this.graph.cars[car]!, message)
     this.#badOffsets.set(car, (this.#badOffsets.get(car) ?? new Set<number>()).add(offset))
     this.#findGap = undefined
@@ -117,7 +117,7 @@ export class StoredContent {
   }
 
   /** Adds the file that causes a gap to the damage log. Call it once a pin is known to be affected by the gap. */
-  blame({ path }: Gap): void {
+  reportMissingFile({ path }: Gap): void {
     if (path !== undefined) this.#damage.add(path, `${path} is missing in ${this.#target.name}`)
   }
 }

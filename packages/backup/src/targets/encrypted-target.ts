@@ -80,8 +80,8 @@ export class EncryptedTarget implements Target {
    * @throws {TargetError} `damaged` if decryption fails. The cause cannot be a wrong key, because the key was checked
    *   when the target was opened
    */
-  async get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
-    const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal, room)
+  async get(path: string, signal: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined> {
+    const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal, buffer)
     if (bytes === undefined) return undefined
     try {
       // Decrypt in place. A decrypted chunk is shorter than its encrypted form, so it overwrites only bytes that have

@@ -104,9 +104,9 @@ export class FolderTarget implements Target {
     })
   }
 
-  get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
+  get(path: string, signal: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined> {
     return this.#attempt(`read ${path} from`, signal, () =>
-      readInto(join(this.name, ...splitPath(path)), room).catch((error) => this.#unlessMissing(error))
+      readInto(join(this.name, ...splitPath(path)), buffer).catch((error) => this.#unlessMissing(error))
     )
   }
 
@@ -194,12 +194,12 @@ export class FolderTarget implements Target {
   }
 }
 
-async function readInto(path: string, room: Buffer | undefined): Promise<Buffer> {
-  if (room === undefined) return await readFile(path)
+async function readInto(path: string, buffer: Buffer | undefined): Promise<Buffer> {
+  if (buffer === undefined) return await readFile(path)
   await using file = await open(path)
-  for (let length = 0; length < room.length; ) {
-    const { bytesRead } = await file.read(room, length, room.length - length, length)
-    if (bytesRead === 0) return room.subarray(0, length)
+  for (let length = 0; length < buffer.length; ) {
+    const { bytesRead } = await file.read(buffer, length, buffer.length - length, length)
+    if (bytesRead === 0) return buffer.subarray(0, length)
     length += bytesRead
   }
   return await file.readFile()

@@ -45,7 +45,7 @@ export async function checkCar(
   decodeIndex(path, index, ({ cid, offset, length }) => {
     const bytes = file?.subarray(offset, offset + length)
     if (bytes === undefined || !isIntact({ cid: content.graph.cid(content.graph.node(cid)), bytes }))
-      content.lose({ car, offset }, fault.message)
+      content.markDamaged({ car, offset }, fault.message)
   })
 }
 

@@ -262,7 +262,7 @@ class PinCheck {
   }
 
   #affect({ cid, name }: PinRoot, gap: Gap, id: string): void {
-    this.#parts.content.blame(gap)
+    this.#parts.content.reportMissingFile(gap)
     if (gap.path !== undefined) this.needed.add(gap.path)
     const pin = this.affected.get(cid) ?? { cid, name, reason: gap.reason, backups: [] }
     pin.backups.push(id)

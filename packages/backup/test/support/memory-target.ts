@@ -28,10 +28,10 @@ export class MemoryTarget implements Target {
     this.files.set(path, { bytes: Buffer.concat(parts), modifiedMs: Date.now() })
   }
 
-  async get(path: string, _signal?: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
+  async get(path: string, _signal?: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined> {
     await this.#begin('get', path)
     const bytes = this.files.get(path)?.bytes
-    return bytes && (room === undefined ? Buffer.from(bytes) : room.subarray(0, bytes.copy(room)))
+    return bytes && (buffer === undefined ? Buffer.from(bytes) : buffer.subarray(0, bytes.copy(buffer)))
   }
 
   async *list(folder: string): AsyncIterable<TargetEntry> {
@@ -61,7 +61,7 @@ export class MemoryTarget implements Target {
     this.files.set(path, { ...file, bytes })
   }
 
-  /** Makes all locks look as if their holders had stopped an hour ago. */
+  /** Makes all locks look as if their commands had stopped an hour ago. */
   expireLocks(): void {
     for (const path of this.paths('locks')) this.files.get(path)!.modifiedMs -= 3_600_000
   }

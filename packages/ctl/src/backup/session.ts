@@ -36,7 +36,7 @@ export interface Session {
   /** Messages about damaged copies of the encryption key file. They have already been printed as warnings. */
   readonly keyDamage: readonly string[]
   /** Tells the user that this command is waiting for another command to release its lock. */
-  onWait(holder: string): void
+  onWait(otherCommand: string): void
 }
 
 /**
@@ -77,7 +77,12 @@ export async function withTarget<T>(
         status.say(`warning: ${message}`)
       }
     })
-    return await work({ target, status, keyDamage, onWait: (holder) => status.say(`waiting for ${holder}`) })
+    return await work({
+      target,
+      status,
+      keyDamage,
+      onWait: (otherCommand) => status.say(`waiting for ${otherCommand}`)
+    })
   } catch (error) {
     if (!(error instanceof TargetError || error instanceof BackupError)) throw error
     const advice = error instanceof KeyMissingError ? KEY_ADVICE : ''

@@ -9,7 +9,7 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
 import { finishChange, waitFlags } from '../pin-flags.ts'
-import { describeHolder } from './pin-why.ts'
+import { describeClaimant } from './pin-why.ts'
 
 /**
  * Fetches the claims on a CID. Returns undefined if the peer does not provide them, as with IPFS Cluster and earlier
@@ -23,9 +23,9 @@ const isOfOwner = ({ holder }: PinClaim): boolean => holder.startsWith('owner')
 async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims): Promise<void> {
   for (const claim of claims) {
     if (claim.holder === 'mirror')
-      await context.warn(`${describeHolder(claim)} copies it again, unless it is removed there`)
+      await context.warn(`${describeClaimant(claim)} copies it again, unless it is removed there`)
     if (claim.holder === 'version' || claim.holder === 'follow')
-      await context.warn(`this has also ended ${describeHolder(claim)}`)
+      await context.warn(`this has also ended ${describeClaimant(claim)}`)
   }
   for (const name of names) {
     await context.warn(
@@ -53,7 +53,7 @@ export const pinRm: Command = {
     // claim, which was just removed.
     const left = claims?.claims.some(isOfOwner) ? (await claimsOf(context, pin.cid))?.claims.find(isOfOwner) : undefined
     if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
-    if (left !== undefined) await context.warn(`the content stays pinned, because ${describeHolder(left)} needs it`)
+    if (left !== undefined) await context.warn(`the content stays pinned, because ${describeClaimant(left)} needs it`)
     await finishChange(args, context, pin, left === undefined ? 'unpinned' : 'pinned')
   }
 }

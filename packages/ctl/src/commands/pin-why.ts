@@ -8,7 +8,7 @@ import type { Command } from '../command.ts'
 import { printable } from '../layout.ts'
 import { cidOf } from './deny.ts'
 
-export function describeHolder({ holder, id }: PinClaim): string {
+export function describeClaimant({ holder, id }: PinClaim): string {
   const texts = new Map([
     ['operators', 'the operators'],
     ['version', `a version of the name ${id}`],
@@ -33,7 +33,7 @@ function layoutClaim(claim: PinClaim): string {
   const { name, mode, replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = claim.pin
   const copies = min < 0 ? 'everywhere' : min === max ? min : `${min} to ${max}`
   const cells = [
-    describeHolder(claim),
+    describeClaimant(claim),
     ...(name === '' ? [] : [`Name: ${printable(name)}`]),
     mode === 'direct' ? 'Direct' : 'Recursive',
     ...(claim.holder === 'trash' ? [] : [`Copies: ${copies}`]),

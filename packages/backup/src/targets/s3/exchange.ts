@@ -18,7 +18,7 @@ export interface Request {
   readonly silenceMs: number
   readonly maxAnswerBytes: number
   /** A buffer to use for the response body, if the body fits. */
-  readonly room?: Buffer | undefined
+  readonly buffer?: Buffer | undefined
   readonly signal: AbortSignal
 }
 
@@ -44,7 +44,7 @@ export async function exchange(request: Request): Promise<Answer> {
 }
 
 async function exchangeOnce(init: Request, waits: boolean): Promise<Answer> {
-  const { method, url, body, connections, proxy, silenceMs, maxAnswerBytes, room, signal } = init
+  const { method, url, body, connections, proxy, silenceMs, maxAnswerBytes, buffer, signal } = init
   const headers = {
     ...init.headers,
     ...(body === undefined ? {} : { 'content-length': String(body.length) }),
@@ -64,7 +64,7 @@ async function exchangeOnce(init: Request, waits: boolean): Promise<Answer> {
     request.on('timeout', () => reject(new Error(`it was silent for ${silenceMs / 1000} s`)))
     request.on('response', (response) => {
       clearTimeout(timer)
-      readAnswer(response, maxAnswerBytes, room).then(resolve, reject)
+      readAnswer(response, maxAnswerBytes, buffer).then(resolve, reject)
     })
     if (!waits) send()
     return await promise
@@ -77,13 +77,14 @@ async function exchangeOnce(init: Request, waits: boolean): Promise<Answer> {
   }
 }
 
-async function readAnswer(response: IncomingMessage, maxBytes: number, room?: Buffer): Promise<Answer> {
+async function readAnswer(response: IncomingMessage, maxBytes: number, buffer?: Buffer): Promise<Answer> {
   const tooLarge = (): Error => new RangeError(`its answer is larger than ${maxBytes} bytes`)
   const announced = Number(response.headers['content-length'] ?? 0)
   if (announced > maxBytes) throw tooLarge()
   // If the length is known, copy the chunks into one buffer, so that each chunk can be garbage-collected immediately.
   let whole: Buffer | undefined
-  if (announced > 0) whole = room !== undefined && announced <= room.length ? room : Buffer.allocUnsafeSlow(announced)
+  if (announced > 0)
+    whole = buffer !== undefined && announced <= buffer.length ? buffer : Buffer.allocUnsafeSlow(announced)
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {

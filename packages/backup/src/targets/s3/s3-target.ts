@@ -42,7 +42,7 @@ interface Call {
   readonly doing: string
   readonly body?: Uint8Array
   readonly maxAnswerBytes?: number
-  readonly room?: Buffer | undefined
+  readonly buffer?: Buffer | undefined
 }
 
 const percentEncode = (text: string): string =>
@@ -99,8 +99,8 @@ export class S3Target implements Target {
       throw this.#error(doing, { code: 'failed', reason: 'the answer has no ETag, so it is not that of an S3 server' })
   }
 
-  async get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
-    const call = { rest: this.#keyOf(path), doing: `read ${path} from`, maxAnswerBytes: MAX_FILE_BYTES, room }
+  async get(path: string, signal: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined> {
+    const call = { rest: this.#keyOf(path), doing: `read ${path} from`, maxAnswerBytes: MAX_FILE_BYTES, buffer }
     const { status, body } = await this.#call({ method: 'GET', ...call }, signal)
     return status === 404 ? undefined : body
   }
@@ -225,7 +225,7 @@ export class S3Target implements Target {
    */
   async #attempt(call: Call, signal: AbortSignal, mayRenew = this.#settings.keys === undefined): Promise<Answer> {
     signal.throwIfAborted()
-    const { method, body, doing, room, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
+    const { method, body, doing, buffer, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
     const found = this.#settings.keys ?? (await this.#renewed.get(signal))
     const { accessKeyId, secretAccessKey, sessionToken } = found
     const credentials = { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) }
@@ -256,7 +256,7 @@ export class S3Target implements Target {
         proxy,
         silenceMs,
         maxAnswerBytes,
-        room,
+        buffer,
         signal
       })
     } catch (error) {
