@@ -6,7 +6,7 @@
  * therefore implemented in a separate file, which its entry loads on demand.
  */
 
-import type { CommandEntry, FoundCommand } from './command.ts'
+import { type CommandEntry, type FoundCommand, lazy } from './command.ts'
 
 interface Subject {
   /** The first word of the commands in this group, such as `pin`. */
@@ -22,33 +22,13 @@ const node: Subject = { group: '', describe: '', file: () => import('./commands/
 const table: readonly (Subject | CommandEntry)[] = [
   node,
   { group: 'peers', describe: 'The members of the cluster.', file: () => import('./commands/peers.ts') },
-  {
-    name: 'add',
-    describe: 'Add files and directories, and pin them',
-    load: async () => (await import('./commands/add.ts')).add
-  },
-  {
-    name: 'publish',
-    describe: 'Add a folder, wait for its copies, and switch a name to it',
-    load: async () => (await import('./commands/publish.ts')).publish
-  },
+  lazy('add', 'Add files and directories, and pin them', () => import('./commands/add.ts')),
+  lazy('publish', 'Add a folder, wait for its copies, and switch a name to it', () => import('./commands/publish.ts')),
   { group: 'pin', describe: 'The pinset.', file: () => import('./commands/pin.ts') },
   { group: 'name', describe: 'IPNS names, whose keys the cluster keeps.', file: () => import('./commands/name.ts') },
-  {
-    name: 'top',
-    describe: 'Show the peers, copies and alerts of the cluster, live',
-    load: async () => (await import('./commands/top.ts')).top
-  },
-  {
-    name: 'status',
-    describe: 'Show the status of each pin on each peer',
-    load: async () => (await import('./commands/status.ts')).status
-  },
-  {
-    name: 'recover',
-    describe: 'Retry failed pins immediately',
-    load: async () => (await import('./commands/recover.ts')).recover
-  },
+  lazy('top', 'Show the peers, copies and alerts of the cluster, live', () => import('./commands/top.ts')),
+  lazy('status', 'Show the status of each pin on each peer', () => import('./commands/status.ts')),
+  lazy('recover', 'Retry failed pins immediately', () => import('./commands/recover.ts')),
   {
     group: 'backup',
     describe: 'Backups of the pins and their content, in a folder or an S3 bucket.',
@@ -59,43 +39,31 @@ const table: readonly (Subject | CommandEntry)[] = [
     describe: 'Access tokens, with which others use the APIs of the cluster.',
     file: () => import('./commands/token.ts')
   },
-  {
-    name: 'upload-url',
-    describe: 'Create a URL to which a web page can upload once, without a token',
-    load: async () => (await import('./commands/upload-url.ts')).uploadUrl
-  },
+  lazy(
+    'upload-url',
+    'Create a URL to which a web page can upload once, without a token',
+    () => import('./commands/upload-url.ts')
+  ),
   {
     group: 'owner',
     describe: 'Other people who use the cluster, within limits.',
     file: () => import('./commands/owner.ts')
   },
   { group: 'deny', describe: 'Content that no peer serves or accepts.', file: () => import('./commands/deny.ts') },
-  {
-    name: 'erase',
-    describe: 'Remove every pin that contains a file, and wipe the file from the disks of all peers',
-    load: async () => (await import('./commands/erase.ts')).erase
-  },
+  lazy(
+    'erase',
+    'Remove every pin that contains a file, and wipe the file from the disks of all peers',
+    () => import('./commands/erase.ts')
+  ),
   {
     group: 'health',
     describe: 'Alerts, metrics and connections of the cluster.',
     file: () => import('./commands/health.ts')
   },
-  {
-    name: 'version',
-    describe: 'Show the version of the peer',
-    load: async () => (await import('./commands/version.ts')).version
-  },
+  lazy('version', 'Show the version of the peer', () => import('./commands/version.ts')),
   { group: 'ipfs', describe: 'The IPFS nodes of the peers.', file: () => import('./commands/ipfs.ts') },
-  {
-    name: 'doctor',
-    describe: 'Check the cluster, and say what to do about each problem',
-    load: async () => (await import('./commands/doctor.ts')).doctor
-  },
-  {
-    name: 'completion',
-    describe: 'Print the script for completion in bash, zsh or fish',
-    load: async () => (await import('./commands/completion.ts')).completion
-  },
+  lazy('doctor', 'Check the cluster, and say what to do about each problem', () => import('./commands/doctor.ts')),
+  lazy('completion', 'Print the script for completion in bash, zsh or fish', () => import('./commands/completion.ts')),
   // Called by the scripts that `completion` prints.
   {
     name: 'complete',

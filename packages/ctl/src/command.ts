@@ -1,4 +1,4 @@
-/** The types with which the files in `commands/` declare their commands. `command-table.ts` lists those files. */
+/** What the files in `commands/` need to declare their commands. `command-table.ts` lists those files. */
 
 import type { Options } from 'yargs'
 import type { Arguments } from './arguments.ts'
@@ -33,6 +33,11 @@ export type CommandEntry = (Command | { load(): Promise<Command> }) & {
   readonly name: string
   readonly describe: string
   readonly hidden?: boolean
+}
+
+/** Declares a command whose implementation is the export `command` of a file that is imported only when needed. */
+export function lazy(name: string, describe: string, file: () => Promise<{ readonly command: Command }>): CommandEntry {
+  return { name, describe, load: async () => (await file()).command }
 }
 
 /** The command or group of commands that a command line names. `rest` contains the words that follow the name. */

@@ -3,7 +3,7 @@
  * peer IDs.
  */
 
-import { type GroupMember, type PeerInfo, parsePeerId } from '@quorate/client'
+import { parsePeerId } from '@quorate/client'
 import { parseOption } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
@@ -46,18 +46,15 @@ function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacem
 }
 
 async function membersNamed({ client, signal }: Context, text: string): Promise<readonly NamedMember[]> {
-  const peers: PeerInfo[] = []
-  const gossiped: GroupMember[] = []
-  for await (const peer of client.peers({ signal })) peers.push(peer)
-  for await (const node of client.members({ signal })) gossiped.push(node)
+  const peers = await Array.fromAsync(client.peers({ signal }))
+  const gossiped = await Array.fromAsync(client.members({ signal }))
   const listed = gossiped.filter(({ name }) => name === text)
   const named = namedMembers(peers, gossiped).filter(
     (member) => hasName(member, text) || listed.some(({ id }) => id === member.id)
   )
   if (named.length > 1 && named.some(({ role }) => role === '')) {
     // After a restart, gossip does not list members that are down, so get their role from consensus.
-    const servers = new Set<string>()
-    for await (const { id } of client.peersRaft({ signal })) servers.add(id)
+    const servers = new Set(await Array.fromAsync(client.peersRaft({ signal }), ({ id }) => id))
     return named.map((member) => ({ ...member, role: member.role || (servers.has(member.id) ? 'server' : 'client') }))
   }
   if (named.length > 0) return named

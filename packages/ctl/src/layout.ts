@@ -60,7 +60,7 @@ export function layoutRelativeTime(ms: number, nowMs: number): string {
         : seconds < 86_400
           ? [Math.floor(seconds / 3600), 'hour']
           : [Math.floor(seconds / 86_400), 'day']
-  return `${count} ${unit}${count === 1 ? '' : 's'} ${ms > nowMs ? 'from now' : 'ago'}`
+  return `${counted(count, unit)} ${ms > nowMs ? 'from now' : 'ago'}`
 }
 
 export function layoutMetric(metric: PeerMetric, nowMs: number): string {
@@ -121,8 +121,7 @@ export function layoutRaftLeader({ leader }: RaftLeader): string {
 export function layoutStatus(info: GlobalPinInfo): string {
   const lines = [`${info.cid}${info.name === '' ? '' : ` | ${printable(info.name)}`}:`]
   for (const peer of sorted(Object.keys(info.peerMap))) {
-    const copy = info.peerMap[peer]
-    if (copy === undefined) continue
+    const copy = info.peerMap[peer]!
     const label = printable(copy.peername || peer).padEnd(20)
     const error = copy.error === '' ? '' : `: ${printable(copy.error)}`
     lines.push(
@@ -191,8 +190,7 @@ export function layoutAdded(output: AddedOutput): string {
 export function layoutRepoGc(gc: GlobalRepoGc): string {
   const lines: string[] = []
   for (const peer of sorted(Object.keys(gc.peerMap))) {
-    const result = gc.peerMap[peer]
-    if (result === undefined) continue
+    const result = gc.peerMap[peer]!
     const label = printable(result.peername || peer).padEnd(15)
     lines.push(result.error === '' ? label : `${label} | ERROR: ${printable(result.error)}`, '  > CIDs:')
     for (const { key, error } of result.keys) lines.push(`    - ${error === '' ? key : `ERROR: ${printable(error)}`}`)
@@ -200,3 +198,6 @@ export function layoutRepoGc(gc: GlobalRepoGc): string {
   }
   return lines.join('\n')
 }
+
+/** Formats a count with its noun, for example `1 pin` or `2 pins`. */
+export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -2,13 +2,12 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import uPlot from 'uplot'
-import { HISTORY_MS } from './live.ts'
+import { HISTORY_MS, type Sample, samples } from './live.ts'
 
 export interface ChartProps {
   readonly title: string
-  readonly timesMs: readonly number[]
-  /** One value for each time in `timesMs`, or `null` if the value is unknown. */
-  readonly values: readonly (number | null)[]
+  /** The field of the samples that the chart shows. */
+  readonly series: Exclude<keyof Sample, 'timeMs'>
   readonly format: (value: number) => string
 }
 
@@ -19,7 +18,9 @@ const HEIGHT = 88
  */
 const WINDOWS_MS = [60_000, 120_000, HISTORY_MS]
 
-export function Chart({ title, timesMs, values, format }: ChartProps) {
+export function Chart({ title, series, format }: ChartProps) {
+  const timesMs = samples.value.map(({ timeMs }) => timeMs)
+  const values = samples.value.map((sample) => sample[series])
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | undefined>(undefined)
   const [hovered, setHovered] = useState<number | undefined>(undefined)
@@ -29,7 +30,7 @@ export function Chart({ title, timesMs, values, format }: ChartProps) {
   // Keep the axis ranges in a ref, because uPlot reads them through callbacks while it draws.
   const ranges = useRef({ windowMs, top })
   ranges.current = { windowMs, top }
-  const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), [...values]]
+  const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), values]
 
   useEffect(() => {
     const element = box.current!

@@ -1,12 +1,13 @@
 /** The page for managing members: inviting a machine, draining or removing a member, and transferring leadership. */
 
 import { type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { copyText, Dialog, showError, showNotice } from './dialog.tsx'
-import { formatCount, formatTime } from './format.ts'
+import { counted, formatCount, formatTime } from './format.ts'
 import { overview } from './live.ts'
 import { MemberState, Role } from './overview.tsx'
+import { useRead } from './use-read.ts'
 
 type Action = { readonly kind: 'drain' | 'remove' | 'lead'; readonly member: EventMember }
 
@@ -22,9 +23,7 @@ export function Cluster() {
     <main class="cluster">
       <header class="headline">
         <div>
-          <h1>
-            {formatCount(members.length)} {members.length === 1 ? 'peer' : 'peers'}
-          </h1>
+          <h1>{counted(members.length, 'peer')}</h1>
           <p>{describeQuorum(members)}</p>
         </div>
         <button type="button" class="primary" onClick={() => void client.invite().then(setInvitation, showError)}>
@@ -40,6 +39,16 @@ export function Cluster() {
           {members.map((member) => {
             const name = nameOf(member)
             const own = stats?.peers.find(({ id }) => id === member.id)
+            const actionButton = (kind: Action['kind'], text: string, label = `${text} ${name}`) => (
+              <button
+                type="button"
+                class={kind === 'remove' ? 'danger' : undefined}
+                aria-label={label}
+                onClick={() => setAction({ kind, member })}
+              >
+                {text}
+              </button>
+            )
             return (
               <li key={member.id}>
                 <div>
@@ -54,36 +63,18 @@ export function Cluster() {
                   <code>{member.id}</code>
                 </p>
                 <div class="actions">
-                  {member.role === 'server' && member.status === 'alive' && member.id !== leader && (
-                    <button
-                      type="button"
-                      aria-label={`Make leader: ${name}`}
-                      onClick={() => setAction({ kind: 'lead', member })}
-                    >
-                      Make leader
-                    </button>
-                  )}
+                  {member.role === 'server' &&
+                    member.status === 'alive' &&
+                    member.id !== leader &&
+                    actionButton('lead', 'Make leader', `Make leader: ${name}`)}
                   {member.draining ? (
                     <button type="button" aria-label={`End draining ${name}`} onClick={() => undrain(member)}>
                       End draining
                     </button>
                   ) : (
-                    <button
-                      type="button"
-                      aria-label={`Drain ${name}`}
-                      onClick={() => setAction({ kind: 'drain', member })}
-                    >
-                      Drain
-                    </button>
+                    actionButton('drain', 'Drain')
                   )}
-                  <button
-                    type="button"
-                    class="danger"
-                    aria-label={`Remove ${name}`}
-                    onClick={() => setAction({ kind: 'remove', member })}
-                  >
-                    Remove
-                  </button>
+                  {actionButton('remove', 'Remove')}
                 </div>
                 {member.draining && own?.error === '' && (
                   <p class="wide">
@@ -118,23 +109,16 @@ function describeQuorum(members: readonly EventMember[]): string {
 function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string> {
   const [details, setDetails] = useState<ReadonlyMap<string, string>>(new Map())
   const version = members.map(({ id, status }) => `${id} ${status}`).join()
-  useEffect(() => {
-    const aborted = new AbortController()
-    const read = async (): Promise<void> => {
-      const found = new Map<string, string>()
-      for await (const { id, version, addresses } of client.peers({ signal: aborted.signal })) {
-        const hosts = addresses.map((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? '')
-        const host = hosts.find((name) => name !== '' && !/^(127\.|::1$)/.test(name))
-        found.set(
-          id,
-          [host, version === '' ? '' : `version ${version}`].filter((text) => (text ?? '') !== '').join(' · ')
-        )
-      }
-      setDetails(found)
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const found = new Map<string, string>()
+    for await (const { id, version, addresses } of client.peers({ signal })) {
+      const hosts = addresses.map((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? '')
+      const host = hosts.find((name) => name !== '' && !/^(127\.|::1$)/.test(name))
+      found.set(id, [host, version === '' ? '' : `version ${version}`].filter(Boolean).join(' · '))
     }
-    read().catch(() => undefined)
-    return () => aborted.abort()
-  }, [version])
+    setDetails(found)
+  }
+  useRead(read, [version])
   return details
 }
 

@@ -6,6 +6,7 @@ import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, shortCid, shortName } from './format.ts'
+import { Field } from './parts.tsx'
 
 const columns: readonly Column<Denial>[] = [
   {
@@ -58,14 +59,14 @@ export function Denials() {
       </button>
       {open === 'add' && (
         <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add} onClose={onClose}>
-          <label>
-            CID, path or URL <small>such as https://example.org/photo.jpg</small>
-            <input name="content" required autocomplete="off" spellcheck={false} />
-          </label>
-          <label>
-            Reason <small>only admins see it</small>
-            <input name="reason" required autocomplete="off" />
-          </label>
+          <Field
+            label="CID, path or URL"
+            hint="such as https://example.org/photo.jpg"
+            name="content"
+            required
+            spellcheck={false}
+          />
+          <Field label="Reason" hint="only admins see it" name="reason" required />
         </Dialog>
       )}
       {typeof open === 'object' && (

@@ -4,6 +4,7 @@ import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { refresh } from './live.ts'
+import { Failure } from './parts.tsx'
 
 interface Notice {
   readonly text: string
@@ -92,11 +93,7 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
       <form onSubmit={(event) => void submit(event as unknown as SubmitEvent)}>
         <h2 id="dialog-title">{title}</h2>
         {children}
-        {error !== '' && (
-          <p class="failure" role="alert">
-            {error}
-          </p>
-        )}
+        <Failure error={error} />
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
             {action === undefined ? 'Close' : 'Cancel'}

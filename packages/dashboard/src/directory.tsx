@@ -5,6 +5,7 @@ import { useState } from 'preact/hooks'
 import { reporting } from './dialog.tsx'
 import { formatCount } from './format.ts'
 import { changes } from './live.ts'
+import { EmptyList, NotLoaded } from './parts.tsx'
 import { route } from './route.ts'
 import { useRead } from './use-read.ts'
 
@@ -54,11 +55,7 @@ export function Directory<T>({
   const [rows, setRows] = useState<readonly T[] | undefined>(undefined)
   const [error, setError] = useState('')
   const [view, setView] = useState({ search: route.value.search, order: columns[0], page: 0 })
-  const read = reporting(setError, async (signal) => {
-    const all: T[] = []
-    for await (const row of list(signal)) all.push(row)
-    setRows(all)
-  })
+  const read = reporting(setError, (signal) => Array.fromAsync(list(signal)).then(setRows))
   useRead(read, [changes.value], ASK_AGAIN_MS)
   const things = title.toLowerCase()
   const wanted = view.search.trim().toLowerCase()
@@ -81,18 +78,10 @@ export function Directory<T>({
         {children}
       </div>
       {warning !== '' && <p class="failure">{warning}</p>}
-      {error !== '' ? (
-        <div class="empty" role="alert">
-          <h2>The {things} cannot be read</h2>
-          <p>{error}</p>
-        </div>
-      ) : rows === undefined ? (
-        <p class="empty quiet">Reading the {things}…</p>
+      {error !== '' || rows === undefined ? (
+        <NotLoaded what={things} error={error} />
       ) : found.length === 0 ? (
-        <div class="empty">
-          <h2>No {things}</h2>
-          <p>{rows.length === 0 ? introduction : 'Change the search to see others.'}</p>
-        </div>
+        <EmptyList what={things} text={rows.length === 0 ? introduction : 'Change the search to see others.'} />
       ) : (
         <>
           <table aria-label={title}>

@@ -70,14 +70,11 @@ export function DropZone() {
       )
     }
     // The default action of both `dragenter` and `dragover` must be prevented, or the browser rejects the drop.
-    addEventListener('dragenter', onOver)
-    addEventListener('dragover', onOver)
-    addEventListener('drop', onDrop)
-    return () => {
-      removeEventListener('dragenter', onOver)
-      removeEventListener('dragover', onOver)
-      removeEventListener('drop', onDrop)
-    }
+    const unmounted = new AbortController()
+    addEventListener('dragenter', onOver, { signal: unmounted.signal })
+    addEventListener('dragover', onOver, { signal: unmounted.signal })
+    addEventListener('drop', onDrop, { signal: unmounted.signal })
+    return () => unmounted.abort()
   }, [])
   if (over?.site !== undefined) return <div class="drop">Drop a folder to publish it as {over.site}</div>
   return over !== undefined && may(routes.add) ? <div class="drop">Drop files or folders to pin them</div> : null

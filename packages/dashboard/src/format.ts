@@ -39,3 +39,6 @@ export const explain = (text: string): string =>
   text
     .replace(/; "recover" .*$/, '')
     .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (time) => formatTime(Date.parse(time)))
+
+/** Formats a count with its noun, for example `1 pin` or `1,200 pins`. */
+export const counted = (count: number, noun: string): string => `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`

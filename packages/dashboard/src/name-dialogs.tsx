@@ -3,6 +3,7 @@
 import { type ClusterName, maxKeyFileBytes } from '@quorate/client'
 import { client } from './api.ts'
 import { Dialog, saveFile, showNotice, textOf } from './dialog.tsx'
+import { Field } from './parts.tsx'
 
 export interface NameDialogProps {
   readonly name: ClusterName
@@ -10,10 +11,7 @@ export interface NameDialogProps {
 }
 
 const LabelField = () => (
-  <label>
-    Label
-    <input name="label" required autocomplete="off" autocapitalize="none" spellcheck={false} placeholder="blog" />
-  </label>
+  <Field label="Label" name="label" required autocapitalize="none" spellcheck={false} placeholder="blog" />
 )
 
 export function CreateName({ onClose }: Pick<NameDialogProps, 'onClose'>) {
@@ -38,10 +36,7 @@ export function ImportKey({ onClose }: Pick<NameDialogProps, 'onClose'>) {
   return (
     <Dialog title="Import a key" action="Import" onSubmit={importKey} onClose={onClose}>
       <LabelField />
-      <label>
-        Key file <small>exported from Quorate or Kubo</small>
-        <input name="key" type="file" required />
-      </label>
+      <Field label="Key file" hint="exported from Quorate or Kubo" name="key" type="file" required />
     </Dialog>
   )
 }
@@ -53,10 +48,7 @@ export function PublishName({ name, onClose }: NameDialogProps) {
   }
   return (
     <Dialog title={`Publish ${name.label}`} action="Publish" onSubmit={publish} onClose={onClose}>
-      <label>
-        CID or path
-        <input name="value" required autocomplete="off" spellcheck={false} placeholder="bafy… or /ipfs/…" />
-      </label>
+      <Field label="CID or path" name="value" required spellcheck={false} placeholder="bafy… or /ipfs/…" />
       <p class="quiet">This does not pin the content.</p>
     </Dialog>
   )
@@ -84,10 +76,7 @@ export function RemoveName({ name, onClose }: NameDialogProps) {
       <p>
         This deletes the key, and cannot be undone. Without an exported key, the address is lost. No pin is removed.
       </p>
-      <label>
-        Type the label to confirm
-        <input name="label" required autocomplete="off" autocapitalize="none" spellcheck={false} />
-      </label>
+      <Field label="Type the label to confirm" name="label" required autocapitalize="none" spellcheck={false} />
     </Dialog>
   )
 }

@@ -10,6 +10,7 @@ import { formatDate } from './format.ts'
 import { changes } from './live.ts'
 import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
 import { Versions } from './name-versions.tsx'
+import { EmptyList, NotLoaded } from './parts.tsx'
 import { may } from './session.ts'
 import { useRead } from './use-read.ts'
 
@@ -61,18 +62,10 @@ export function Names() {
       {mayUpload && (names?.length ?? 0) > 0 && (
         <p class="quiet">Drop a folder on a name to publish it as the next version.</p>
       )}
-      {error !== '' ? (
-        <div class="empty" role="alert">
-          <h2>The names cannot be read</h2>
-          <p>{error}</p>
-        </div>
-      ) : names === undefined ? (
-        <p class="empty quiet">Reading the names…</p>
+      {error !== '' || names === undefined ? (
+        <NotLoaded what="names" error={error} />
       ) : names.length === 0 ? (
-        <div class="empty">
-          <h2>No names</h2>
-          <p>An IPNS name is an address that stays the same when its content changes.</p>
-        </div>
+        <EmptyList what="names" text="An IPNS name is an address that stays the same when its content changes." />
       ) : (
         <ul aria-label="Names">
           {names.map((name) => (

@@ -9,7 +9,6 @@ import {
   type GlobalPinInfo,
   groupCopies,
   nameOf,
-  type PeerStats,
   type Pin,
   type StatsEvent
 } from '@quorate/client'
@@ -18,8 +17,8 @@ import { client } from './api.ts'
 import { Backups } from './backups.tsx'
 import { Chart } from './chart.tsx'
 import { Connections } from './connections.tsx'
-import { explain, formatAgo, formatCount, formatShort, shortCid, shortName } from './format.ts'
-import { followCopies, overview, samples, summary } from './live.ts'
+import { counted, explain, formatAgo, formatCount, formatShort, shortCid, shortName } from './format.ts'
+import { followCopies, overview, summary } from './live.ts'
 import { failuresOf, readPins, readStatuses } from './pin-pages.ts'
 import { PublicNetwork } from './public-network.tsx'
 import { linkTo } from './route.ts'
@@ -43,8 +42,7 @@ export function Overview() {
         <div>
           <h1>{text}</h1>
           <p>
-            {formatCount(pins)} {pins === 1 ? 'pin' : 'pins'} on {formatCount(members.length)}{' '}
-            {members.length === 1 ? 'peer' : 'peers'}
+            {counted(pins, 'pin')} on {counted(members.length, 'peer')}
             {lead !== undefined && `, led by ${nameOf(lead)}`}
           </p>
         </div>
@@ -54,7 +52,7 @@ export function Overview() {
       <div class="columns">
         <section aria-labelledby="peers">
           <h2 id="peers">Peers</h2>
-          <Peers members={members} leader={leader} stats={stats?.peers ?? []} />
+          <Peers />
         </section>
         <section aria-labelledby="connections">
           <h2 id="connections">Who sees whom</h2>
@@ -228,18 +226,13 @@ async function firstFailed(signal: AbortSignal): Promise<readonly GlobalPinInfo[
   return [...(await readStatuses(cids, signal)).values()]
 }
 
-interface PeersProps {
-  readonly members: readonly EventMember[]
-  readonly leader: string | undefined
-  readonly stats: readonly PeerStats[]
-}
-
 /** Number of peers shown until the user asks for all. If the list is shortened, peers with problems come first. */
 const MAX_PEERS = 12
 
-function Peers({ members, leader, stats }: PeersProps) {
+function Peers() {
+  const { members, leader, stats } = overview.value
   const [isWhole, setWhole] = useState(false)
-  const statsOf = new Map(stats.map((peer) => [peer.id, peer]))
+  const statsOf = new Map(stats?.peers.map((peer) => [peer.id, peer]))
   const isTroubled = ({ id, status }: EventMember): boolean =>
     status !== 'alive' || (statsOf.get(id)?.error ?? '') !== ''
   const isShort = !isWhole && members.length > MAX_PEERS
@@ -337,11 +330,7 @@ function Disk({ usedBytes, totalBytes }: { readonly usedBytes: number; readonly 
 /** The table of datacenters. It is hidden unless there are at least two. */
 function Datacenters() {
   const [datacenters, setDatacenters] = useState<readonly DatacenterInfo[]>([])
-  useRead(async (signal) => {
-    const found: DatacenterInfo[] = []
-    for await (const datacenter of client.datacenters({ signal })) found.push(datacenter)
-    setDatacenters(found)
-  }, [])
+  useRead((signal) => Array.fromAsync(client.datacenters({ signal })).then(setDatacenters), [])
   if (datacenters.length < 2) return null
   return (
     <section aria-labelledby="datacenters">
@@ -375,27 +364,15 @@ function Datacenters() {
 }
 
 function Charts() {
-  const timesMs = samples.value.map(({ timeMs }) => timeMs)
   const peers = overview.value.stats?.peers ?? []
   const measured = peers.filter(({ disk }) => disk !== undefined).length
   return (
     <div class="charts">
-      <Chart
-        title="New pins per second"
-        timesMs={timesMs}
-        values={samples.value.map(({ pinsPerSecond }) => pinsPerSecond)}
-        format={formatShort}
-      />
-      <Chart
-        title="Time to commit a change"
-        timesMs={timesMs}
-        values={samples.value.map(({ commitLatencyMs }) => commitLatencyMs)}
-        format={(value) => `${formatShort(value)} ms`}
-      />
+      <Chart title="New pins per second" series="pinsPerSecond" format={formatShort} />
+      <Chart title="Time to commit a change" series="commitLatencyMs" format={(value) => `${formatShort(value)} ms`} />
       <Chart
         title={measured < peers.length ? `Disk in use on ${measured} of ${peers.length} peers` : 'Disk in use'}
-        timesMs={timesMs}
-        values={samples.value.map(({ usedBytes }) => usedBytes)}
+        series="usedBytes"
         format={formatBytes}
       />
     </div>

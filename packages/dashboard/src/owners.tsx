@@ -8,6 +8,7 @@ import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatCount } from './format.ts'
+import { Field } from './parts.tsx'
 import { CreateToken } from './tokens.tsx'
 import { Share } from './usage.tsx'
 import { useRead } from './use-read.ts'
@@ -85,10 +86,15 @@ function LimitFields({ quotaBytes = 0, maxPins = 0, maxCopies = 0 }: Partial<Own
   const unit = quotaBytes === 0 ? 1e9 : (units.findLast(([, bytes]) => bytes <= quotaBytes)?.[1] ?? 1e3)
   const [chosen, setChosen] = useState(unit)
   const field = (label: string, name: string, value: number, step = '1') => (
-    <label>
-      {label}
-      <input name={name} type="number" min="0" step={step} placeholder="no limit" defaultValue={String(value || '')} />
-    </label>
+    <Field
+      label={label}
+      name={name}
+      type="number"
+      min="0"
+      step={step}
+      placeholder="no limit"
+      defaultValue={String(value || '')}
+    />
   )
   return (
     <>
@@ -128,10 +134,7 @@ function CreateOwner({ onClose }: Pick<OwnerDialogProps, 'onClose'>) {
   }
   return (
     <Dialog title="Create an owner" action="Create" onSubmit={create} onClose={onClose}>
-      <label>
-        Name
-        <input name="name" required autocomplete="off" autocapitalize="none" spellcheck={false} placeholder="blog" />
-      </label>
+      <Field label="Name" name="name" required autocapitalize="none" spellcheck={false} placeholder="blog" />
       <LimitFields />
     </Dialog>
   )

@@ -4,6 +4,7 @@ import type { Pin, PinClaim } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
+import { Field } from './parts.tsx'
 import { isOperator } from './session.ts'
 
 export const copiesWanted = ({ replicationFactorMin: min, replicationFactorMax: max }: Pin): string =>
@@ -34,17 +35,15 @@ export function ChangeCopies({ pin, claims, onClose }: ChangeCopiesProps) {
     showNotice(`Copies wanted: ${copiesWanted((await client.allocation(cid)).pin)}`)
   }
   const field = (label: string, name: string, value: number) => (
-    <label>
-      {label}{' '}
-      <input
-        name={name}
-        type="number"
-        min="1"
-        required
-        disabled={isEverywhere}
-        defaultValue={String(Math.max(1, value))}
-      />
-    </label>
+    <Field
+      label={label}
+      name={name}
+      type="number"
+      min="1"
+      required
+      disabled={isEverywhere}
+      defaultValue={String(Math.max(1, value))}
+    />
   )
   return (
     <Dialog title="Change the copies" action="Change" onSubmit={change} onClose={onClose}>

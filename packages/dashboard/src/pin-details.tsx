@@ -6,6 +6,7 @@ import { client, contentUrl, linksNeedToken, readContent } from './api.ts'
 import { copyText, Dialog, reporting, saveFile, showError, showNotice } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
+import { Failure } from './parts.tsx'
 import { ChangeCopies, copiesWanted } from './pin-copies.tsx'
 import { copiesOf, failuresOf } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
@@ -62,11 +63,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           Copy
         </button>
       </div>
-      {error !== '' && (
-        <p class="failure" role="alert">
-          {error}
-        </p>
-      )}
+      <Failure error={error} />
       <div class="actions">
         {linksNeedToken() ? (
           <button type="button" class="primary" onClick={() => void download().catch(showError)}>

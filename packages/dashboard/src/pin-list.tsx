@@ -4,9 +4,10 @@ import { pause } from '@quorate/base/pause'
 import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
-import { formatAgo, formatCount, shortCid } from './format.ts'
+import { counted, formatAgo, formatCount, shortCid } from './format.ts'
 import { followCopies, overview } from './live.ts'
 import { LiveMark, useLiveNames } from './live-names.tsx'
+import { NotLoaded } from './parts.tsx'
 import { copiesOf, failuresOf, readPins, readStatuses, sizeGaps } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { linkTo, route } from './route.ts'
@@ -88,17 +89,14 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
     if (isAtTop.current && isOld.current) setAttempt((last) => last + 1)
   }
 
-  if (error !== '')
+  if (error !== '' || state === 'reading')
     return (
-      <div class="empty" role="alert">
-        <h2>The pins cannot be read</h2>
-        <p>{error}</p>
+      <NotLoaded what="pins" error={error}>
         <button type="button" onClick={() => setAttempt(attempt + 1)}>
           Try again
         </button>
-      </div>
+      </NotLoaded>
     )
-  if (state === 'reading') return <p class="empty quiet">Reading the pins…</p>
   const gaps = (filter === 'largest' ? sizeGaps.value : []).map(({ peer, peername, reason }) => (
     <p key={peer} class="count quiet" role="status">
       Pins of {peername || peer} may be missing: {reason}
@@ -119,7 +117,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       <PinTable rows={rows} isComplete={state === 'all'} onScroll={onScroll} onNearEnd={() => void readMore()} />
       <p class="count quiet">
         {state === 'all' || (isWhole && rows.length >= pins)
-          ? `${formatCount(rows.length)} ${rows.length === 1 ? 'pin' : 'pins'}`
+          ? counted(rows.length, 'pin')
           : `${formatCount(rows.length)} ${isWhole ? `of ${formatCount(pins)} ` : ''}pins loaded`}
         {rows.length >= MAX_ROWS && '. Search to find others.'}
       </p>

@@ -6,6 +6,7 @@ import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
+import { Field } from './parts.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
@@ -86,18 +87,16 @@ function PinDialog({ onClose }: { readonly onClose: () => void }) {
   }
   return (
     <Dialog title="Pin a CID" action="Pin" onSubmit={pin} onClose={onClose}>
-      <label>
-        CID or path
-        <input name="content" required autocomplete="off" spellcheck={false} placeholder="bafy… or /ipns/…" />
-      </label>
-      <label>
-        Name <small>optional</small>
-        <input name="name" autocomplete="off" />
-      </label>
-      <label>
-        Number of copies <small>empty: as configured</small>
-        <input name="copies" type="number" min="1" max={overview.value.members.length || undefined} />
-      </label>
+      <Field label="CID or path" name="content" required spellcheck={false} placeholder="bafy… or /ipns/…" />
+      <Field label="Name" hint="optional" name="name" />
+      <Field
+        label="Number of copies"
+        hint="empty: as configured"
+        name="copies"
+        type="number"
+        min="1"
+        max={overview.value.members.length || undefined}
+      />
     </Dialog>
   )
 }

@@ -43,18 +43,13 @@ export function linkTo({ page, cid = '', search = '', filter = '' }: Partial<Pag
  */
 export function searchIn(page: PageRoute['page'], search: string): void {
   const now = read()
-  if (now.page === page) go({ ...now, search }, { replace: true })
+  if (now.page !== page) return
+  // Replace the current entry of the browser's history, so that typing does not add an entry for each search.
+  history.replaceState(null, '', linkTo({ ...now, search }))
+  route.value = read()
 }
 
-/**
- * Navigates to a view.
- *
- * @param options - with `replace`, the current entry in the browser's history is replaced instead of a new one being
- *   added
- */
-export function go(to: Partial<PageRoute>, { replace = false } = {}): void {
-  if (replace) {
-    history.replaceState(null, '', linkTo(to))
-    route.value = read()
-  } else location.hash = linkTo(to)
+/** Navigates to a view. */
+export function go(to: Partial<PageRoute>): void {
+  location.hash = linkTo(to)
 }

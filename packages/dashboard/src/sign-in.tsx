@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks'
 import { textOf } from './dialog.tsx'
 import { shortName } from './format.ts'
+import { Failure, Field } from './parts.tsx'
 import { lastRefusal, session, signIn, signOut, token } from './session.ts'
 
 /**
@@ -23,15 +24,16 @@ export function SignIn() {
     <main>
       <form class="sign-in" onSubmit={submit}>
         <h1>Sign in</h1>
-        <label>
-          Access token <small>from an admin of this cluster</small>
-          <input name="token" type="password" required autofocus autocomplete="current-password" />
-        </label>
-        {error !== '' && (
-          <p class="failure" role="alert">
-            {error}
-          </p>
-        )}
+        <Field
+          label="Access token"
+          hint="from an admin of this cluster"
+          name="token"
+          type="password"
+          required
+          autofocus
+          autocomplete="current-password"
+        />
+        <Failure error={error} />
         <div class="actions">
           <button type="submit" class="primary">
             Sign in

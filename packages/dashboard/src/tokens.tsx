@@ -6,6 +6,7 @@ import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, formatDate, shortName } from './format.ts'
+import { Field } from './parts.tsx'
 import { session } from './session.ts'
 import { State } from './status.tsx'
 
@@ -83,7 +84,7 @@ export function CreateToken({ owner = '', onClose }: { readonly owner?: string; 
     )
     return 'stay'
   }
-  const plain = { autocomplete: 'off', autocapitalize: 'none', spellcheck: false } as const
+  const plain = { autocapitalize: 'none', spellcheck: false } as const
   if (created !== undefined)
     return (
       <Dialog title="The new token" onClose={onClose}>
@@ -92,10 +93,7 @@ export function CreateToken({ owner = '', onClose }: { readonly owner?: string; 
     )
   return (
     <Dialog title="Create a token" action="Create" onSubmit={create} onClose={onClose}>
-      <label>
-        Name <small>who or what uses it</small>
-        <input name="name" autocomplete="off" />
-      </label>
+      <Field label="Name" hint="who or what uses it" name="name" />
       <label>
         Role
         <select value={role} onChange={({ currentTarget }) => setRole(currentTarget.value as AccessRole)}>
@@ -106,18 +104,17 @@ export function CreateToken({ owner = '', onClose }: { readonly owner?: string; 
           ))}
         </select>
       </label>
-      <label>
-        Owner <small>empty: the whole cluster</small>
-        <input name="owner" defaultValue={owner} {...plain} />
-      </label>
-      <label>
-        Publishes only <small>optional labels, such as www, docs</small>
-        <input name="names" {...plain} />
-      </label>
-      <label>
-        Days until it expires <small>empty: never</small>
-        <input name="days" type="number" min="0" max="36500" step="any" />
-      </label>
+      <Field label="Owner" hint="empty: the whole cluster" name="owner" defaultValue={owner} {...plain} />
+      <Field label="Publishes only" hint="optional labels, such as www, docs" name="names" {...plain} />
+      <Field
+        label="Days until it expires"
+        hint="empty: never"
+        name="days"
+        type="number"
+        min="0"
+        max="36500"
+        step="any"
+      />
     </Dialog>
   )
 }

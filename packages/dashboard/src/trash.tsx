@@ -4,8 +4,9 @@ import { type RemovedPin, routes, type TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, reporting, showError, showNotice } from './dialog.tsx'
-import { formatAgo, formatCount, formatDate, shortCid, shortName } from './format.ts'
+import { counted, formatAgo, formatDate, shortCid, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
+import { EmptyList, NotLoaded } from './parts.tsx'
 import { linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { Usage } from './usage.tsx'
@@ -24,8 +25,6 @@ interface Listing {
   readonly count: number
   readonly selection: Partial<TrashSelection>
 }
-
-const pinsOf = (count: number): string => `${formatCount(count)} ${count === 1 ? 'pin' : 'pins'}`
 
 async function readTrash(periodMs: number | undefined, signal: AbortSignal): Promise<Listing> {
   const selection = periodMs === undefined ? { all: true } : { sinceMs: Date.now() - periodMs }
@@ -48,10 +47,10 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
   }
   const { present, collected, unknown, failed } = counts
   const sentences = [
-    `${pinsOf(present + collected + unknown)} restored.`,
-    collected > 0 ? `The content of ${pinsOf(collected)} has been collected, and must be added again.` : '',
-    unknown > 0 ? `The content of ${pinsOf(unknown)} could not be checked.` : '',
-    failed > 0 ? `${pinsOf(failed)} could not be restored: ${reason}` : ''
+    `${counted(present + collected + unknown, 'pin')} restored.`,
+    collected > 0 ? `The content of ${counted(collected, 'pin')} has been collected, and must be added again.` : '',
+    unknown > 0 ? `The content of ${counted(unknown, 'pin')} could not be checked.` : '',
+    failed > 0 ? `${counted(failed, 'pin')} could not be restored: ${reason}` : ''
   ]
   showNotice(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
 }
@@ -63,7 +62,7 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
 async function empty(): Promise<void> {
   let count = 0
   for await (const _removed of client.purgePins({ all: true })) count++
-  showNotice(`${pinsOf(count)} deleted.`)
+  showNotice(`${counted(count, 'pin')} deleted.`)
 }
 
 export function Trash() {
@@ -105,20 +104,15 @@ export function Trash() {
             )}
           </div>
         </div>
-        {error !== '' ? (
-          <div class="empty" role="alert">
-            <h2>The trash cannot be read</h2>
-            <p>{error}</p>
-          </div>
-        ) : listing === undefined ? (
-          <p class="empty quiet">Reading the trash…</p>
+        {error !== '' || listing === undefined ? (
+          <NotLoaded what="trash" error={error} />
         ) : (
           <Removed listing={listing} onRestore={(cid) => void bringBack({ cids: [cid] }).catch(showError)} />
         )}
       </div>
       {asked !== undefined && (
         <Dialog
-          title={`Restore ${pinsOf(asked.count)}?`}
+          title={`Restore ${counted(asked.count, 'pin')}?`}
           action="Restore"
           onSubmit={() => bringBack(asked.selection)}
           onClose={() => setAsked(undefined)}
@@ -138,12 +132,7 @@ export function Trash() {
 function Removed({ listing, onRestore }: { readonly listing: Listing; readonly onRestore: (cid: string) => void }) {
   const { rows, count } = listing
   if (count === 0)
-    return (
-      <div class="empty">
-        <h2>No removed pins</h2>
-        <p>A pin that is removed or expires stays here for at least seven days.</p>
-      </div>
-    )
+    return <EmptyList what="removed pins" text="A pin that is removed or expires stays here for at least seven days." />
   return (
     <>
       <div class="scroller">
@@ -188,7 +177,9 @@ function Removed({ listing, onRestore }: { readonly listing: Listing; readonly o
           </tbody>
         </table>
       </div>
-      <p class="count quiet">{count > rows.length ? `The newest ${rows.length} of ${pinsOf(count)}` : pinsOf(count)}</p>
+      <p class="count quiet">
+        {count > rows.length ? `The newest ${rows.length} of ${counted(count, 'pin')}` : counted(count, 'pin')}
+      </p>
     </>
   )
 }

@@ -10,11 +10,9 @@
 import type { Manifest } from '../format/manifest.ts'
 import { type PinRoot, readPinFile } from '../format/pin-list.ts'
 import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
-import type { Target } from '../ports.ts'
-import type { DamageLog } from './damage-log.ts'
 import { hasExpired, type ListedPin, listedPin } from './listed-pin.ts'
 import type { Selection } from './selection.ts'
-import type { StoredContent } from './stored-content.ts'
+import type { ReadComponents } from './stored-content.ts'
 
 /** Total length of the pin lines in one window. This is about 20,000 lines. */
 const WINDOW_CHARACTERS = 8_000_000
@@ -30,12 +28,6 @@ export interface ShardedPin {
   readonly parts: readonly PinRoot[]
   /** Set if a part is missing from the pin files: a clause that says which part. */
   readonly lacking: string | undefined
-}
-
-export interface PinPlanComponents {
-  readonly target: Target
-  readonly content: StoredContent
-  readonly damage: DamageLog
 }
 
 export interface PinPlanInit {
@@ -56,7 +48,7 @@ export class PinPlan {
   readonly neededParts = new Set<string>()
   /** The owners of the chosen pins. */
   readonly owners = new Set<string>()
-  readonly #parts: PinPlanComponents
+  readonly #parts: ReadComponents
   readonly #init: PinPlanInit
   /**
    * The pin files. Pins are numbered consecutively across all files, and each file has the numbers from `first` up to,
@@ -70,13 +62,13 @@ export class PinPlan {
   readonly #lengths: number[] = []
   readonly #chosen: number[] = []
 
-  private constructor(components: PinPlanComponents, init: PinPlanInit) {
+  private constructor(components: ReadComponents, init: PinPlanInit) {
     this.#parts = components
     this.#init = init
   }
 
   static async read(
-    components: PinPlanComponents,
+    components: ReadComponents,
     init: PinPlanInit,
     { pinFiles }: Manifest,
     signal: AbortSignal

@@ -127,3 +127,10 @@ export function missingAtBackup({ missing, missingCount }: Manifest): (cid: stri
   const named = new Set(missing.map(({ cid }) => cid))
   return (cid, { path }) => named.has(cid) || (missingCount > missing.length && path === undefined)
 }
+
+/** What a restore or a verification needs to read the files of a target and to record their damage. */
+export interface ReadComponents {
+  readonly target: Target
+  readonly content: StoredContent
+  readonly damage: DamageLog
+}

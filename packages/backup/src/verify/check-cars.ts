@@ -6,15 +6,7 @@
 import { decodeIndex } from '../format/block-index.ts'
 import { buildIndex, isIntact, readCar } from '../format/car-file.ts'
 import { damaged, indexPathOf, readFile } from '../format/layout.ts'
-import type { Target } from '../ports.ts'
-import type { DamageLog } from '../restore/damage-log.ts'
-import type { StoredContent } from '../restore/stored-content.ts'
-
-export interface CheckComponents {
-  readonly target: Target
-  readonly content: StoredContent
-  readonly damage: DamageLog
-}
+import type { ReadComponents, StoredContent } from '../restore/stored-content.ts'
 
 /**
  * Verifies one CAR file and its index, and records any damage.
@@ -22,7 +14,7 @@ export interface CheckComponents {
  * @param car - the file, as an index into `graph.cars`
  */
 export async function checkCar(
-  { target, content, damage }: CheckComponents,
+  { target, content, damage }: ReadComponents,
   car: number,
   signal: AbortSignal
 ): Promise<void> {

@@ -24,8 +24,8 @@ import type { Target } from '../ports.ts'
 import { NodeWalk } from '../restore/batch.ts'
 import { DamageLog } from '../restore/damage-log.ts'
 import type { Damage, FailedPin } from '../restore/report.ts'
-import { type Gap, missingAtBackup, StoredContent } from '../restore/stored-content.ts'
-import { type CheckComponents, checkCar, shortCars } from './check-cars.ts'
+import { type Gap, missingAtBackup, type ReadComponents, StoredContent } from '../restore/stored-content.ts'
+import { checkCar, shortCars } from './check-cars.ts'
 import { isInPart, type Part } from './part.ts'
 
 /** Number of CAR files checked concurrently, so that one file is read while another is hashed. */
@@ -150,18 +150,18 @@ async function chooseIds(target: Target, text: string | undefined, signal: Abort
 }
 
 function manifestOf(
-  { target, damage }: CheckComponents,
+  { target, damage }: ReadComponents,
   id: string,
   signal: AbortSignal
 ): Promise<Manifest | undefined> {
   return damage.attempt(manifestPath(id), readManifest(target, manifestPath(id), signal))
 }
 
-async function pinsOf({ target, damage }: CheckComponents, path: string, signal: AbortSignal): Promise<PinRoot[]> {
+async function pinsOf({ target, damage }: ReadComponents, path: string, signal: AbortSignal): Promise<PinRoot[]> {
   return ((await damage.attempt(path, readPinFile(target, path, signal))) ?? []).map(pinRoot)
 }
 
-async function neededCars(parts: CheckComponents, id: string, signal: AbortSignal): Promise<number[]> {
+async function neededCars(parts: ReadComponents, id: string, signal: AbortSignal): Promise<number[]> {
   const { content } = parts
   const walk = new NodeWalk(content)
   const cars = new Set<number>()
@@ -178,7 +178,7 @@ async function neededCars(parts: CheckComponents, id: string, signal: AbortSigna
  * backup does not read them if the pins are unchanged.
  */
 async function markDamage(
-  { target, content }: CheckComponents,
+  { target, content }: ReadComponents,
   damage: readonly Damage[],
   signal: AbortSignal
 ): Promise<void> {
@@ -207,10 +207,10 @@ class PinCheck {
    */
   readonly needed = new Set<string>()
   readonly notes: string[] = []
-  readonly #parts: CheckComponents
+  readonly #parts: ReadComponents
   readonly #results = new Map<string, PinFileResult>()
 
-  constructor(components: CheckComponents) {
+  constructor(components: ReadComponents) {
     this.#parts = components
   }
 

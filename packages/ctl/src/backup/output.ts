@@ -9,9 +9,6 @@ import { printable } from '../layout.ts'
 /** Maximum number of items of one kind, such as missing pins, in the text output. The JSON output lists all items. */
 const MAX_LINES = 100
 
-/** Formats a count with its noun, for example `1 pin` or `2 pins`. */
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
-
 export const layoutNamedPin = ({ cid, name }: { readonly cid: string; readonly name: string }): string =>
   name === '' ? cid : `${cid} (${name})`
 

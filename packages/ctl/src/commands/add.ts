@@ -99,7 +99,7 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
   }
 }
 
-export const add: Command = {
+export const command: Command = {
   options: {
     recursive: { alias: 'r', type: 'boolean', describe: 'Add directories with their contents' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only CIDs' },

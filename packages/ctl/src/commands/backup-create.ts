@@ -2,15 +2,15 @@
 
 import { type CreateProgress, clusterSource, createBackup } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { backupJson, counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
+import { backupJson, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
 const doing = 'backing up'
 
-export const backupCreate: Command = {
+export const command: Command = {
   options: {
     include: {
       type: 'string',

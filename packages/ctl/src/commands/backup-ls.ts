@@ -3,16 +3,16 @@
 import { type BackupInfo, listBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { formatTime } from '@quorate/client'
-import { backupJson, counted, printResult } from '../backup/output.ts'
+import { backupJson, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { layoutColumns } from '../consul.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
 const doing = 'listing backups'
 
-export const backupLs: Command = {
+export const command: Command = {
   options: targetFlags,
   operands: targetOperand,
   run: async (args, context) => {

@@ -2,13 +2,13 @@
 
 import { pruneBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { counted, linesOf, printResult } from '../backup/output.ts'
+import { linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
-export const backupPrune: Command = {
+export const command: Command = {
   options: {
     'keep-last': { type: 'string', describe: 'Keep the newest so many backups' },
     'keep-daily': { type: 'string', describe: 'Keep the newest backup of each of so many days' },

@@ -2,14 +2,15 @@
 
 import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
+import { layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
+import { counted } from '../layout.ts'
 
 const doing = 'restoring'
 
-export const backupRestore: Command = {
+export const command: Command = {
   options: {
     backup: {
       type: 'string',

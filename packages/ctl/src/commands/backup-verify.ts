@@ -2,10 +2,11 @@
 
 import { type VerifyProgress, verifyBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
+import { layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
+import { counted } from '../layout.ts'
 
 const doing = 'verifying'
 
@@ -15,7 +16,7 @@ function parsePart(text: string): { from: number; share: number } {
   throw new CtlError(`option --part must be like 2/7, for the second of seven parts, not ${JSON.stringify(text)}`)
 }
 
-export const backupVerify: Command = {
+export const command: Command = {
   options: {
     backup: { type: 'string', defaultDescription: 'all', describe: 'ID of a backup, its beginning, or latest' },
     quick: { type: 'boolean', describe: 'Check that all files are there, without reading the content' },

@@ -30,7 +30,7 @@ complete -c ${programName} -f -a '(set -l found (${programName} complete -- (com
 `
 }
 
-export const completion: Command = {
+export const command: Command = {
   operands: { usage: '<bash|zsh|fish>', min: 1, max: 1 },
   run: async (args, { io }) => {
     const [shell = ''] = args.operands

@@ -231,13 +231,11 @@ function disk(facts: Facts): Finding[] {
   return facts.free.flatMap(({ peer, weight: free }) => {
     const used = Number(facts.used.find((metric) => metric.peer === peer)?.value ?? 0)
     if (free >= LOW_SPACE * (free + used)) return []
-    return [
-      problem(
-        'disk',
-        `${nameOf(facts, peer)} has ${formatBytes(free)} left of ${formatBytes(free + used)}`,
-        'delete unpinned blocks: quorate-ctl ipfs gc, with cluster.keep_removed after quorate-ctl pin purge. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
-      )
-    ]
+    return problem(
+      'disk',
+      `${nameOf(facts, peer)} has ${formatBytes(free)} left of ${formatBytes(free + used)}`,
+      'delete unpinned blocks: quorate-ctl ipfs gc, with cluster.keep_removed after quorate-ctl pin purge. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
+    )
   })
 }
 
@@ -283,13 +281,11 @@ function pins(facts: Facts): Finding[] {
     if (first === undefined) return []
     const more =
       others.length > 0 ? `, and ${others.length} more ${others.length === 1 ? 'pin is' : 'pins are'} stuck` : ''
-    return [
-      problem(
-        'pins',
-        `${name} has received no block of ${first.cid} for ${Math.round(first.idleMs / 1000)} s${more}`,
-        `see which peers have it: quorate-ctl status ${first.cid}. If none has, add the content again, or remove the pin`
-      )
-    ]
+    return problem(
+      'pins',
+      `${name} has received no block of ${first.cid} for ${Math.round(first.idleMs / 1000)} s${more}`,
+      `see which peers have it: quorate-ctl status ${first.cid}. If none has, add the content again, or remove the pin`
+    )
   })
   return [...alerts, ...stuck, ...lackingCopies(facts)]
 }
@@ -321,7 +317,7 @@ const hostNameIn = (address: string): string[] => {
   return name === undefined ? [] : [name.toLowerCase().replace(/^\[|[\].]$/g, '')]
 }
 
-export const doctor: Command = {
+export const command: Command = {
   run: async (args, context) => {
     let findings: readonly Finding[]
     try {

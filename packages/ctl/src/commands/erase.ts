@@ -5,11 +5,9 @@ import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 import { contentOf, hashTimeoutOf, hashTimeoutOption, OLD_PEER, uncovered } from './deny.ts'
 import { showSearch } from './pin-contains.ts'
-
-const counted = (count: number, one: string): string => `${count} ${one}${count === 1 ? '' : 's'}`
 
 async function findVariants({ client, io, signal }: Context, cid: string, hashTimeoutMs?: number): Promise<Variants> {
   using status = new StatusLine(io)
@@ -70,7 +68,7 @@ function layoutReport(
     .join('\n')
 }
 
-export const erase: Command = {
+export const command: Command = {
   operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   options: {
     reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },

@@ -12,7 +12,7 @@ import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 
-export const events: Command = {
+export const command: Command = {
   options: {
     types: {
       type: 'string',

@@ -20,7 +20,7 @@ export function layoutInfo(sections: InfoSections): string {
     .join('\n')
 }
 
-export const info: Command = {
+export const command: Command = {
   run: async (_args, { client, io, json, signal }) => {
     const { id, version } = await client.id({ signal })
     const agent = await client.agent({ signal })

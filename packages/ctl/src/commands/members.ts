@@ -44,7 +44,7 @@ const NO_POOL_ON_SERVER =
 const order = (a: GroupMember, b: GroupMember): number =>
   a.role === b.role ? (a.name < b.name ? -1 : 1) : a.role === 'server' ? -1 : 1
 
-export const members: Command = {
+export const command: Command = {
   options: {
     wan: { type: 'boolean', describe: 'List the servers of all datacenters' },
     detailed: { type: 'boolean', describe: 'Show all tags of the nodes' },

@@ -12,7 +12,7 @@ import {
   peerInfoCodec,
   reloadOutcomeCodec
 } from '@quorate/client'
-import type { CommandEntry } from '../command.ts'
+import { type CommandEntry, lazy } from '../command.ts'
 import { likeConsul, printColumns } from '../consul.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPeer, printable } from '../layout.ts'
@@ -42,16 +42,8 @@ export const commands: readonly CommandEntry[] = [
       await context.print(peerInfoCodec, await context.client.id({ signal: context.signal }), layoutPeer)
     }
   },
-  {
-    name: 'info',
-    describe: 'Show the version, the leader and the consensus state of the peer',
-    load: async () => (await import('./info.ts')).info
-  },
-  {
-    name: 'members',
-    describe: 'List the nodes that find each other by gossip',
-    load: async () => (await import('./members.ts')).members
-  },
+  lazy('info', 'Show the version, the leader and the consensus state of the peer', () => import('./info.ts')),
+  lazy('members', 'List the nodes that find each other by gossip', () => import('./members.ts')),
   {
     name: 'join',
     describe: 'Connect the peer with other nodes',
@@ -115,11 +107,11 @@ export const commands: readonly CommandEntry[] = [
           await context.io.writeOut(`The orphaned copies of ${printable(from)} (${orphaned}) ${FATES[decision]}.\n`)
     }
   },
-  {
-    name: 'workers',
-    describe: 'List the background work of the peer, with its progress and last error',
-    load: async () => (await import('./workers.ts')).workers
-  },
+  lazy(
+    'workers',
+    'List the background work of the peer, with its progress and last error',
+    () => import('./workers.ts')
+  ),
   // Runs until the user interrupts it.
   {
     name: 'monitor',
@@ -138,11 +130,7 @@ export const commands: readonly CommandEntry[] = [
       }
     })
   },
-  {
-    name: 'events',
-    describe: 'Print what happens in the cluster, as it happens',
-    load: async () => (await import('./events.ts')).events
-  },
+  lazy('events', 'Print what happens in the cluster, as it happens', () => import('./events.ts')),
   {
     name: 'reload',
     describe: 'Let the peer reload its configuration',

@@ -80,7 +80,7 @@ export function layoutHealth({ leader, servers, tolerance }: GroupHealth): strin
   return `${layoutColumns([['Node', 'ID', 'State', 'Votes', 'Health'], ...rows])}\n${advice}`
 }
 
-export const peersHealth: Command = {
+export const command: Command = {
   run: async (_args, { client, io, json, signal }) => {
     const peers = await Array.fromAsync(client.peersRaft({ signal }))
     const health = judgeHealth(peers)

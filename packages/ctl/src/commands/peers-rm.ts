@@ -8,11 +8,11 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { findPeer } from '../find-peer.ts'
 import { errorMessage } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
 const MAX_SHOWN = 5
 
-export const peersRm: Command = {
+export const command: Command = {
   operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
     const [name = ''] = args.operands
@@ -58,7 +58,7 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
   if (count === 0) return
   const list = `${shown.join(', ')}${count > MAX_SHOWN ? ` and ${count - MAX_SHOWN} more` : ''}`
   await context.warn(
-    `${name} does not answer, and no other peer that answers has a copy of ${count} ${count === 1 ? 'pin' : 'pins'}: ${list}. ` +
+    `${name} does not answer, and no other peer that answers has a copy of ${counted(count, 'pin')}: ${list}. ` +
       `Keep the folder of ${name}, because it may have the only copy. Let it join again, or restore a backup`
   )
 }
@@ -88,7 +88,7 @@ async function warnOfKeptContent(context: Context, peer: string, name: string): 
   }
   if (count === 0) return
   await context.warn(
-    `${name} does not answer, and no other peer that answers keeps the content of ${count} removed ${count === 1 ? 'pin' : 'pins'}. ` +
+    `${name} does not answer, and no other peer that answers keeps the content of ${counted(count, 'removed pin')}. ` +
       `Keep the folder of ${name}, because "pin restore" may need it`
   )
 }

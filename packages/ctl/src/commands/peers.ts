@@ -14,7 +14,7 @@ import {
   raftPeerCodec,
   rebalanceProgressCodec
 } from '@quorate/client'
-import type { CommandEntry } from '../command.ts'
+import { type CommandEntry, lazy } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
 import { layoutPeer, layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
@@ -54,11 +54,11 @@ export const commands: readonly CommandEntry[] = [
       await context.printEach(raftPeerCodec, context.client.peersRaft({ signal: context.signal }), layoutRaftPeer)
     }
   },
-  {
-    name: 'peers health',
-    describe: 'Show whether the servers are healthy, and how many more may fail',
-    load: async () => (await import('./peers-health.ts')).peersHealth
-  },
+  lazy(
+    'peers health',
+    'Show whether the servers are healthy, and how many more may fail',
+    () => import('./peers-health.ts')
+  ),
   {
     name: 'peers transfer',
     describe: 'Transfer leadership to another member',
@@ -141,9 +141,5 @@ export const commands: readonly CommandEntry[] = [
       )
     }
   },
-  {
-    name: 'peers rm',
-    describe: 'Move the pins of a member to others, and remove it',
-    load: async () => (await import('./peers-rm.ts')).peersRm
-  }
+  lazy('peers rm', 'Move the pins of a member to others, and remove it', () => import('./peers-rm.ts'))
 ]

@@ -4,7 +4,7 @@ import { checkFollowed, readContent } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
 
-export const pinAdd: Command = {
+export const command: Command = {
   options: {
     replication: {
       alias: 'r',

@@ -17,7 +17,7 @@ import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
  */
 const MAX_NOTES = 100
 
-export const pinImport: Command = {
+export const command: Command = {
   options: pinFlags,
   operands: { usage: '<file|->', min: 1, max: 1 },
   run: async (args, context) => {

@@ -8,7 +8,7 @@ import { layoutPin } from '../layout.ts'
 import { listLargest, listSizes } from './pin-sizes.ts'
 import { listRemoved, selectionFlags } from './pin-trash.ts'
 
-export const pinLs: Command = {
+export const command: Command = {
   options: {
     filter: {
       type: 'string',

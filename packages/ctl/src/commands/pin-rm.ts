@@ -37,7 +37,7 @@ async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims)
   }
 }
 
-export const pinRm: Command = {
+export const command: Command = {
   options: waitFlags,
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   inSeveralDatacenters: true,

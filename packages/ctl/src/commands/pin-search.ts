@@ -22,7 +22,7 @@ async function searchContaining(args: Arguments, context: Context): Promise<void
   if (unasked.length > 0) throw new QuietExit(exitCodes.failed)
 }
 
-export const pinSearch: Command = {
+export const command: Command = {
   options: {
     prefix: { type: 'string', default: '', describe: 'Beginning of the name' },
     metadata: { type: 'string', describe: 'The pin has key=value. Can be repeated' },

@@ -19,7 +19,7 @@ import { type Arguments, parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
 export const selectionFlags = {
   since: {
@@ -85,7 +85,6 @@ function changedBy(args: Arguments, verb: string): readonly TrashSelection[] {
 }
 
 const secondOf = (ms: number): string => formatTime(Math.floor(ms / 1000) * 1000)
-const pinsOf = (count: number): string => (count === 1 ? '1 pin' : `${count} pins`)
 
 function layoutRemoved({ pin, removedAtMs, by, keptUntilMs = 0 }: RemovedPin): string {
   const kept = keptUntilMs > Date.now() ? ` | Content kept until: ${secondOf(keptUntilMs)}` : ''
@@ -128,15 +127,15 @@ export const pinRestore: Command = {
     }
     const { present, collected, unknown, failed } = counts
     if (present + collected + unknown + failed === 0) throw new CtlError('no pin in the trash matches')
-    await io.writeErr(`${pinsOf(present + collected + unknown)} restored\n`)
+    await io.writeErr(`${counted(present + collected + unknown, 'pin')} restored\n`)
     if (unknown > 0)
       await context.warn(
-        `the content of ${pinsOf(unknown)} could not be checked. "quorate-ctl status" shows whether it is pinned`
+        `the content of ${counted(unknown, 'pin')} could not be checked. "quorate-ctl status" shows whether it is pinned`
       )
     const problems = [
-      failed > 0 && `${pinsOf(failed)} could not be restored`,
+      failed > 0 && `${counted(failed, 'pin')} could not be restored`,
       collected > 0 &&
-        `the content of ${pinsOf(collected)} has been collected: no peer has all blocks. Add it again, or restore it from a backup`
+        `the content of ${counted(collected, 'pin')} has been collected: no peer has all blocks. Add it again, or restore it from a backup`
     ].filter((problem) => problem !== false)
     if (problems.length > 0) throw new CtlError(problems.join(', and '))
   }
@@ -157,7 +156,7 @@ export const pinPurge: Command = {
         await context.print(removedPinCodec, removed, ({ pin }) => printable(`${pin.cid} | ${pin.name} | purged`))
       }
     }
-    await io.writeErr(`${pinsOf(count)} purged${count > 0 ? '. "quorate-ctl ipfs gc" frees the space' : ''}\n`)
+    await io.writeErr(`${counted(count, 'pin')} purged${count > 0 ? '. "quorate-ctl ipfs gc" frees the space' : ''}\n`)
     if (unseen.size > 0) throw new CtlError(`no pin in the trash matches ${[...unseen].join(', ')}`)
   }
 }

@@ -5,7 +5,7 @@ import { parseOption, readContent, readExpiry } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
 
-export const pinUpdate: Command = {
+export const command: Command = {
   options: { name: pinFlags.name as object, ...expiryFlag, ...waitFlags },
   operands: { usage: '<existing CID> <new CID|path>', min: 2, max: 2 },
   inSeveralDatacenters: true,

@@ -53,7 +53,7 @@ export function layoutClaims({ cid, claims, names }: PinClaims): string {
   ].join('\n')
 }
 
-export const pinWhy: Command = {
+export const command: Command = {
   operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = await cidOf(context, args.operands[0])

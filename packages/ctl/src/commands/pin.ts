@@ -2,7 +2,7 @@
 
 import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
 import { checkFollowed, parseOption } from '../arguments.ts'
-import type { Command, CommandEntry } from '../command.ts'
+import { type Command, type CommandEntry, lazy } from '../command.ts'
 import { layoutPin, printable } from '../layout.ts'
 
 const protection = (method: 'protect' | 'unprotect'): Command => ({
@@ -25,21 +25,9 @@ const layoutFollow = ({ path, cid, sinceMs, next, error }: Follow): string =>
   ].join(' | ')
 
 export const commands: readonly CommandEntry[] = [
-  {
-    name: 'pin add',
-    describe: 'Pin content by CID or path',
-    load: async () => (await import('./pin-add.ts')).pinAdd
-  },
-  {
-    name: 'pin import',
-    describe: 'Pin all CIDs in a file',
-    load: async () => (await import('./pin-import.ts')).pinImport
-  },
-  {
-    name: 'pin rm',
-    describe: 'Unpin content by CID or path',
-    load: async () => (await import('./pin-rm.ts')).pinRm
-  },
+  lazy('pin add', 'Pin content by CID or path', () => import('./pin-add.ts')),
+  lazy('pin import', 'Pin all CIDs in a file', () => import('./pin-import.ts')),
+  lazy('pin rm', 'Unpin content by CID or path', () => import('./pin-rm.ts')),
   {
     name: 'pin restore',
     describe: 'Bring removed pins back from the trash',
@@ -50,16 +38,16 @@ export const commands: readonly CommandEntry[] = [
     describe: 'Delete pins from the trash, and release their content',
     load: async () => (await import('./pin-trash.ts')).pinPurge
   },
-  {
-    name: 'pin search',
-    describe: 'Find pins by name, metadata or status, or by a block that they contain',
-    load: async () => (await import('./pin-search.ts')).pinSearch
-  },
-  {
-    name: 'pin why',
-    describe: 'Show who needs a CID: operators, versions, follows, mirrors, sharded roots, uploads, the trash',
-    load: async () => (await import('./pin-why.ts')).pinWhy
-  },
+  lazy(
+    'pin search',
+    'Find pins by name, metadata or status, or by a block that they contain',
+    () => import('./pin-search.ts')
+  ),
+  lazy(
+    'pin why',
+    'Show who needs a CID: operators, versions, follows, mirrors, sharded roots, uploads, the trash',
+    () => import('./pin-why.ts')
+  ),
   {
     name: 'pin protect',
     describe: 'Let nobody remove a pin',
@@ -70,11 +58,7 @@ export const commands: readonly CommandEntry[] = [
     describe: 'Let a protected pin be removed again',
     ...protection('unprotect')
   },
-  {
-    name: 'pin update',
-    describe: 'Pin new content with the options and peers of an existing pin',
-    load: async () => (await import('./pin-update.ts')).pinUpdate
-  },
+  lazy('pin update', 'Pin new content with the options and peers of an existing pin', () => import('./pin-update.ts')),
   {
     name: 'pin follows',
     describe: 'List the pins that follow a name',
@@ -91,9 +75,5 @@ export const commands: readonly CommandEntry[] = [
       await client.follows.end(path, { signal })
     }
   },
-  {
-    name: 'pin ls',
-    describe: 'List the pinset, or show one pin',
-    load: async () => (await import('./pin-ls.ts')).pinLs
-  }
+  lazy('pin ls', 'List the pinset, or show one pin', () => import('./pin-ls.ts'))
 ]

@@ -14,7 +14,7 @@ import { openBar } from './add.ts'
 
 const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
 
-export const publish: Command = {
+export const command: Command = {
   options: {
     name: { alias: 'n', type: 'string', default: '', describe: 'The name to switch, from `name create`' },
     keep: {

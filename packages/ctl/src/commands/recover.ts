@@ -5,7 +5,7 @@ import { parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { layoutStatus } from '../layout.ts'
 
-export const recover: Command = {
+export const command: Command = {
   options: { local: { type: 'boolean', describe: 'Only on this peer' } },
   operands: { usage: '[CID]', min: 0, max: 1 },
   inSeveralDatacenters: true,

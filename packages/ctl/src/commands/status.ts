@@ -14,7 +14,7 @@ import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
 import { layoutCount, layoutStatus } from '../layout.ts'
 
-export const status: Command = {
+export const command: Command = {
   options: {
     local: { type: 'boolean', describe: 'Ask only this peer' },
     filter: {

@@ -25,7 +25,7 @@ const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l'
 const HISTORY_LENGTH = 150
 const REDRAW_MS = 1_000
 
-export const top: Command = {
+export const command: Command = {
   run: async (_args, context) => {
     const { io, signal, json } = context
     if (!io.stdoutIsTty || json) return printOnce(context)

@@ -13,7 +13,7 @@ function readSize(text: string): number {
   throw new CtlError(`option --max-size must be a size such as 20MB, not ${JSON.stringify(text)}`)
 }
 
-export const uploadUrl: Command = {
+export const command: Command = {
   readsOwner: true,
   options: {
     'max-size': {

@@ -21,22 +21,14 @@ function row({ name, state, detail, progress, finishedAtMs, lastError }: WorkerS
   ]
 }
 
-export const workers: Command = {
+export const command: Command = {
   run: async (_args, context) => {
-    const found: WorkerStatus[] = []
-    try {
-      for await (const worker of context.client.workers({ signal: context.signal })) found.push(worker)
-    } catch (cause) {
+    const found = await Array.fromAsync(context.client.workers({ signal: context.signal })).catch((cause: unknown) => {
       if (cause instanceof ApiError && cause.code === 'route-not-found')
         throw new ApiError(cause.code, TOO_OLD, { cause })
       throw cause
-    }
-    await printColumns(
-      context,
-      workerCodec,
-      found,
-      ['Worker', 'State', 'Progress', 'Finished', 'Detail', 'Last error'],
-      row
-    )
+    })
+    const header = ['Worker', 'State', 'Progress', 'Finished', 'Detail', 'Last error']
+    await printColumns(context, workerCodec, found, header, row)
   }
 }

@@ -139,49 +139,33 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
-  let [
-    peers,
-    wideArea,
-    raft,
-    alerts,
-    free,
-    used,
-    backups,
-    publicReach,
-    publicDetails,
-    [count],
-    failedPins,
-    replacements,
-    names,
-    [workers],
-    owners,
-    closed
-  ] = await Promise.all([
-    ask('peers', (options) => collect(client.peers(options))),
-    ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
-    ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
-    ask('alerts', (options) => client.healthAlerts(options)),
-    ask('disks', (options) => client.metrics('freespace', options)),
-    ask('disks', (options) => client.metrics('reposize', options)),
-    ask('backups', (options) => client.metrics(backupsMetric, options)),
-    ask(undefined, (options) => client.metrics(publicReachMetric, options)),
-    ask(undefined, (options) => client.metrics(publicDetailsMetric, options)),
-    ask('copies', async (options) => [await client.statusCount(options)]),
+  const answers = await allValues({
+    peers: ask('peers', (options) => collect(client.peers(options))),
+    wideArea: ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
+    raft: ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
+    alerts: ask('alerts', (options) => client.healthAlerts(options)),
+    free: ask('disks', (options) => client.metrics('freespace', options)),
+    used: ask('disks', (options) => client.metrics('reposize', options)),
+    backups: ask('backups', (options) => client.metrics(backupsMetric, options)),
+    publicReach: ask(undefined, (options) => client.metrics(publicReachMetric, options)),
+    publicDetails: ask(undefined, (options) => client.metrics(publicDetailsMetric, options)),
+    count: ask('copies', async (options) => [await client.statusCount(options)]).then(([count]) => count),
     // A failure here is not recorded, because the status count already shows whether any copies have failed.
-    ask(undefined, (options) =>
+    failedPins: ask(undefined, (options) =>
       collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
     ),
-    ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
-    ask('names', (options) => client.names.list(options)),
-    ask(undefined, async (options) => [await collect(client.workers(options))]),
-    ask(undefined, (options) => collect(client.owners(options), 1)),
+    replacements: ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
+    names: ask('names', (options) => client.names.list(options)),
+    workers: ask(undefined, async (options) => [await collect(client.workers(options))]).then(([workers]) => workers),
+    hasOwners: ask(undefined, (options) => collect(client.owners(options), 1)).then((owners) => owners.length > 0),
     // Test only the servers' ports, because a client may be behind NAT.
-    Promise.all(
+    closedPorts: Promise.all(
       members
         .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
         .map((member) => dial(member, signal))
-    )
-  ])
+    ).then((closed) => closed.flat())
+  })
+  let { peers } = answers
   const differs = Object.values(disagreement({ members, peers })).some((nodes) => nodes.length > 0)
   if (differs && agent.clusterId !== '' && peers.length > 0 && performance.now() - beganMs < SETTLE_MS) {
     await pauseOrThrow(beganMs + SETTLE_MS - performance.now(), signal)
@@ -189,26 +173,13 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
-  const observed = {
-    agent,
-    members,
-    wideArea,
-    peers,
-    raft,
-    alerts,
-    free,
-    used,
-    backups,
-    publicReach,
-    publicDetails,
-    count,
-    failedPins,
-    replacements,
-    names,
-    hasOwners: owners.length > 0,
-    workers
-  }
-  return { ...observed, ...(checks.length > 0 && { checks }), closedPorts: closed.flat(), failures }
+  return { ...answers, agent, members, peers, ...(checks.length > 0 && { checks }), failures }
+}
+
+/** Like `Promise.all`, but for an object: waits for all its values, and returns the results under the same keys. */
+async function allValues<T extends object>(promises: T): Promise<{ [Key in keyof T]: Awaited<T[Key]> }> {
+  const entries = Object.entries(promises).map(async ([key, promise]) => [key, await promise])
+  return Object.fromEntries(await Promise.all(entries))
 }
 
 async function collect<T>(items: AsyncIterable<T>, limit = Number.POSITIVE_INFINITY): Promise<T[]> {

@@ -57,11 +57,7 @@ export const unreachablePeers = (facts: Facts): readonly string[] =>
 /** Returns one finding for each failing port, combining all nodes that got the same failure. */
 function failedPorts(facts: Facts, check: string, network: PortCheck['network']): Finding[] {
   const attempts = attemptsOf(facts).filter((attempt) => attempt.network === network)
-  const groups = new Map<string, Attempt[]>()
-  for (const attempt of attempts.filter(hasFailed)) {
-    const key = `${attempt.peer} ${attempt.state} ${attempt.error}`
-    groups.set(key, [...(groups.get(key) ?? []), attempt])
-  }
+  const groups = Map.groupBy(attempts.filter(hasFailed), ({ peer, state, error }) => `${peer} ${state} ${error}`)
   return [...groups.values()].map((group) => {
     const from = listNames(group.map((attempt) => attempt.from))
     const failed = group[0]!

@@ -1,0 +1,53 @@
+/** Small components that several pages and dialogs share: form fields, error messages and placeholders for lists. */
+
+import type { ComponentChildren, InputHTMLAttributes } from 'preact'
+
+interface FieldProps extends Omit<InputHTMLAttributes, 'role'> {
+  readonly label: string
+  /** A short explanation, shown in smaller type after the label. */
+  readonly hint?: string
+}
+
+/** An input with its label. Other properties are passed to the input. Plain text inputs have no autocompletion. */
+export const Field = ({ label, hint, ...input }: FieldProps) => (
+  <label>
+    {label} {hint !== undefined && <small>{hint}</small>}
+    <input autocomplete={input.type === undefined ? 'off' : undefined} {...(input as object)} />
+  </label>
+)
+
+/** Shows an error message, which screen readers announce. Shows nothing if the message is empty. */
+export const Failure = ({ error }: { readonly error: string }) =>
+  error === '' ? null : (
+    <p class="failure" role="alert">
+      {error}
+    </p>
+  )
+
+interface NotLoadedProps {
+  /** What the list contains, such as `pins`. */
+  readonly what: string
+  readonly error: string
+  /** Shown below the error message. */
+  readonly children?: ComponentChildren
+}
+
+/** Takes the place of a list that could not be read or, if `error` is empty, that is still being read. */
+export function NotLoaded({ what, error, children }: NotLoadedProps) {
+  if (error === '') return <p class="empty quiet">Reading the {what}…</p>
+  return (
+    <div class="empty" role="alert">
+      <h2>The {what} cannot be read</h2>
+      <p>{error}</p>
+      {children}
+    </div>
+  )
+}
+
+/** Takes the place of a list that has no entries. */
+export const EmptyList = ({ what, text }: { readonly what: string; readonly text: string }) => (
+  <div class="empty">
+    <h2>No {what}</h2>
+    <p>{text}</p>
+  </div>
+)
