@@ -25,7 +25,7 @@ import type { PeerRecord } from '../state/peer-record.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { answerTrash } from './answer-trash.ts'
-import { CATCH_UP_MS, type ClientChecks, checkedHandlers, collectWarnings } from './client-checks.ts'
+import { CATCH_UP_MS, type ClientChecks, collectWarnings } from './client-checks.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { StoringJoins } from './storing-joins.ts'
 
@@ -49,7 +49,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerJoins(components, self, checks)
   answerFollows(components, checks)
   answerPins(components, checks)
-  answerTrash(components, checks.caughtUp)
+  answerTrash(components.trash, checks)
   answerServers(components)
   answerTokens(components)
 }
@@ -130,9 +130,8 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
 
 /** Lets clients read and change the pinset. */
 function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
-  const { rpc, raft, pins } = components
-  const { caughtUp } = checks
-  const handle = checkedHandlers(rpc, checks)
+  const { rpc, pins } = components
+  const { caughtUp, handle, handleStream, withIndex } = checks
   handle(rpcMethods.pins.get, async ({ cid }) => {
     const { pin, kept } = await components.trash.lookUp(cid)
     if (pin === undefined) return { kept }
@@ -141,8 +140,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     if (listed === undefined) return { pin: record, kept, isHidden: true }
     return { pin: record, kept, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
   })
-  rpc.handleStream(rpcMethods.pins.replacements, async function* ({ after }, { peer, signal }) {
-    await caughtUp(after, signal)
+  handleStream(rpcMethods.pins.replacements, async function* (_request, { peer, signal }) {
     // A member that only stores must not learn the names of owners.
     const isStoring = components.records.get(peer)?.storing !== undefined
     for await (const page of pins.replacements({ signal }))
@@ -157,7 +155,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   handle(rpcMethods.pins.refresh, async ({ consistency, tokenId }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })
     const isRevoked = tokenId !== undefined && !stale && !components.tokens().has(tokenId)
-    return { stale, index: raft.status().appliedIndex, ...(isRevoked && { isRevoked }) }
+    return withIndex({ stale, ...(isRevoked && { isRevoked }) })
   })
   handle(rpcMethods.pins.scan, async ({ query }, { signal }) => {
     const page = await pins.scan({ ...query, after: query.after, statuses: undefined }, { signal })
@@ -174,12 +172,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const { warnings, warn } = collectWarnings()
     const pin = await pins.pin(cid, options, { signal, stamp, replaces, warn, by: by ?? `peer ${nameOfPeer(peer)}` })
     const stored = again ? await pins.get(cid) : undefined
-    return {
-      pin: encodePin(stored ?? pin),
-      hasReplaced: replaces !== undefined,
-      warnings,
-      index: raft.status().appliedIndex
-    }
+    return withIndex({ pin: encodePin(stored ?? pin), hasReplaced: replaces !== undefined, warnings })
   })
   handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
     const { warnings, warn } = collectWarnings()
@@ -187,16 +180,16 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const refusals = results.flatMap((error, at) =>
       error === undefined ? [] : [{ at, code: String(errorCode(error) ?? ''), message: error.message }]
     )
-    return { refusals, warnings, index: raft.status().appliedIndex }
+    return withIndex({ refusals, warnings })
   })
   handle(rpcMethods.pins.unpin, async ({ cid, stamp, by, isUpload }, { peer, signal }) => {
     const call = { signal, stamp, by: by ?? `peer ${nameOfPeer(peer)}` }
     const pin = await pins.unpin(cid, isUpload ? { ...call, claimant: UPLOAD } : call)
-    return { pin: encodePin(pin), index: raft.status().appliedIndex }
+    return withIndex({ pin: encodePin(pin) })
   })
   handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp }, { signal }) => {
     const pin = await pins.protect(cid, isProtected, { signal, stamp })
-    return { pin: encodePin(pin), index: raft.status().appliedIndex }
+    return withIndex({ pin: encodePin(pin) })
   })
 }
 

@@ -3,18 +3,17 @@
  * the servers. A client of a release up to 0.9.0 gets only the tokens without limits, as one list, and so refuses the others.
  */
 
-import { type AbortOptions, pause } from '@quorate/base'
 import { type AccessTokens, isLimited, type StoredToken } from '@quorate/ports'
 import { clusterTokens } from '../cluster/access/cluster-tokens.ts'
 import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { type TokenChange, TokenTable } from '../state/token-table.ts'
+import { awaitArrival } from './arrival.ts'
 import type { ServerLink } from './server-link.ts'
 
 /** Approximate size of the changes in one row. */
 const ROW_BYTES = 64 * 1024
-/** The stream may be changing to another server. The token is committed, so it is answered in any case. */
-const ARRIVAL_MS = 3_000
+
 const ARRIVAL_PAUSE_MS = 2
 
 export type TokenNews = Pick<RpcResponse<typeof rpcMethods.cluster.follow>[number], 'tokens' | 'tokenChanges'>
@@ -96,17 +95,14 @@ export class TokenReceiver {
 /** The access tokens of a client. */
 export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(news: TokenNews): void } {
   const known = new TokenReceiver()
-  /** Only the stream adds a token. It reports no removal of one that it has never reported. */
-  const arrival = async (id: string, { signal = new AbortController().signal }: AbortOptions): Promise<void> => {
-    const endMs = performance.now() + ARRIVAL_MS
-    while (known.table?.has(id) !== true && performance.now() < endMs && (await pause(ARRIVAL_PAUSE_MS, signal)));
-  }
   const api = clusterTokens({
     records: () => known.table,
     create: async (record, options) => {
       const method = rpcMethods.tokens[isLimited(record) ? 'createLimited' : 'create']
       await link.call('create a token', method, { record: encodeTokenRecord(record) }, options)
-      if (record.upload === undefined) await arrival(record.id, options)
+      // Only the stream may add a token here, because it never reports the removal of a token that it has not sent.
+      const hasArrived = (): boolean => known.table?.has(record.id) === true
+      if (record.upload === undefined) await awaitArrival(hasArrived, options.signal, ARRIVAL_PAUSE_MS)
     },
     revoke: async (id, options) => {
       await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)

@@ -31,6 +31,7 @@ import {
 } from '@quorate/ports'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import type { WriteSession } from '../cluster/consensus/write-session.ts'
+import type { RpcRequest, RpcResponse, UnaryMethod } from '../cluster/rpc/methods.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import { MAX_PINS_AT_ONCE } from '../cluster/rpc/schemas.ts'
@@ -148,14 +149,10 @@ export class RemotePins implements Pins {
       pin,
       hasReplaced,
       warnings = []
-    } = await this.write('pin', call, async (server, stamp, again, limits) => {
+    } = await this.#send('pin', call, async (server, stamp, again, limits) => {
       try {
-        return await rpc.call(
-          server,
-          methods.pin,
-          { cid, options, stamp, again, after: seen.index, replaces, by: call.by },
-          limits
-        )
+        const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by }
+        return await rpc.call(server, methods.pin, request, limits)
       } catch (error) {
         // The server refuses before it looks whether an earlier attempt was applied.
         throw again && isRefusal(error) ? unknownOutcome(error) : error
@@ -168,14 +165,11 @@ export class RemotePins implements Pins {
 
   async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
     const isUpload = call.claimant === UPLOAD
-    const { rpc, seen } = this.#parts
     const results: (Error | undefined)[] = []
     // In turn, because a later request may be about the same CID.
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
-      const { refusals, warnings = [] } = await this.write('pin', call, (server, stamp, _again, limits) =>
-        rpc.call(server, methods.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
-      )
+      const { refusals, warnings = [] } = await this.write('pin', methods.pinMany, { requests: some, isUpload }, call)
       for (const warning of warnings) call.warn?.(...warning)
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       results.push(...some.map((_, at) => errors.get(at)))
@@ -211,30 +205,20 @@ export class RemotePins implements Pins {
 
   async unpin(cid: CidString, call: RemovalOptions & ClaimOptions = {}): Promise<Pin> {
     const isUpload = call.claimant === UPLOAD
-    const { rpc, seen } = this.#parts
-    const { pin } = await this.write('unpin', call, (server, stamp, _again, limits) =>
-      rpc.call(server, methods.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)
-    )
+    const { pin } = await this.write('unpin', methods.unpin, { cid, by: call.by, isUpload }, call)
     return decodePin(pin).pin
   }
 
   async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
-    const { rpc, seen } = this.#parts
-    const { pin } = await this.write('protect', call, (server, stamp, _again, limits) =>
-      rpc.call(server, methods.protect, { cid, protected: isProtected, stamp, after: seen.index }, limits)
-    )
+    const { pin } = await this.write('protect', methods.protect, { cid, protected: isProtected }, call)
     return decodePin(pin).pin
   }
 
   async refresh(consistency: ReadConsistency, call: AbortOptions = {}): Promise<boolean> {
     if (consistency === 'local') return false
     const { link, seen } = this.#parts
-    const { stale, index } = await link.call(
-      'read the latest pins',
-      methods.refresh,
-      () => ({ consistency, after: seen.index }),
-      call
-    )
+    const request = () => ({ consistency, after: seen.index })
+    const { stale, index } = await link.call('read the latest pins', methods.refresh, request, call)
     seen.through(index)
     return stale
   }
@@ -260,8 +244,27 @@ export class RemotePins implements Pins {
     return this.#parts.changes.follow(listener, after)
   }
 
+  /**
+   * Calls a method that changes the replicated state, and adds `stamp` and `after` to its request. The response must
+   * have an `index`.
+   *
+   * @param what - the action, for error messages, such as `create an owner`
+   */
+  write<M extends UnaryMethod>(
+    what: string,
+    method: M,
+    request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
+    call: AbortOptions & Pick<Terms, 'ifOff'>
+  ): Promise<RpcResponse<M>> {
+    const { rpc, seen } = this.#parts
+    return this.#send(what, call, async (server, stamp, _again, limits) => {
+      const answer = await rpc.call(server, method, { ...request, stamp, after: seen.index } as RpcRequest<M>, limits)
+      return answer as RpcResponse<M> & { readonly index: number }
+    })
+  }
+
   /** Sends a write until a server answers. All attempts have the same number. */
-  async write<T extends { readonly index: number }>(
+  async #send<T extends { readonly index: number }>(
     what: string,
     call: AbortOptions & Pick<Terms, 'ifOff'>,
     send: (

@@ -1,5 +1,6 @@
 /** Decides what the join of a member that only stores writes into the log. It chooses neither the size nor the rate of these entries. Used by `answer-clients.ts`. */
 
+import { orUndefined } from '@quorate/base'
 import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
 import { withPeerId } from '../cluster/network/address-book.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
@@ -42,11 +43,8 @@ export class StoringJoins {
 
 /** Every member lists these addresses in its API. */
 function isUsable(address: string, peer: PeerIdString): boolean {
-  try {
-    return address.length <= MAX_ADDRESS_LENGTH && parseMultiaddr(withPeerId(address, peer)).endsWith(`/p2p/${peer}`)
-  } catch {
-    return false
-  }
+  if (address.length > MAX_ADDRESS_LENGTH) return false
+  return orUndefined(() => parseMultiaddr(withPeerId(address, peer)))?.endsWith(`/p2p/${peer}`) === true
 }
 
 const describe = ({ peername, addresses, holdsPins }: PeerRecord): string =>

@@ -119,7 +119,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
-  const checks = createClientChecks({ raft, records: state.peerRecords, notReady: () => readiness.refusal() }, id)
+  const checks = createClientChecks({ rpc: network.rpc, raft, records: state.peerRecords, readiness }, id)
   const common = { ...core, members, servers, pins }
   const running = parts.move()
   return {

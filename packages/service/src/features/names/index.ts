@@ -6,7 +6,6 @@
 
 import type { OwnNames, SeriesParts } from '@quorate/ports'
 import { listedPins } from '../../api/operations/listed-pins.ts'
-import { whenReady } from '../../client-role/client-checks.ts'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { nameMethods, seriesMethods } from './calls.ts'
 import { NameReceiver, NameSender } from './own/followed-names.ts'
@@ -39,7 +38,7 @@ export const names: Feature = {
     versionRoutes(server, parts.peer, parts)
   },
   onServer(peer, server) {
-    const { raft, state, readiness } = server
+    const { state, checks } = server
     const { ownNames, republisher } = createOwnNames(peer, server)
     const { series, worker, stop } = createSeries(peer, server, ownNames)
     return {
@@ -48,27 +47,16 @@ export const names: Feature = {
       workers: [republisher, worker],
       openFeed: () => new NameSender(state),
       start() {
-        answerNames(
-          peer.rpc,
-          whenReady(ownNames, () => readiness.refusal())
-        )
-        answerSeries(
-          peer.rpc,
-          whenReady(series, () => readiness.refusal()),
-          {
-            appliedIndex: () => raft.status().appliedIndex,
-            revisionOf: (id) => state.names().get(id)?.revision ?? 0
-          }
-        )
+        answerNames(peer.rpc, () => checks.ifReady(ownNames))
+        answerSeries(peer.rpc, series, server)
       },
       stop
     }
   },
   onClient(peer, client) {
     const receiver = new NameReceiver()
-    const parts = { ...client, received: receiver }
     return {
-      ...onEveryPeer(peer, remoteNames(parts, client.writeTimeoutMs), remoteSeries(parts)),
+      ...onEveryPeer(peer, remoteNames(client, receiver), remoteSeries(client, receiver)),
       hooks: { ownRecord: (id) => receiver.published(id) },
       receiver
     }

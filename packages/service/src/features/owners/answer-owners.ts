@@ -3,11 +3,11 @@
 import { errorCode, pause } from '@quorate/base'
 import type { OwnerChanges } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi } from '@quorate/ports'
-import type { Raft, SessionStamp } from '@quorate/raft'
-import { type ClientChecks, checkedHandlers, collectWarnings } from '../../client-role/client-checks.ts'
+import type { SessionStamp } from '@quorate/raft'
+import { encoded } from '../../client-role/answer-trash.ts'
+import { type ClientChecks, collectWarnings } from '../../client-role/client-checks.ts'
 import type { RpcResponse } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import type { OpResult } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import { encodeEntry } from '../../state/removed-pin.ts'
 import { ownerMethods as methods } from './calls.ts'
@@ -15,25 +15,14 @@ import { ownerMethods as methods } from './calls.ts'
 /** A client takes a longer silence for a failure of its server. */
 export const HEARTBEAT_MS = 2_000
 
-export interface AnswerOwnersComponents {
-  readonly rpc: PeerRpc
-  readonly raft: Pick<Raft<OpResult>, 'status'>
-  /** The writes of these two take the `stamp` of `WriteOptions`. */
-  readonly owners: OwnersApi
-  readonly ownerClaims: OwnerClaims
-}
-
 const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })
 const writeOf = (signal: AbortSignal, stamp: SessionStamp) => ({ signal, stamp })
 
-export function answerOwners(components: AnswerOwnersComponents, checks: ClientChecks): void {
-  const { rpc, raft, owners, ownerClaims: claims } = components
-  const { caughtUp } = checks
-  const handle = checkedHandlers(rpc, checks)
-  const withIndex = <T extends object>(answer: T) => ({ ...answer, index: raft.status().appliedIndex })
+/** Registers the handlers. The writing methods of `owners` and `claims` must accept the `stamp` of `WriteOptions`. */
+export function answerOwners(rpc: PeerRpc, owners: OwnersApi, claims: OwnerClaims, checks: ClientChecks): void {
+  const { caughtUp, handle, handleStream, withIndex } = checks
 
-  rpc.handleStream(methods.list, async function* ({ after }, { signal }) {
-    await caughtUp(after, signal)
+  handleStream(methods.list, async function* (_request, { signal }) {
     for await (const page of owners.list({ signal })) yield* page
   })
   handle(methods.get, ({ owner }, { signal }) => owners.get(owner, { signal }))
@@ -53,8 +42,7 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
     const found = await claims.get(owner, cid, { signal })
     return { found: found && encodeOwned(found) }
   })
-  rpc.handleStream(methods.pins, async function* ({ owner, last, consistency, after }, { signal }) {
-    await caughtUp(after, signal)
+  handleStream(methods.pins, async function* ({ owner, last, consistency }, { signal }) {
     for await (const page of claims.pages(owner, { signal, after: last, ...(consistency && { consistency }) }))
       yield* page.map(encodeOwned)
   })
@@ -69,17 +57,13 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
     withIndex({ pin: encodePin(await claims.release(owner, cid, { ...writeOf(signal, stamp), by })) })
   )
 
-  rpc.handleStream(methods.trashed, async function* ({ owner, selection, after, last }, { signal }) {
-    await caughtUp(after, signal)
-    for await (const page of claims.trashed(owner, selection, { signal, after: last }))
-      for (const entry of page) yield encodeEntry(entry, encodePin(entry.pin))
-  })
-  rpc.handleStream(methods.restore, async function* ({ owner, selection, after }, { signal }) {
-    await caughtUp(after, signal)
+  handleStream(methods.trashed, ({ owner, selection, last }, { signal }) =>
+    encoded(claims.trashed(owner, selection, { signal, after: last }))
+  )
+  handleStream(methods.restore, async function* ({ owner, selection }, { signal }) {
     for await (const page of claims.restore(owner, selection, { signal })) yield* page.map(withIndex)
   })
-  rpc.handleStream(methods.purge, async function* ({ owner, selection, after }, { signal }) {
-    await caughtUp(after, signal)
+  handleStream(methods.purge, async function* ({ owner, selection }, { signal }) {
     for await (const page of claims.purge(owner, selection, { signal }))
       for (const entry of page) yield withIndex({ entry: encodeEntry(entry, encodePin(entry.pin)) })
   })

@@ -2,12 +2,10 @@
 
 import { type AbortOptions, pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { type Discard, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
-import type { KeptLookUp, Pins } from '@quorate/ports'
+import { type Discard, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
-import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
+import type { PeerParts } from '../feature.ts'
 
 /** How often, and after which pause, a member tries again if its tracker, an upload or a running pin still has a root. */
 const ATTEMPTS = 4
@@ -16,17 +14,8 @@ const RETRY_MS = 500
 export type Discarded = RpcResponse<typeof rpcMethods.ipfs.discard>
 export type DiscardAt = (member: PeerIdString, content: Discard, call: Required<AbortOptions>) => Promise<Discarded>
 
-export interface DiscardComponents {
-  readonly id: PeerIdString
-  readonly rpc: PeerRpc
-  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'pinLsCid'>
-  readonly pins: Pick<Pins, 'allFollowed'>
-  readonly lookUp: KeptLookUp
-  readonly tracker: Pick<LocalPinTracker, 'releaseKept'>
-}
-
 /** Answers the calls of the servers, and returns the function that makes one. */
-export function connectDiscards(parts: DiscardComponents): DiscardAt {
+export function connectDiscards(parts: PeerParts): DiscardAt {
   const { id, rpc } = parts
   rpc.handle(rpcMethods.ipfs.discard, (content, { signal }) => discardHere(parts, content, { signal }))
   return (member, { roots, blocks, spared }, call) => {
@@ -36,11 +25,7 @@ export function connectDiscards(parts: DiscardComponents): DiscardAt {
   }
 }
 
-async function discardHere(
-  parts: DiscardComponents,
-  content: Discard,
-  call: Required<AbortOptions>
-): Promise<Discarded> {
+async function discardHere(parts: PeerParts, content: Discard, call: Required<AbortOptions>): Promise<Discarded> {
   const { connector, pins, tracker, lookUp } = parts
   const { roots } = content
   /** Whether the node has a pin that the cluster no longer wants. */
@@ -72,7 +57,7 @@ async function discardHere(
   }
 }
 
-const hasRoot = (connector: DiscardComponents['connector'], { cid }: PinRoot, call: AbortOptions): Promise<boolean> =>
+const hasRoot = (connector: PeerParts['connector'], { cid }: PinRoot, call: AbortOptions): Promise<boolean> =>
   connector.getBlock(cid, { ...call, isLocal: true }).then(
     () => true,
     (error: unknown) => !(error instanceof IpfsRequestError && error.code === 'not-found')

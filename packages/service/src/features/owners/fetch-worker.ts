@@ -69,16 +69,14 @@ const INTERRUPTED = new Error('the fetch was interrupted')
 export class FetchWorker extends LoopWorker {
   readonly #parts: FetchWorkerComponents
   readonly #pinTimeoutMs: number
-  readonly #turnMs: number
   readonly #queues = new Map<string, Queue>()
   #turns = 0
   #woken = new AbortController()
 
-  constructor(components: FetchWorkerComponents, init: { readonly pinTimeoutMs: number; readonly turnMs?: number }) {
+  constructor(components: FetchWorkerComponents, init: { readonly pinTimeoutMs: number }) {
     super('fetching')
     this.#parts = components
     this.#pinTimeoutMs = init.pinTimeoutMs || Number.POSITIVE_INFINITY
-    this.#turnMs = init.turnMs ?? TURN_MS
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
@@ -156,7 +154,7 @@ export class FetchWorker extends LoopWorker {
     const most = [...this.#queues.values()].reduce((a, b) => (b.fetches.size > a.fetches.size ? b : a))
     const oldest = all.reduce((a, b) => (b.sinceMs < a.sinceMs ? b : a))
     if (most.fetches.size > 1) [...most.fetches.values()].at(-1)!.stopping.abort(INTERRUPTED)
-    else if (performance.now() - oldest.sinceMs >= this.#turnMs) oldest.stopping.abort(INTERRUPTED)
+    else if (performance.now() - oldest.sinceMs >= TURN_MS) oldest.stopping.abort(INTERRUPTED)
   }
 
   /** The pin with the fewest attempts among those that are due. */

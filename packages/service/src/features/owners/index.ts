@@ -23,7 +23,8 @@ import { Rooms } from './room.ts'
 import { ownerRoutes } from './routes.ts'
 import { Sweeper } from './sweeper.ts'
 import { OwnerEvents } from './view/owner-events.ts'
-import { ownerView, pinOfOwner } from './view/owner-view.ts'
+import { ownerView } from './view/owner-view.ts'
+import { pinOfOwner } from './view/view-pins.ts'
 
 // For backups.
 export { OwnerLog } from './owner-log.ts'
@@ -41,7 +42,7 @@ export const owners: Feature = {
     const sweeper = new Sweeper({ ...parts, discardAt: connectDiscards(peer) })
     const owners = new LocalOwners({ ...parts, sweeper })
     const requests = new OwnerRequests({ ...server, replication: config.cluster })
-    const ownerClaims = new LocalOwnerClaims({ ...parts, owners, requests, content: server.keptContent })
+    const ownerClaims = new LocalOwnerClaims({ ...parts, owners, requests })
     const fetchWorker = new FetchWorker(
       {
         pending: ownerClaims.pending(),
@@ -65,7 +66,7 @@ export const owners: Feature = {
         }
       },
       workers: [sweeper, fetchWorker],
-      start: () => answerOwners({ ...parts, owners, ownerClaims }, server.checks)
+      start: () => answerOwners(peer.rpc, owners, ownerClaims, server.checks)
     }
   },
   onClient(peer, client) {

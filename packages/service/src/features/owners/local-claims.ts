@@ -1,6 +1,6 @@
 /** The claims of owners on a server: prepares each request, chooses the peers, and commits it. Clients ask through `answer-owners.ts`. */
 
-import { type AbortOptions, errorMessage, Semaphore, Wakeup } from '@quorate/base'
+import { type AbortOptions, asError, errorMessage, Semaphore, Wakeup } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -22,10 +22,9 @@ import type {
   RemovalOptions,
   WarnOptions
 } from '@quorate/ports'
-import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
+import type { WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { weakening } from '../../pins/requests/pin-request.ts'
-import type { KeptContent } from '../../pins/trash/kept-content.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
 import { ownerClaimant } from '../../state/claims.ts'
 import { splitBatch } from '../../state/ops.ts'
@@ -40,10 +39,10 @@ import {
 import type { NewClaim } from '../../state/owner-ops.ts'
 import { visibleEntry } from '../../state/owners-state.ts'
 import { encodePin } from '../../state/pin-codec.ts'
-import type { PinsetState } from '../../state/pinset-state.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 import { excessOf, NO_USAGE, withUsage } from '../../state/stored-owner.ts'
-import type { LocalOwnersComponents } from './local-owners.ts'
+import type { ServerParts } from '../feature.ts'
+import type { OwnerLog } from './owner-log.ts'
 import type { OwnerRequests, Requester } from './owner-request.ts'
 
 /** A reader of changes that is further behind gets `restored`. */
@@ -54,15 +53,11 @@ const MAX_READ_BYTES = 2 * 1024 * 1024
 /** Calls that handle more text than this run one at a time. */
 const HEAVY_BYTES = 256 * 1024
 
-export interface LocalOwnerClaimsComponents extends Omit<LocalOwnersComponents, 'sweeper'> {
-  readonly state: Pick<PinsetState, 'owners' | 'get'>
-  readonly consensus: Pick<RaftConsensus, 'logUnpin' | 'readBarrier'>
+export interface LocalOwnerClaimsComponents extends Pick<ServerParts, 'state' | 'consensus' | 'pins' | 'keptContent'> {
+  readonly log: OwnerLog
   readonly owners: Pick<OwnersApi, 'get'>
   readonly requests: OwnerRequests
-  readonly content: Pick<KeptContent, 'finder'>
 }
-
-const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
 
 const textBytes = ({ name, metadata, origins }: PinOptions): number => approximateBytes([name, metadata, origins])
 
@@ -278,8 +273,8 @@ export class LocalOwnerClaims implements OwnerClaims {
     selection: TrashSelection,
     call: AbortOptions = {}
   ): AsyncGenerator<readonly TrashOutcome[]> {
-    const { owners, requests, content } = this.#parts
-    const find = content.finder(call)
+    const { owners, requests, keptContent } = this.#parts
+    const find = keptContent.finder(call)
     const unseen = new Set(selection.cids)
     for await (const entries of this.#selected(name, selection, 'linearizable', call)) {
       const owner = await owners.get(name, call)

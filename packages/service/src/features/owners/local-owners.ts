@@ -2,17 +2,15 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
-import { clusterClock, type OwnerRemovalOptions, type OwnersApi, type Pins } from '@quorate/ports'
-import type { PinsetState } from '../../state/pinset-state.ts'
+import { clusterClock, type OwnerRemovalOptions, type OwnersApi } from '@quorate/ports'
 import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { ServerParts } from '../feature.ts'
 import type { OwnerLog } from './owner-log.ts'
 
 const PAGE_OWNERS = 256
 
-export interface LocalOwnersComponents {
-  readonly state: Pick<PinsetState, 'owners'>
+export interface LocalOwnersComponents extends Pick<ServerParts, 'state' | 'pins'> {
   readonly log: OwnerLog
-  readonly pins: Pick<Pins, 'refresh'>
   readonly sweeper: Pick<OwnersApi, 'discard'>
 }
 

@@ -12,7 +12,7 @@ import {
   type PinRequest
 } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
-import { type AllocatePin, isExpired } from '../../pins/requests/local-pins.ts'
+import { isExpired } from '../../pins/requests/local-pins.ts'
 import {
   isEverywhere,
   mergeOptions,
@@ -22,11 +22,9 @@ import {
 } from '../../pins/requests/pin-request.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
+import type { ServerParts } from '../feature.ts'
 
-export interface OwnerRequestsComponents {
-  readonly allocate: AllocatePin
-  /** The number of members that get pins. */
-  readonly holderCount: () => number
+export interface OwnerRequestsComponents extends Pick<ServerParts, 'allocate' | 'holderCount'> {
   readonly replication: ReplicationDefaults
 }
 
@@ -52,7 +50,9 @@ export class OwnerRequests {
    * @param source - the owner's pin that `pinUpdate` names
    */
   prepare(owner: Requester, { cid, options, stated }: PinRequest, own?: Pin, source?: Pin): Pin {
-    refuseOptions(owner, options)
+    const refusal = refusalOf(owner.name, options)
+    if (refusal !== undefined) throw refusal
+    refuseCopies(owner, options)
     const { replication } = this.#parts
     let pin: Pin
     if (stated !== undefined && own !== undefined && !isExpired(own)) {
@@ -125,12 +125,14 @@ export class OwnerRequests {
   }
 }
 
-function refuseOptions(owner: Requester, options: PinOptions): void {
-  const what =
-    options.protected === true ? 'protect a pin' : options.userAllocations.length > 0 && 'choose the peers of a pin'
-  if (what)
-    throw new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner.name}`)
-  refuseCopies(owner, options)
+/** Creates the error for an action that is not open to owners. */
+export const forOperators = (owner: string, what: string): ApiError =>
+  new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner}`)
+
+/** Returns the reason why an owner may not pin with these options, or undefined if the options are allowed. */
+export function refusalOf(owner: string, options: PinOptions): ApiError | undefined {
+  if (options.protected === true) return forOperators(owner, 'protect a pin')
+  return options.userAllocations.length > 0 ? forOperators(owner, 'choose the peers of a pin') : undefined
 }
 
 /** Only the defaults and -1 are lowered to the limit. @throws {InvalidPinError} if the request names more copies */

@@ -1,11 +1,8 @@
-/** Owners and their claims on a client, which asks a server (`answer-owners.ts`). Reads and writes have the guarantees of `remote-pins.ts`. */
-
-import type { AbortOptions } from '@quorate/base'
-import { ApiError, type Owner, type TrashSelection } from '@quorate/client/api'
+import { ApiError, type TrashSelection } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '@quorate/ports'
 import { asApiError, type Terms } from '../../client-role/server-link.ts'
 import { keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
-import type { RpcRequest, RpcResponse } from '../../cluster/rpc/methods.ts'
+import type { RpcResponse } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS, MAX_PINS_AT_ONCE } from '../../cluster/rpc/schemas.ts'
 import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { decodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
@@ -22,41 +19,20 @@ const PAGE_BYTES = 64 * 1024
 /** Each reader of changes holds one of the 256 calls that a server accepts from a client. */
 const MAX_READERS = { ofOwner: 16, inAll: 128 } as const
 
-type Write = (typeof methods)['create' | 'set' | 'remove' | 'claim' | 'release']
-
-function write<M extends Write>(
-  { rpc, seen, pins }: ServerCalls,
-  what: string,
-  method: M,
-  request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
-  call: AbortOptions = {}
-): Promise<RpcResponse<M> & { readonly index: number }> {
-  return pins.write(what, { ...call, ...TERMS }, async (server, stamp, _again, limits) => {
-    const answer = await rpc.call(server, method, { ...request, stamp, after: seen.index } as RpcRequest<M>, limits)
-    return answer as RpcResponse<M> & { readonly index: number }
-  })
-}
-
 export function remoteOwners(parts: ServerCalls): OwnersApi {
-  const { link, seen } = parts
+  const { link, seen, pins } = parts
   return {
     /** If the server fails, the next one begins again. */
     async *list(call = {}) {
-      const all: readonly Owner[] = await link.collect(
-        'list the owners',
-        methods.list,
-        { after: seen.index },
-        call,
-        TERMS
-      )
+      const all = await link.collect('list the owners', methods.list, { after: seen.index }, call, TERMS)
       for (let from = 0; from < all.length; from += PAGE_ROWS) yield all.slice(from, from + PAGE_ROWS)
     },
     get: (owner, call = {}) =>
       link.call('read an owner', methods.get, () => ({ owner, after: seen.index }), call, TERMS),
     create: async (owner, limits, call) =>
-      (await write(parts, 'create an owner', methods.create, { owner, limits }, call)).owner,
+      (await pins.write('create an owner', methods.create, { owner, limits }, { ...call, ...TERMS })).owner,
     set: async (owner, changes, call) =>
-      (await write(parts, 'change an owner', methods.set, { owner, changes }, call)).owner,
+      (await pins.write('change an owner', methods.set, { owner, changes }, { ...call, ...TERMS })).owner,
     async remove(owner, { purgeTrash = false, ...call } = {}) {
       // A server of an earlier release would purge the trash without a confirmation.
       if (!purgeTrash) {
@@ -65,7 +41,7 @@ export function remoteOwners(parts: ServerCalls): OwnersApi {
           if (kept !== undefined) throw keptContentError(owner, kept.pin.cid, 'trash')
         }
       }
-      await write(parts, 'remove an owner', methods.remove, { owner, purgeTrash }, call)
+      await pins.write('remove an owner', methods.remove, { owner, purgeTrash }, { ...call, ...TERMS })
     },
     discard: (blocks, call = {}) =>
       link.call('discard blocks', methods.discard, { blocks: [...blocks] }, call, { ...TERMS, timeoutMs: DISCARD_MS })
@@ -78,7 +54,7 @@ const decodeOwned = (row: RpcResponse<typeof methods.pins>[number]): OwnedPin =>
 })
 
 export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
-  const { link, seen } = parts
+  const { link, seen, pins } = parts
   const requestOf = (owner: string, { cids, sinceMs, by }: TrashSelection) => ({
     owner,
     selection: { cids: [...cids], sinceMs, by },
@@ -110,7 +86,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
       // In turn, because a later request may be about the same CID.
       for (let from = 0; from < all.length; from += MAX_PINS_AT_ONCE) {
         const requests = all.slice(from, from + MAX_PINS_AT_ONCE)
-        const answer = await write(parts, 'pin', methods.claim, { owner, requests }, call)
+        const answer = await pins.write('pin', methods.claim, { owner, requests }, { ...call, ...TERMS })
         for (const warning of answer.warnings ?? []) call?.warn?.(...warning)
         for (const row of answer.results)
           results.push('code' in row ? asApiError(row.code, row.message) : decodeOwned(row))
@@ -118,7 +94,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
       return results
     },
     release: async (owner, cid, { by, ...call } = {}) =>
-      decodePin((await write(parts, 'unpin', methods.release, { owner, cid, by }, call)).pin).pin,
+      decodePin((await pins.write('unpin', methods.release, { owner, cid, by }, { ...call, ...TERMS })).pin).pin,
     async *trashed(owner, selection, { after: last, ...call } = {}) {
       const request = () => ({ ...requestOf(owner, selection), last })
       for await (const row of link.stream('list the removed pins', methods.trashed, request, call, SLOW)) {

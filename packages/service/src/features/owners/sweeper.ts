@@ -9,8 +9,8 @@ import type { Discard, PinRoot } from '@quorate/ipfs'
 import type { Member, Members } from '@quorate/ports'
 import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owned-content.ts'
-import type { PinsetState } from '../../state/pinset-state.ts'
 import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'
 
@@ -25,11 +25,9 @@ const RECHECK_MS = { first: 2000, longest: 10 * 60_000 } as const
 const STORING_MS = 30_000
 const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
 
-export interface SweeperComponents {
-  readonly state: Pick<PinsetState, 'owners' | 'trashPages'>
+export interface SweeperComponents extends Pick<ServerParts, 'state' | 'isLeader'> {
   readonly log: Pick<OwnerLog, 'canSweep' | 'sweep'>
   readonly members: Pick<Members, 'list'>
-  readonly isLeader: () => boolean
   readonly discardAt: DiscardAt
 }
 

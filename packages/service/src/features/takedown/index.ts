@@ -40,8 +40,8 @@ export const takedown: Feature = {
       problems: () => denylistProblems(parts),
       openFeed: () => new DenialSender(server.state.denials),
       start() {
-        answerDenials({ ...parts, denials }, server.checks)
-        answerErasures({ ...parts, erasures }, server.checks)
+        answerDenials(denials, server.checks)
+        answerErasures(erasures, server.checks)
       }
     }
   },
@@ -61,11 +61,8 @@ function onEveryPeer(
   erasures: ErasureLog,
   serverSearch: ServerSearch
 ): FeatureParts {
-  const {
-    config: { folder },
-    clusterId,
-    rpc
-  } = peer
+  const { config, clusterId, rpc } = peer
+  const { folder } = config
   const parts = { ...peer, denials, erasures, serverSearch, folder, logger: peer.loggerFor('cluster') }
   const searchHere = createLocalSearch(parts)
   serverSearch.answerClients?.(searchHere)

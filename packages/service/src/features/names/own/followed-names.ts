@@ -1,7 +1,7 @@
 /** Brings the signed records of the cluster's names to a client, in the stream of `follow-stream.ts`. The keys and labels stay on the server. */
 
-import { pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { awaitArrival } from '../../../client-role/arrival.ts'
 import type { Feed, FollowRow } from '../../../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../../../client-role/follower.ts'
 import type { FollowedNames } from '../../../cluster/rpc/followed-names.ts'
@@ -10,9 +10,6 @@ import type { StoredName, StoredNames, StoredPublication } from '../../../state/
 
 /** Each has up to 10 KiB. */
 const RECORDS_PER_ROW = 32
-/** The stream may be changing to another server. The change is committed, so it is answered in any case. */
-const ARRIVAL_MS = 3_000
-const ARRIVAL_PAUSE_MS = 5
 
 /** The server's side, for one stream. */
 export class NameSender implements Feed {
@@ -68,9 +65,8 @@ export class NameReceiver implements FeedReceiver {
 
   /** Waits for a change that this client has asked for. @param revision - undefined: the name was removed */
   async arrival(id: PeerIdString, revision: number | undefined): Promise<void> {
-    const isHere = (): boolean =>
+    await awaitArrival(() =>
       revision === undefined ? !this.#names.has(id) : (this.#names.get(id)?.revision ?? -1) >= revision
-    for (const endMs = performance.now() + ARRIVAL_MS; !isHere() && performance.now() < endMs; )
-      await pause(ARRIVAL_PAUSE_MS)
+    )
   }
 }

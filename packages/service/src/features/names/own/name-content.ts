@@ -8,11 +8,11 @@
 
 import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
-import type { ListedName, Members, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
+import type { ListedName, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
+import type { PeerParts } from '../../feature.ts'
 
 const NAMES_AT_ONCE = 16
 /** For all names together. `doctor` waits six seconds for the list. */
@@ -27,12 +27,10 @@ const kept: NameContent = { state: 'kept', reason: '', advice: '' }
 const unknown = (reason: string, advice = ''): NameContent => ({ state: 'unknown', reason, advice })
 const notKept = (reason: string, advice: string): NameContent => ({ state: 'not-kept', reason, advice })
 
-export interface NameContentComponents {
-  readonly members: Members
+export interface NameContentComponents extends Pick<PeerParts, 'members' | 'connector'> {
   readonly pins: Pick<PinsetReader, 'get' | 'list'>
   readonly trash: Pick<TrashApi, 'list'>
   readonly versions: Pick<VersionStore, 'list'>
-  readonly connector: Pick<IpfsConnector, 'resolve'>
   /** Reads blocks from the members, and from nobody else. */
   readonly blocks: ReadBlocks
   readonly survey: (call: AbortOptions) => Pick<CopySurvey, 'gapOf'>

@@ -6,19 +6,14 @@
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '@quorate/ports'
-import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
+import type { Terms } from '../../../client-role/server-link.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import type { ClientParts } from '../../feature.ts'
 import { nameMethods as methods } from '../calls.ts'
 import type { NameReceiver } from './followed-names.ts'
 import { checkKeyFileSize } from './key-files.ts'
 import { ownedId } from './labels.ts'
 import { NETWORK_LOOKUP_MS } from './network-record.ts'
-
-export interface RemoteNamesComponents {
-  readonly rpc: PeerRpc
-  readonly link: ServerLink
-  readonly received: Pick<NameReceiver, 'arrival'>
-}
 
 const refuseKeys = (): Promise<never> =>
   Promise.reject(
@@ -28,7 +23,7 @@ const refuseKeys = (): Promise<never> =>
     )
   )
 
-export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writeTimeoutMs: number): OwnNames {
+export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received: NameReceiver): OwnNames {
   const terms: Terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
   const get: OwnNames['get'] = (which, options = {}) => link.call('read a name', methods.get, { which }, options, terms)
   /** Waits until this client has received the changed name. */

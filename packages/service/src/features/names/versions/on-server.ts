@@ -7,10 +7,9 @@ import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
 import { FollowUpdater } from '../follow/follow-updater.ts'
 import { LocalFollows } from '../follow/local-follows.ts'
-import { MeasuredFollows } from '../follow/measured-follows.ts'
+import { measuredFollows } from '../follow/measured-follows.ts'
 import type { LocalNames } from '../own/local-names.ts'
 import { LocalVersions } from './local-versions.ts'
-import { measureOf } from './owner-view.ts'
 import { SeriesWriter } from './series-writer.ts'
 
 export function createSeries(
@@ -21,20 +20,15 @@ export function createSeries(
   const writer = new SeriesWriter({ ...server, owners: forwardTo(() => features.hooks.ownerPins!) })
   const copiesOf = (cid: CidString, call: AbortOptions, owner: string | undefined) =>
     (owner === undefined ? api : api.ofOwner(owner)).copiesOf(cid, call)
-  const measured = new MeasuredFollows({ measureOf: (owner) => measureOf(api, owner), copiesOf })
+  const { measure, stop } = measuredFollows(api)
   const versions = new LocalVersions(writer, ownNames)
   const follows = new LocalFollows({
     writer,
     names: resolver,
     connector: refusing,
     refuseDenied: (cid) => refuseDenied(denyList, cid),
-    measure: (...call) => measured.measure(...call)
+    measure
   })
-  const worker = new FollowUpdater({
-    follows,
-    isLeader: server.isLeader,
-    copiesOf,
-    tidy: (call) => versions.tidy(call)
-  })
-  return { series: { versions, follows }, worker, stop: () => measured.stop() }
+  const worker = new FollowUpdater({ ...server, follows, copiesOf, tidy: (call) => versions.tidy(call) })
+  return { series: { versions, follows }, worker, stop }
 }

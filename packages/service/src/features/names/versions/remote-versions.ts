@@ -3,11 +3,11 @@
 import type { AbortOptions } from '@quorate/base'
 import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
 import { ownerIn, type SeriesParts } from '@quorate/ports'
-import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
 import type { Terms } from '../../../client-role/server-link.ts'
 import type { RpcRequest, RpcResponse, UnaryMethod } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+import type { ServerCalls, ServerParts } from '../../feature.ts'
 import { seriesMethods as series } from '../calls.ts'
 import type { NameReceiver } from '../own/followed-names.ts'
 
@@ -16,16 +16,12 @@ const TIMEOUT_MS = 120_000
 /** The server fetches the content of an owner's follow before it answers. */
 const FETCH_MS = 3_600_000
 
-export interface RemoteSeriesComponents extends Pick<RemotePinsComponents, 'link' | 'seen'> {
-  readonly received: Pick<NameReceiver, 'arrival'>
-}
-
 const termsOf = (what: string): Terms => ({
   timeoutMs: TIMEOUT_MS,
   ifUnknown: `cannot ${what}: a server runs an older version`
 })
 
-export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): SeriesParts {
+export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver): SeriesParts {
   async function ask<M extends UnaryMethod>(
     what: string,
     method: M,
@@ -57,14 +53,10 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
         const rows = await link.collect('list the follows', series.follows, null, options, termsOf('list the follows'))
         return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
       },
-      add: (path, pin, { by, ...options } = {}) =>
-        ask(
-          'follow a name',
-          series.follow,
-          { path, options: pin, by },
-          options,
-          ownerIn(path) === undefined ? TIMEOUT_MS : FETCH_MS
-        ).then(pinIn),
+      async add(path, pin, { by, ...options } = {}) {
+        const timeoutMs = ownerIn(path) === undefined ? TIMEOUT_MS : FETCH_MS
+        return pinIn(await ask('follow a name', series.follow, { path, options: pin, by }, options, timeoutMs))
+      },
       async end(path, { by, ...options } = {}) {
         await ask('end a follow', series.unfollow, { path, by }, options)
       }
@@ -72,19 +64,10 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
   }
 }
 
-export interface AnsweringServer {
-  readonly appliedIndex: () => number
-  /** Of a name; 0 if it does not exist. */
-  readonly revisionOf: (id: string) => number
-}
-
-/** @param ready - throws if this server cannot answer yet */
-export function answerSeries(
-  rpc: PeerRpc,
-  ready: () => SeriesParts,
-  { appliedIndex, revisionOf }: AnsweringServer
-): void {
-  const withIndex = <T extends object>(answer: T) => ({ ...answer, index: appliedIndex() })
+/** Registers the server's handlers. They fail with `not-ready` while this server cannot answer yet. */
+export function answerSeries(rpc: PeerRpc, local: SeriesParts, { state, checks }: ServerParts): void {
+  const { withIndex } = checks
+  const ready = (): SeriesParts => checks.ifReady(local)
   rpc.handle(series.list, async ({ which }, { signal }) =>
     withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })
   )
@@ -93,10 +76,8 @@ export function answerSeries(
   )
   rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
     const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })
-    return withIndex({
-      json: encodeJson(nameVersionsCodec.encode(versions)),
-      revision: revisionOf(parsePeerId(versions.key))
-    })
+    const revision = state.names().get(parsePeerId(versions.key))?.revision ?? 0
+    return withIndex({ json: encodeJson(nameVersionsCodec.encode(versions)), revision })
   })
   rpc.handleStream(series.follows, async function* (_request, { signal }) {
     for (const follow of await ready().follows.list({ signal })) yield encodeJson(followCodec.encode(follow))

@@ -2,25 +2,19 @@
 
 import type { Semaphore } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { ClusterPeer, Members, Pins } from '@quorate/ports'
-import type { Copies } from '../../../content/upload/copies.ts'
+import type { ClusterPeer } from '@quorate/ports'
 import type { AskCopies } from '../../../pins/status/chosen-copies.ts'
+import type { PeerParts } from '../../feature.ts'
 import type { Rooms } from '../room.ts'
 
-export interface OwnerViewComponents {
+export interface OwnerViewComponents
+  extends Pick<PeerParts, 'pins' | 'members' | 'denyList' | 'copies' | 'refuseFollower'> {
   /** As the operators see it. */
   readonly peer: ClusterPeer
-  readonly pins: Pick<Pins, 'refresh' | 'claims'>
-  readonly members: Members
   readonly askCopies: AskCopies
   /** For the bulk requests of all owners, so that those of the operators do not wait for them. */
   readonly batchSlots: Semaphore
   /** It refuses denied blocks. */
   readonly connector: IpfsConnector
-  readonly denyList?: DenyListSource | undefined
-  readonly copies: Copies
   readonly rooms: Rooms
-  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-  readonly refuseFollower: () => void
 }

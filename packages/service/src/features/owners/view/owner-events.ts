@@ -5,8 +5,9 @@
 
 import { Backoff, BoundedMap, each, Wakeup } from '@quorate/base'
 import { ApiError, type CidString, type ClusterEvent, type EventsQuery, type EventType } from '@quorate/client/api'
-import type { ClusterPeer, Members, OwnedChange, PinsApi, SentEvent } from '@quorate/ports'
+import type { OwnedChange, PinsApi, SentEvent } from '@quorate/ports'
 import { eventOf, SILENCE_MS, sent } from '../../../api/events/sent-event.ts'
+import type { OwnerViewComponents } from './components.ts'
 import { withHolders } from './view-status.ts'
 
 /** Apart from those of the operators. One owner cannot take them all. */
@@ -18,17 +19,12 @@ const CONCURRENT_COPIES = 16
 const LONGEST_POLL_MS = 5_000
 const OF_OPERATORS: readonly EventType[] = ['member', 'leader', 'alert', 'stats']
 
-export interface OwnerEventsComponents {
-  readonly peer: Pick<ClusterPeer, 'id' | 'owners' | 'ownerClaims' | 'ofOwner'>
-  readonly members: Members
-}
-
 export class OwnerEvents {
-  readonly #parts: OwnerEventsComponents
+  readonly #parts: OwnerViewComponents
   /** The owner of each running stream. */
   readonly #readers: string[] = []
 
-  constructor(components: OwnerEventsComponents) {
+  constructor(components: OwnerViewComponents) {
     this.#parts = components
   }
 

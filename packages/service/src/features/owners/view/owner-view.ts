@@ -1,12 +1,11 @@
 /** The peer as one owner sees it. It is built from what is allowed, so a part that is added to the peer is closed to owners. */
 
-import { ApiError, type CidString, type Pin } from '@quorate/client/api'
+import { ApiError } from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
 import { copiesOf } from '../../../pins/status/copies-of.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { ownerContent } from './view-content.ts'
-import { ownerPins, ownerSizes, ownerTrash } from './view-pins.ts'
-import { shownPin } from './view-status.ts'
+import { ownerPins, ownerSizes, ownerTrash, pinOfOwner } from './view-pins.ts'
 
 /** An object with these members. Each other method throws. */
 export function only<T extends object>(owner: string, allowed: Partial<T> = {}): T {
@@ -14,16 +13,6 @@ export function only<T extends object>(owner: string, allowed: Partial<T> = {}):
     throw new ApiError('forbidden', `this request is for the operators of the cluster, not for the owner ${owner}`)
   }
   return new Proxy(allowed as T, { get: (own, key) => (key in own ? Reflect.get(own, key) : refuse) })
-}
-
-/** The pin of a CID with the copies that the owner has asked for, whatever other claimants want. */
-export async function pinOfOwner(
-  { peer, members }: Pick<OwnerViewComponents, 'peer' | 'members'>,
-  owner: string,
-  cid: CidString
-): Promise<Pin | undefined> {
-  const owned = await peer.ownerClaims.get(owner, cid)
-  return owned && shownPin(owned, members)
 }
 
 /** @param ofFeatures - the operations that other features open to this owner */

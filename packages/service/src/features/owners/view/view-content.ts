@@ -12,11 +12,10 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
 import {
   type AddCall,
-  type ClusterPeer,
   type ContentApi,
   clusterClock,
   holdMemory,
@@ -25,13 +24,14 @@ import {
   reserveMemory,
   type UploadHandler
 } from '@quorate/ports'
-import { type Copies, worse } from '../../../content/upload/copies.ts'
+import { worse } from '../../../content/upload/copies.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
 import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../arrived-blocks.ts'
 import { MAX_BLOCKS, measureDag } from '../measure.ts'
 import { refuseCopies } from '../owner-request.ts'
 import { resolveCounting } from '../resolve-counting.ts'
-import { NoRoomError, type Room, type Rooms } from '../room.ts'
+import { NoRoomError, type Room } from '../room.ts'
+import type { OwnerViewComponents } from './components.ts'
 
 /** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
 const UNPINNED_MS = 3_600_000
@@ -48,18 +48,8 @@ const MAX_FREE_BLOCKS = 10_000
 const MANY_BLOCKS = 512
 const SMALL_BLOCK_BYTES = 16 * 1024
 
-export interface OwnerContentComponents {
-  /** As the operators see it. */
-  readonly peer: Pick<ClusterPeer, 'id' | 'content' | 'ownerClaims'>
-  readonly connector: IpfsConnector
-  readonly copies: Pick<Copies, 'wait'>
-  readonly rooms: Rooms
-  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-  readonly refuseFollower: () => void
-}
-
 export function ownerContent(
-  parts: OwnerContentComponents,
+  parts: OwnerViewComponents,
   owner: string
 ): Pick<ContentApi, 'add' | 'cat'> & { readonly owned: OwnedContent } {
   const { peer, connector, rooms, refuseFollower } = parts
@@ -154,7 +144,7 @@ const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad
 class MissingBlockError extends InvalidPinError {}
 
 class OwnerUpload implements UploadHandler {
-  readonly #parts: OwnerContentComponents
+  readonly #parts: OwnerViewComponents
   readonly #room: Room
   readonly #isUnpinned: boolean
   readonly #pinRoot: AddCall['pinRoot']
@@ -171,7 +161,7 @@ class OwnerUpload implements UploadHandler {
   #mayBeClaimed = false
 
   constructor(
-    parts: OwnerContentComponents,
+    parts: OwnerViewComponents,
     room: Room,
     { noPin, format }: Pick<AddOptions, 'noPin' | 'format'>,
     { pinRoot, signal, warn }: AddCall

@@ -8,7 +8,6 @@ import {
   type Pin,
   type PinClaim,
   type PinClaims,
-  type PinOptions,
   type PinPage,
   type PinSearch,
   type SizedPin
@@ -31,6 +30,7 @@ import { cidToBytes, idOfCid } from '../../../state/pin-codec.ts'
 import { matcherOf, SCAN_RESULT_BYTES } from '../../../state/pin-scan.ts'
 import { approximateBytes } from '../../../state/recent-list.ts'
 import { pointsInto } from '../../../state/series.ts'
+import { forOperators, refusalOf } from '../owner-request.ts'
 import { resolveCounting } from '../resolve-counting.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
@@ -42,13 +42,14 @@ const SCAN_MS = 100
 /** Of the pins that a request names, each of which may have 64 KiB of metadata. */
 const READ_AT_ONCE = 16
 
-const forOperators = (owner: string, what: string): ApiError =>
-  new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner}`)
-
-/** Why an owner may not pin with these options. */
-function refusalOf(owner: string, options: PinOptions): ApiError | undefined {
-  if (options.protected === true) return forOperators(owner, 'protect a pin')
-  return options.userAllocations.length > 0 ? forOperators(owner, 'choose the peers of a pin') : undefined
+/** The pin of a CID with the copies that the owner has asked for, whatever other claimants want. */
+export async function pinOfOwner(
+  { peer, members }: Pick<OwnerViewComponents, 'peer' | 'members'>,
+  owner: string,
+  cid: CidString
+): Promise<Pin | undefined> {
+  const owned = await peer.ownerClaims.get(owner, cid)
+  return owned && shownPin(owned, members)
 }
 
 export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
@@ -77,10 +78,7 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
         throw forOperators(owner, 'list all replacements')
       },
       protect: () => Promise.reject(forOperators(owner, 'protect a pin')),
-      async get(cid) {
-        const owned = await ownerClaims.get(owner, cid)
-        return owned && shownPin(owned, members)
-      },
+      get: (cid) => pinOfOwner(parts, owner, cid),
       async *list(call) {
         for await (const page of ownerClaims.pages(owner, call))
           for (const owned of page) yield shownPin(owned, members)
@@ -204,19 +202,14 @@ export function ownerSizes({ peer: { ownerClaims }, pins, members }: OwnerViewCo
   }
 }
 
-export function ownerTrash({ peer, members, refuseFollower }: OwnerViewComponents, owner: string): TrashApi {
+export function ownerTrash({ peer, members }: OwnerViewComponents, owner: string): TrashApi {
   async function* shown(pages: AsyncIterable<readonly TrashEntry[]>): AsyncGenerator<readonly TrashEntry[]> {
     for await (const page of pages) yield page.map((entry) => ({ ...entry, pin: withHolders(entry.pin, members) }))
   }
   return {
     list: (selection, call) => shown(peer.ownerClaims.trashed(owner, selection, call)),
-    async *restore(selection, call) {
-      refuseFollower()
-      yield* peer.ownerClaims.restore(owner, selection, call)
-    },
-    async *purge(selection, call) {
-      refuseFollower()
-      yield* shown(peer.ownerClaims.purge(owner, selection, call))
-    }
+    // `guard.ts` refuses these two on a peer that must not change the cluster.
+    restore: (selection, call) => peer.ownerClaims.restore(owner, selection, call),
+    purge: (selection, call) => shown(peer.ownerClaims.purge(owner, selection, call))
   }
 }

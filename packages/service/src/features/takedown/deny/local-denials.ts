@@ -2,17 +2,15 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
-import { clusterClock, type DenialRequest, type Denials, type DeniedBlock, type Pins } from '@quorate/ports'
+import { clusterClock, type DenialRequest, type Denials, type DeniedBlock } from '@quorate/ports'
 import type { WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, newDenial, type StoredDenials, shownDenial } from '../../../state/stored-denial.ts'
-import { commitDenial, type DenialLog, requireDenials } from './denial-log.ts'
+import type { ServerParts } from '../../feature.ts'
+import { commitDenial, requireDenials } from './denial-log.ts'
 
 const PAGE_DENIALS = 256
 
-export interface LocalDenialsComponents extends DenialLog {
-  readonly state: Pick<PinsetState, 'denials'>
-  readonly pins: Pick<Pins, 'refresh'>
+export interface LocalDenialsComponents extends Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins'> {
   /** Resolves once this server answers from its state. */
   readonly answers: Promise<void>
 }

@@ -1,6 +1,7 @@
 /** The blocks below an erased one: those that the log has, and those that a peer finds by reading them. */
 
 import type { AbortOptions } from '@quorate/base'
+import { orUndefined } from '@quorate/base'
 import { BadRequestError, type CidString } from '@quorate/client/api'
 import {
   DAG_CBOR,
@@ -111,10 +112,4 @@ export class BlockList {
 }
 
 /** No pin needs what is below a block that does not match its codec. */
-function readableLinks(cid: CID, bytes: Uint8Array): readonly CID[] {
-  try {
-    return linksOf(cid, bytes)
-  } catch {
-    return []
-  }
-}
+const readableLinks = (cid: CID, bytes: Uint8Array): readonly CID[] => orUndefined(() => linksOf(cid, bytes)) ?? []

@@ -19,7 +19,6 @@ import type {
   EraseOptions,
   ErasureLog,
   Member,
-  Members,
   ReadBlocks,
   TakedownApi
 } from '@quorate/ports'
@@ -41,7 +40,6 @@ const ASK_MS = 10_000
 const STORING_WAIT_MS = 10_000
 
 export interface EraseComponents extends UnsearchedComponents {
-  readonly members: Members
   readonly denials: Pick<Denials, 'blocks' | 'list' | 'add'>
   readonly variantsOf: DenialsApi['variants']
   readonly erasures: ErasureLog

@@ -2,34 +2,22 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Pin } from '@quorate/client/api'
-import {
-  clusterClock,
-  type DenialRequest,
-  type ErasedBlocks,
-  type ErasureEnd,
-  type ErasureLog,
-  type Pins
-} from '@quorate/ports'
-import type { ShardClaims } from '../../../pins/shards/shard-claims.ts'
-import { listShards, type ShardListComponents } from '../../../pins/shards/shard-list.ts'
+import { clusterClock, type DenialRequest, type ErasedBlocks, type ErasureEnd, type ErasureLog } from '@quorate/ports'
+import { listShards } from '../../../pins/shards/shard-list.ts'
 import { claimOf, ownerClaimant, ownerOf, rootClaimant, UPLOAD } from '../../../state/claims.ts'
 import type { ClaimRemoval } from '../../../state/erase-ops.ts'
 import { protectedMessage } from '../../../state/erase-writes.ts'
 import { SHARD_OF } from '../../../state/marks.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
 import { isPart } from '../../../state/removed-pin.ts'
 import { hashOfCid, newDenial } from '../../../state/stored-denial.ts'
-import { commitDenial, type DenialLog, requireDenials } from '../deny/denial-log.ts'
+import type { PeerParts, ServerParts } from '../../feature.ts'
+import { commitDenial, requireDenials } from '../deny/denial-log.ts'
 
 /** Half of what an entry of the log may have. A root and its shards should end in one command, because each shard leads to the next. */
 const COMMAND_CHARACTERS = 512 * 1024
 
-export interface LocalErasuresComponents extends DenialLog {
-  readonly state: Pick<PinsetState, 'denials' | 'withEntry' | 'claims' | 'trashPages' | 'owners'>
-  readonly pins: Pick<Pins, 'refresh'>
-  readonly shards: Pick<ShardClaims, 'rootsOf' | 'settle'>
-  readonly connector: ShardListComponents['connector']
-}
+type LocalErasuresComponents = Pick<PeerParts, 'connector'> &
+  Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins' | 'shards'>
 
 export class LocalErasures implements ErasureLog {
   readonly #parts: LocalErasuresComponents

@@ -1,14 +1,10 @@
 /** The log of erasures on a client, and the server's side of it. Each call may be repeated at another server, which changes no result. */
 
-import type { AbortOptions } from '@quorate/base'
 import type { ErasureLog } from '@quorate/ports'
-import type { Raft } from '@quorate/raft'
-import { type ClientChecks, checkedHandlers } from '../../../client-role/client-checks.ts'
+import type { ClientChecks } from '../../../client-role/client-checks.ts'
 import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
 import type { Terms } from '../../../client-role/server-link.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
-import type { OpResult } from '../../../state/ops.ts'
 import { erasureMethods as methods } from '../calls.ts'
 
 /** A server may read a long trash first. */
@@ -28,41 +24,27 @@ export function remoteErasures({ link, seen }: Pick<RemotePinsComponents, 'link'
     async addBlocks(cid, blocks, call) {
       await noted(link.call(WHAT, methods.addBlocks, { cid, blocks: [...blocks], after: seen.index }, call, TERMS))
     },
-    end: (cid, roots, how, call) =>
-      noted(
-        link.call(
-          WHAT,
-          methods.end,
-          { cid, roots: [...roots], ...how, shards: [...how.shards], after: seen.index },
-          call,
-          TERMS
-        )
-      ),
-    listed: (cid, call: AbortOptions) => link.stream(WHAT, methods.listed, { cid, after: seen.index }, call, TERMS)
+    end(cid, roots, how, call) {
+      const request = { cid, roots: [...roots], ...how, shards: [...how.shards], after: seen.index }
+      return noted(link.call(WHAT, methods.end, request, call, TERMS))
+    },
+    listed: (cid, call) => link.stream(WHAT, methods.listed, { cid, after: seen.index }, call, TERMS)
   }
 }
 
-export interface AnswerErasuresComponents {
-  readonly rpc: PeerRpc
-  readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly erasures: ErasureLog
-}
-
-export function answerErasures({ rpc, raft, erasures }: AnswerErasuresComponents, checks: ClientChecks): void {
-  const handle = checkedHandlers(rpc, checks)
+export function answerErasures(erasures: ErasureLog, { handle, handleStream, withIndex }: ClientChecks): void {
   handle(methods.begin, async ({ request, roots }, { signal }) => {
     await erasures.begin(request, roots, { signal })
-    return { index: raft.status().appliedIndex }
+    return withIndex({})
   })
   handle(methods.addBlocks, async ({ cid, blocks }, { signal }) => {
     await erasures.addBlocks(cid, blocks, { signal })
-    return { index: raft.status().appliedIndex }
+    return withIndex({})
   })
   handle(methods.end, async ({ cid, roots, isComplete, isRepeat, shards }, { signal }) => ({
     index: await erasures.end(cid, roots, { isComplete, isRepeat, shards }, { signal })
   }))
-  rpc.handleStream(methods.listed, async function* ({ cid, after }, { signal }) {
-    await checks.caughtUp(after, signal)
+  handleStream(methods.listed, async function* ({ cid }, { signal }) {
     for await (const page of erasures.listed(cid, { signal })) yield { ...page, blocks: [...page.blocks] }
   })
 }

@@ -7,22 +7,14 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString, type PeerProblem, type Pin } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import type { Members, Pins } from '@quorate/ports'
 import { rpcMethods } from '../../../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { concerns, covers } from '../../../pins/tracker/decide.ts'
 import { isPart } from '../../../state/removed-pin.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
+import type { PeerParts } from '../../feature.ts'
 
-export interface UnsearchedComponents {
-  readonly id: PeerIdString
-  readonly members: Pick<Members, 'list'>
-  readonly pins: Pick<Pins, 'list' | 'claims'>
-  readonly rpc: Pick<PeerRpc, 'call'>
-  readonly connector: Pick<IpfsConnector, 'pinLsCid'>
-}
+export type UnsearchedComponents = Pick<PeerParts, 'id' | 'members' | 'pins' | 'rpc' | 'connector'>
 
 /** @param unasked - the members whose search is missing or incomplete. @throws {ApiError} `pin-protected` */
 export async function refuseUnsearched(

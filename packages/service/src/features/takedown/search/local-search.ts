@@ -1,12 +1,12 @@
 /** Finds the roots that contain a block, in the blocks of this peer. It answers `cluster-search.ts` of any server. */
 
 import { type AbortOptions, Semaphore } from '@quorate/base'
-import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
-import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
-import type { LocalSearch, PinRecordReader, Pins, PinTracker, ServerSearch } from '@quorate/ports'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
+import { ApiError, type CidString } from '@quorate/client/api'
+import type { PinRoot } from '@quorate/ipfs'
+import type { LocalSearch, ServerSearch } from '@quorate/ports'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
+import type { PeerParts } from '../../feature.ts'
 import { searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 
@@ -18,15 +18,9 @@ const WAITING_SEARCHES = 32
 const PAGE_ROOTS = 256
 const PAGE_MS = 500
 
-export interface LocalSearchComponents {
-  readonly id: PeerIdString
-  readonly rpc: Pick<PeerRpc, 'handleStream'>
-  readonly connector: Pick<IpfsConnector, 'embedded' | 'kubo' | 'pinLs'>
-  readonly pins: Pick<Pins, 'refresh'>
-  /** On a server all pins, and on a client its own. */
-  readonly ownPins: Pick<PinRecordReader, 'list'>
+export interface LocalSearchComponents
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker'> {
   readonly serverSearch: Pick<ServerSearch, 'unlisted'>
-  readonly tracker: Pick<PinTracker, 'count'>
   /** For temporary files. */
   readonly folder: string
 }
