@@ -1,5 +1,6 @@
 /**
- * Exports and members of earlier releases that programs may still use, added to the present ones. Only `index.ts` imports this file.
+ * Exports and members of earlier releases that programs may still use, added to the present ones. Only `index.ts`
+ * imports this file.
  *
  * A node never holds a lease: `leaseRead` is an ordinary linearizable read, and `leaseMs` has no effect.
  */
@@ -57,7 +58,9 @@ export interface RaftInit extends api.RaftInit {
   readonly options?: Partial<CoreOptions>
 }
 
-/** A running node. After `halt` or `close` it refuses all requests; `status` and `metrics` still return its last state. */
+/**
+ * A running node. After `halt` or `close` it refuses all requests; `status` and `metrics` still return its last state.
+ */
 export interface Raft<Result> extends api.Raft<Result> {
   status(): CoreStatus
   metrics(): RaftMetrics

@@ -1,6 +1,6 @@
 /**
- * What the stores of an application share with those of the log: syncs and free space on every operating system, and a reserve for a full disk. This
- * entry loads nothing of the consensus.
+ * What the stores of an application share with those of the log: syncs and free space on every operating system, and a
+ * reserve for a full disk. This entry loads nothing of the consensus.
  *
  * @packageDocumentation
  */

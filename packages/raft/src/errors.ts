@@ -1,6 +1,7 @@
 /**
- * The errors that a running node returns to its callers. Compare `name`, and `code` where there is one. `instanceof` is not reliable, because two
- * copies of this package may be loaded, or the error may come from another process. `storage/errors.ts` has the errors of the storage.
+ * The errors that a running node returns to its callers. Compare `name`, and `code` where there is one. `instanceof` is
+ * not reliable, because two copies of this package may be loaded, or the error may come from another process.
+ * `storage/errors.ts` has the errors of the storage.
  */
 
 import type { Index, NodeId, RefusalReason } from './core/types.ts'
@@ -103,8 +104,9 @@ export class RaftStartError extends Error {
 export type QuarantineReason = 'hard-state-lost' | 'history-lost' | 'state-lost'
 
 /**
- * The node must not continue under its name, because it lost data that other nodes rely on. Nothing was deleted. Move its raft data and state to
- * another place, give the node a new name, and add it as a learner. The group then treats it as a new member.
+ * The node must not continue under its name, because it lost data that other nodes rely on. Nothing was deleted. Move
+ * its raft data and state to another place, give the node a new name, and add it as a learner. The group then treats it
+ * as a new member.
  */
 export class QuarantineNeededError extends Error {
   static override readonly name = 'QuarantineNeededError'

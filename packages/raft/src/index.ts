@@ -1,7 +1,8 @@
 /**
  * Raft consensus: a pure core, a driver that runs it, storage in segment files, and a transport over libp2p.
  *
- * This entry has everything that was ever released. New programs use `@quorate/raft/api`, which lacks the internals and the deprecated names.
+ * This entry has everything that was ever released. New programs use `@quorate/raft/api`, which lacks the internals and
+ * the deprecated names.
  *
  * @packageDocumentation
  */

@@ -1,6 +1,6 @@
 /**
- * The interfaces between the driver and its surroundings: disk, network, clock, and the application's state machine. `storage/` and `transport/`
- * implement them, and `packages/simulator` has simulated implementations.
+ * The interfaces between the driver and its surroundings: disk, network, clock, and the application's state machine.
+ * `storage/` and `transport/` implement them, and `packages/simulator` has simulated implementations.
  */
 
 import type { Message } from './core/messages.ts'
@@ -18,7 +18,10 @@ export interface Clock {
   soon(callback: () => void): void
 }
 
-/** One start of a node, and the state of its log on disk at that time. It lets peers detect that a disk was restored from an older copy. */
+/**
+ * One start of a node, and the state of its log on disk at that time. It lets peers detect that a disk was restored
+ * from an older copy.
+ */
 export interface NodeStart {
   /** The number of this start, from 1. It is on disk before the node sends any message. Below 2^48. */
   readonly boot: number
@@ -26,7 +29,10 @@ export interface NodeStart {
   readonly bootId: string
   /** The term on disk at the start. */
   readonly term: Term
-  /** The last entry on disk at the start. Undefined if the log is damaged, because its end is unknown until it is repaired. */
+  /**
+   * The last entry on disk at the start. Undefined if the log is damaged, because its end is unknown until it is
+   * repaired.
+   */
   readonly lastIndex: Index | undefined
 }
 
@@ -92,9 +98,15 @@ export interface PersistBatch {
   readonly entries: readonly Entry[]
 }
 
-/** Log and hard state on disk. At most one call is under way at a time. An error is final for the process: no retry on the same handle. */
+/**
+ * Log and hard state on disk. At most one call is under way at a time. An error is final for the process: no retry on
+ * the same handle.
+ */
 export interface LogStorage {
-  /** Reads all there is and verifies it; a torn tail (beyond the durable mark) is dropped, damage at or below it is a fault. */
+  /**
+   * Reads all there is and verifies it; a torn tail (beyond the durable mark) is dropped, damage at or below it is a
+   * fault.
+   */
   load(): Promise<LoadedLog>
   /** Resolves once all of the batch is durable. */
   persist(batch: PersistBatch): Promise<void>
@@ -103,8 +115,9 @@ export interface LogStorage {
   /** Replaces the whole log by an empty one that begins after `base`; the hard state stays. Resolves once durable. */
   reset(base: LogBase): Promise<void>
   /**
-   * Replaces a log that was loaded with faults. After a crash, the disk has either the old log, unchanged, or the new one. Resolves once the new log
-   * is durable. Then `load` a new instance. Without this method a damaged log is not repaired.
+   * Replaces a log that was loaded with faults. After a crash, the disk has either the old log, unchanged, or the new
+   * one. Resolves once the new log is durable. Then `load` a new instance. Without this method a damaged log is not
+   * repaired.
    */
   replace?(content: LogContent): Promise<void>
   close(): Promise<void>
@@ -130,7 +143,9 @@ export interface SnapshotManifest {
 export interface SnapshotWriter {
   /** Appends a chunk of at most 1 MiB. */
   write(chunk: Uint8Array): Promise<void>
-  /** The number of verified chunks that an interrupted transfer of the same snapshot left. Writing continues after them. */
+  /**
+   * The number of verified chunks that an interrupted transfer of the same snapshot left. Writing continues after them.
+   */
   readonly resumedChunks: number
   /** Syncs the data, writes and syncs the manifest, makes it visible by rename, syncs the folder. */
   commit(): Promise<SnapshotManifest>
@@ -161,7 +176,9 @@ export interface KnownMembers {
   readonly members: readonly NodeId[]
 }
 
-/** A member's signed statement that another peer was a member at an index. The signature was checked. Both are peer IDs. */
+/**
+ * A member's signed statement that another peer was a member at an index. The signature was checked. Both are peer IDs.
+ */
 export interface Grant {
   readonly issuer: string
   readonly subject: string
@@ -171,15 +188,17 @@ export interface Grant {
 /** The options that determine the largest message. */
 export type MessageLimits = Pick<CoreOptions, 'maxEntryBytes' | 'maxAppendBytes'>
 
-/** Carries messages between nodes. Never blocks. Messages beyond the queue limit are dropped, and Raft sends them again. */
+/**
+ * Carries messages between nodes. Never blocks. Messages beyond the queue limit are dropped, and Raft sends them again.
+ */
 export interface Transport {
   /** @throws {RangeError} when the transport cannot carry the largest message that a node with these limits sends */
   start(handler: TransportHandler, limits: MessageLimits): Promise<void>
   /**
    * Sets the peers to connect to.
    *
-   * @param known - the members. The node accepts messages from them, and from peers that they added. Undefined while a node is being
-   * repaired: it does not know up to which index its log is correct, and `peers` count as the members.
+   * @param known - the members. The node accepts messages from them, and from peers that they added. Undefined while a
+   *   node is being repaired: it does not know up to which index its log is correct, and `peers` count as the members.
    */
   setPeers(peers: readonly NodeId[], known?: KnownMembers): void
   send(to: NodeId, message: Message): void
@@ -190,8 +209,8 @@ export interface Transport {
   fetchLogReport?(from: NodeId, signal: AbortSignal): Promise<LogReport>
   fetchEntries?(from: NodeId, request: EntriesRequest, signal: AbortSignal): Promise<EntriesAnswer>
   /**
-   * The base of a snapshot at or past `atLeast` that can be fetched from `from`. The peer makes one if necessary. Rejects if the peer's state has not
-   * reached `atLeast`.
+   * The base of a snapshot at or past `atLeast` that can be fetched from `from`. The peer makes one if necessary.
+   * Rejects if the peer's state has not reached `atLeast`.
    */
   fetchOffer?(from: NodeId, atLeast: Index, signal: AbortSignal): Promise<LogBase>
   stop(): Promise<void>
@@ -202,13 +221,18 @@ export interface LogReport {
   readonly term: Term
   /** Whether the node believes that it is the leader of `term`. */
   readonly leads: boolean
-  /** Undefined if the node is being repaired and lost its base, or if it joined and its log begins with the first entry. */
+  /**
+   * Undefined if the node is being repaired and lost its base, or if it joined and its log begins with the first entry.
+   */
   readonly base: LogBase | undefined
   /** The last entry. Undefined if the node is being repaired. */
   readonly last: LogPlace | undefined
 }
 
-/** Requests the entries from `from` to `to` of a log that has `chain` at `to`. If they do not fit into one answer, the answer has the last of them. */
+/**
+ * Requests the entries from `from` to `to` of a log that has `chain` at `to`. If they do not fit into one answer, the
+ * answer has the last of them.
+ */
 export interface EntriesRequest {
   readonly from: Index
   readonly to: Index
@@ -226,7 +250,10 @@ export interface EntriesAnswer {
 export interface TransportHandler {
   /** A message arrived. `from` is authenticated and the message is well-formed. Nothing else was checked. */
   onMessage(from: NodeId, message: Message): void
-  /** @param about - from the hello of the peer. Without it the peer's feature level is unknown, so the group does not raise its level. */
+  /**
+   * @param about - from the hello of the peer. Without it the peer's feature level is unknown, so the group does not
+   *   raise its level.
+   */
   onPeerUp(peer: NodeId, about?: { readonly featureLevel: number }): void
   onPeerDown(peer: NodeId): void
   /** A peer was refused because it is not a member. @param peer - its peer ID */
@@ -261,31 +288,36 @@ export interface Command {
   readonly payload: Uint8Array
 }
 
-/** The replicated application. It gets one call at a time, except that a snapshot may be read while entries are applied. */
+/**
+ * The replicated application. It gets one call at a time, except that a snapshot may be read while entries are applied.
+ */
 export interface StateMachine<Result> {
-  /** The index of the last applied entry. Known once the state machine is open. Entries up to it are not applied again. */
+  /**
+   * The index of the last applied entry. Known once the state machine is open. Entries up to it are not applied again.
+   */
   appliedIndex(): Index
   /**
-   * A checksum over everything that was ever applied to this state. It is equal on all nodes whose states are at the same index. Store it in
-   * snapshots, and in the same atomic write as the index. For example: a CRC over what each command changed, continued from command to command. The
-   * nodes compare these numbers to detect a wrong state. Unsigned 32 bit, or undefined while the state has none. Without this method nothing is
-   * compared.
+   * A checksum over everything that was ever applied to this state. It is equal on all nodes whose states are at the
+   * same index. Store it in snapshots, and in the same atomic write as the index. For example: a CRC over what each
+   * command changed, continued from command to command. The nodes compare these numbers to detect a wrong state.
+   * Unsigned 32 bit, or undefined while the state has none. Without this method nothing is compared.
    */
   digest?(): number | undefined
   /**
-   * Applies commands in order, and returns one result for each. Must store `throughIndex` in the same atomic write. It is at or past the index of the
-   * last command, because entries without a command count too. Must be deterministic. An invalid command must not throw; its error is a result.
+   * Applies commands in order, and returns one result for each. Must store `throughIndex` in the same atomic write. It
+   * is at or past the index of the last command, because entries without a command count too. Must be deterministic. An
+   * invalid command must not throw; its error is a result.
    */
   apply(commands: readonly Command[], throughIndex: Index): Promise<readonly Result[]>
   /**
-   * Makes the state durable, and returns the index at which it is durable. An error halts the node. Only after one with the code `ENOSPC` or `EDQUOT`,
-   * the node continues and tries again later, so the state must still be usable then.
+   * Makes the state durable, and returns the index at which it is durable. An error halts the node. Only after one with
+   * the code `ENOSPC` or `EDQUOT`, the node continues and tries again later, so the state must still be usable then.
    */
   flush(): Promise<Index>
   snapshot(): Promise<StateSnapshot>
   /**
-   * Durably discards a state that turned out to be wrong. The next time it is opened, it is empty and at index 0. This instance gets no more calls.
-   * Without this method the operator must do it.
+   * Durably discards a state that turned out to be wrong. The next time it is opened, it is empty and at index 0. This
+   * instance gets no more calls. Without this method the operator must do it.
    */
   discard?(): Promise<void>
   /** Replaces the whole state by the one at `index`. Atomic, even if the process crashes. */

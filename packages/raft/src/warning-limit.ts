@@ -1,6 +1,6 @@
 /**
- * Limits the log lines that peers can cause. Of each kind of warning, a few are written per interval. The next one after that says how many were
- * omitted. The driver uses it for alarms, and the transport for refused peers.
+ * Limits the log lines that peers can cause. Of each kind of warning, a few are written per interval. The next one
+ * after that says how many were omitted. The driver uses it for alarms, and the transport for refused peers.
  */
 
 import type { RaftLogger } from './api.ts'

@@ -1,4 +1,7 @@
-/** Members of earlier releases that programs may still use, added to the present exports. Only `index.ts` imports this file. */
+/**
+ * Members of earlier releases that programs may still use, added to the present exports. Only `index.ts` imports this
+ * file.
+ */
 
 import type { Input } from '../../raft/src/core/types.ts'
 import type { RaftCore } from '../../raft/src/deprecated.ts'

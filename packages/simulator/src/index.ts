@@ -1,6 +1,6 @@
 /**
- * Runs a group of real consensus cores in one thread and in virtual time, with faults of every kind, and checks each step. The full mode adds the
- * real driver, storage and codec. The seed, one number, decides everything.
+ * Runs a group of real consensus cores in one thread and in virtual time, with faults of every kind, and checks each
+ * step. The full mode adds the real driver, storage and codec. The seed, one number, decides everything.
  *
  * @packageDocumentation
  */

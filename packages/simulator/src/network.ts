@@ -1,8 +1,10 @@
 /**
- * The links between nodes, one per direction: delay, loss, duplicates, replays, reordering, and partitions of any shape.
+ * The links between nodes, one per direction: delay, loss, duplicates, replays, reordering, and partitions of any
+ * shape.
  *
- * There are two kinds. On streams, which libp2p provides, messages stay in order, and a partition or a crash of the receiver loses everything under
- * way. As datagrams, messages may overtake each other, and old ones may reach a restarted node. `node.ts` sends, `nemesis.ts` partitions.
+ * There are two kinds. On streams, which libp2p provides, messages stay in order, and a partition or a crash of the
+ * receiver loses everything under way. As datagrams, messages may overtake each other, and old ones may reach a
+ * restarted node. `node.ts` sends, `nemesis.ts` partitions.
  */
 
 import type { Prng } from './prng.ts'

@@ -1,9 +1,9 @@
 /**
- * The only source of randomness in the simulator: xoshiro128** (Blackman and Vigna, "Scrambled Linear Pseudorandom Number Generators", 2018), in
- * 32-bit integers, so that a seed gives the same run on every machine.
+ * The only source of randomness in the simulator: xoshiro128** (Blackman and Vigna, "Scrambled Linear Pseudorandom
+ * Number Generators", 2018), in 32-bit integers, so that a seed gives the same run on every machine.
  *
- * Every part (a link, a disk, the workload, …) has a generator of its own, derived by label from the seed. So a new draw in one part does not change
- * the draws of the others.
+ * Every part (a link, a disk, the workload, …) has a generator of its own, derived by label from the seed. So a new
+ * draw in one part does not change the draws of the others.
  */
 
 const rotateLeft = (value: number, by: number): number => (value << by) | (value >>> (32 - by))
@@ -33,15 +33,18 @@ export class Prng {
   /** @param seed - any integer. Only its low 32 bits matter. */
   constructor(seed: number) {
     this.#seed = seed >>> 0
-    // The state must not be all zeros. This cannot happen, because `mix32` maps four different inputs to four different numbers. `| 0` keeps them
-    // signed, because an engine stores such integers without allocating.
+    // The state must not be all zeros. This cannot happen, because `mix32` maps four different inputs to four different
+    // numbers. `| 0` keeps them signed, because an engine stores such integers without allocating.
     this.#a = mix32(seed + 0x9e37_79b9) | 0
     this.#b = mix32(seed + 0x3c6e_f372) | 0
     this.#c = mix32(seed + 0xdaa6_6d2b) | 0
     this.#d = mix32(seed + 0x78dd_e6e4) | 0
   }
 
-  /** Returns a separate generator for one purpose. It depends only on this generator's seed and the label, not on the numbers drawn before. */
+  /**
+   * Returns a separate generator for one purpose. It depends only on this generator's seed and the label, not on the
+   * numbers drawn before.
+   */
   fork(label: string): Prng {
     return new Prng(hashLabel(this.#seed, label))
   }
@@ -69,14 +72,18 @@ export class Prng {
     return low + this.below(high - low + 1)
   }
 
-  /** Whether an event with this probability, in millionths, happens. Draws nothing if the probability is 0, so a disabled fault costs nothing. */
+  /**
+   * Whether an event with this probability, in millionths, happens. Draws nothing if the probability is 0, so a
+   * disabled fault costs nothing.
+   */
   chance(millionths: number): boolean {
     return millionths > 0 && this.below(1_000_000) < millionths
   }
 
   /**
-   * An exponentially distributed integer with about this mean, and at most 32 × ln 2 times the mean. Approximates −log2 of a uniform number by its
-   * leading zeros and a linear part. The error is below 9 %. Library functions are not used, because their last digit may differ between engines.
+   * An exponentially distributed integer with about this mean, and at most 32 × ln 2 times the mean. Approximates −log2
+   * of a uniform number by its leading zeros and a linear part. The error is below 9 %. Library functions are not used,
+   * because their last digit may differ between engines.
    */
   exponential(mean: number): number {
     if (mean <= 0) return 0

@@ -1,6 +1,7 @@
 /**
- * Virtual time: a heap of events, ordered by time, then by the order in which they were scheduled. Time jumps from event to event, so idle time costs
- * nothing, and a run depends only on its seed. Events are pooled, because an hour of virtual time has millions.
+ * Virtual time: a heap of events, ordered by time, then by the order in which they were scheduled. Time jumps from
+ * event to event, so idle time costs nothing, and a run depends only on its seed. Events are pooled, because an hour of
+ * virtual time has millions.
  */
 
 /** The kinds of events. Only the frequent ones have a kind of their own, which saves a closure for each. */
@@ -19,13 +20,19 @@ export interface SimEvent {
   kind: EventKind
   /** The slot of the node, or -1 if the event concerns no node. */
   slot: number
-  /** The meaning depends on the kind. Usually the boot or the connection of the event, so that an outdated event can be ignored. */
+  /**
+   * The meaning depends on the kind. Usually the boot or the connection of the event, so that an outdated event can be
+   * ignored.
+   */
   a: number
   b: number
   payload: unknown
 }
 
-/** The number of children of each node in the heap. With four, the heap is half as deep as with two, and siblings are close together in memory. */
+/**
+ * The number of children of each node in the heap. With four, the heap is half as deep as with two, and siblings are
+ * close together in memory.
+ */
 const ARITY = 4
 
 export class World {
@@ -34,7 +41,8 @@ export class World {
   /** The number of events dispatched so far. */
   events = 0
   /**
-   * The heap, sorted by time and then by sequence number, in three parallel arrays. Most operations compare times, so the times are stored together.
+   * The heap, sorted by time and then by sequence number, in three parallel arrays. Most operations compare times, so
+   * the times are stored together.
    */
   #times = new Float64Array(256)
   #sequences = new Float64Array(256)
@@ -63,7 +71,10 @@ export class World {
     this.schedule(delayUs, EventKind.call, -1, 0, 0, happen)
   }
 
-  /** Dispatches events until none is left before `untilUs`, and then sets the time to `untilUs`. Stops early if `dispatch` returns false. */
+  /**
+   * Dispatches events until none is left before `untilUs`, and then sets the time to `untilUs`. Stops early if
+   * `dispatch` returns false.
+   */
   run(untilUs: number, dispatch: (event: SimEvent) => boolean): void {
     for (;;) {
       const next = this.#next(untilUs)
@@ -92,7 +103,10 @@ export class World {
     }
   }
 
-  /** Removes the next event, and sets the time to its time. If there is none before `untilUs`, sets the time to `untilUs` and returns undefined. */
+  /**
+   * Removes the next event, and sets the time to its time. If there is none before `untilUs`, sets the time to
+   * `untilUs` and returns undefined.
+   */
   #next(untilUs: number): SimEvent | undefined {
     const time = this.#size === 0 ? Number.POSITIVE_INFINITY : (this.#times[0] as number)
     if (time > untilUs) {

@@ -1,7 +1,8 @@
 /**
- * Applies committed entries to the state machine, in slices, while the log is being written. The core limits how many entries may wait here
- * (`maxApplyEntries`), so a slow state machine neither delays commits nor fills the memory.
- * All other calls to the state machine go through the same queue, because it gets one call at a time. Created by `parts.ts`.
+ * Applies committed entries to the state machine, in slices, while the log is being written. The core limits how many
+ * entries may wait here (`maxApplyEntries`), so a slow state machine neither delays commits nor fills the memory. All
+ * other calls to the state machine go through the same queue, because it gets one call at a time. Created by
+ * `parts.ts`.
  */
 
 import { payloadOf } from '../core/record.ts'
@@ -13,8 +14,8 @@ const MAX_SLICE_ENTRIES = 1024
 const MAX_SLICE_BYTES = 1024 * 1024
 
 /**
- * A slice ends at every multiple of this index, so that all nodes compute a digest at the same indexes. The cost is negligible, and a difference
- * shows within a second under load.
+ * A slice ends at every multiple of this index, so that all nodes compute a digest at the same indexes. The cost is
+ * negligible, and a difference shows within a second under load.
  */
 export const DIGEST_EVERY_ENTRIES = 1024
 
@@ -116,7 +117,10 @@ export class Applier<Result> {
     }
   }
 
-  /** Adds the slices that came meanwhile, within the same limits, because the state machine applies many entries for little more than one. */
+  /**
+   * Adds the slices that came meanwhile, within the same limits, because the state machine applies many entries for
+   * little more than one.
+   */
   #withNext(entries: readonly Entry[]): readonly Entry[] {
     const { digestEvery } = this.#init
     let [count, bytes] = [entries.length, bytesOf(entries)]

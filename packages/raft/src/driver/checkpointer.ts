@@ -1,6 +1,6 @@
 /**
- * Makes the state durable from time to time, so that the log can be compacted: after a number of entries, a number of bytes, or some time, whichever
- * comes first. Created by `parts.ts`.
+ * Makes the state durable from time to time, so that the log can be compacted: after a number of entries, a number of
+ * bytes, or some time, whichever comes first. Created by `parts.ts`.
  */
 
 import { isDiskFull } from '@quorate/base/disk'
@@ -47,7 +47,10 @@ export class Checkpointer {
     if (this.#entries >= EVERY_ENTRIES || this.#bytes >= EVERY_BYTES) void this.run()
   }
 
-  /** Makes a checkpoint, or waits for the current one. Never rejects, because a failure halts the node, unless the disk is full. */
+  /**
+   * Makes a checkpoint, or waits for the current one. Never rejects, because a failure halts the node, unless the disk
+   * is full.
+   */
   run(): Promise<void> {
     if (this.#stopped) return Promise.resolve()
     this.#running ??= this.#flush().finally(() => {

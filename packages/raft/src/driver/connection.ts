@@ -1,6 +1,7 @@
 /**
- * The handler of the transport, in two phases. While a node is being repaired, it answers bulk calls only, and remembers which peers are connected
- * for the node that follows. Used by `driver.ts`, and by `startup.ts` when peers are needed before there is a node.
+ * The handler of the transport, in two phases. While a node is being repaired, it answers bulk calls only, and
+ * remembers which peers are connected for the node that follows. Used by `driver.ts`, and by `startup.ts` when peers
+ * are needed before there is a node.
  */
 
 import type { Message } from '../core/messages.ts'

@@ -1,7 +1,7 @@
 /**
- * Removes a state that differs from the state of a majority (`../core/digests.ts`), with every snapshot made of it. The next start then builds the
- * state again from the log, or from a peer's snapshot if the log begins later (`healing.ts`). The log stays, because it is correct and other nodes
- * may count on it. Called by `ending.ts`.
+ * Removes a state that differs from the state of a majority (`../core/digests.ts`), with every snapshot made of it. The
+ * next start then builds the state again from the log, or from a peer's snapshot if the log begins later
+ * (`healing.ts`). The log stays, because it is correct and other nodes may count on it. Called by `ending.ts`.
  */
 
 import type { SnapshotStore, StateMachine } from '../ports.ts'
@@ -14,8 +14,8 @@ export interface DivergedInit {
 }
 
 /**
- * Discards the snapshots first. If the process stops after that, the next start still has the wrong state, and the group reports it again. In the
- * other order, the next start would restore the wrong state from a snapshot.
+ * Discards the snapshots first. If the process stops after that, the next start still has the wrong state, and the
+ * group reports it again. In the other order, the next start would restore the wrong state from a snapshot.
  *
  * @throws {Error} when an adapter cannot discard its data, or fails. An operator must then do it.
  */

@@ -1,7 +1,7 @@
 /**
- * A running node: the core, and everything that the core asks for. Every event (a message, a command, a finished write, a timer) becomes an input in
- * one queue. Once per turn of the event loop the driver steps the queued inputs through the core, and starts the effects that it returns, in order.
- * The driver makes no decision about consensus.
+ * A running node: the core, and everything that the core asks for. Every event (a message, a command, a finished write,
+ * a timer) becomes an input in one queue. Once per turn of the event loop the driver steps the queued inputs through
+ * the core, and starts the effects that it returns, in order. The driver makes no decision about consensus.
  *
  * | effect | carried out by |
  * | --- | --- |
@@ -12,7 +12,8 @@
  * | answers to tickets | `proposals.ts`, `reads.ts`, `requests.ts` |
  * | `halt`, `state-diverged` | `ending.ts` |
  *
- * `parts.ts` creates the parts. The application calls `openRaft` with its adapters (`../ports.ts`), which are the only source of time and randomness.
+ * `parts.ts` creates the parts. The application calls `openRaft` with its adapters (`../ports.ts`), which are the only
+ * source of time and randomness.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -70,7 +71,9 @@ export function openRaft<Result>(components: RaftComponents<Result>, init: RaftI
   return openRaftAround(createRaftCore, components, init)
 }
 
-/** Like `openRaft`, but with a given function that creates the core. The simulator uses it to watch inputs and effects. */
+/**
+ * Like `openRaft`, but with a given function that creates the core. The simulator uses it to watch inputs and effects.
+ */
 export async function openRaftAround<Result>(
   createCore: (init: CoreInit) => RaftCore,
   components: RaftComponents<Result>,

@@ -1,7 +1,7 @@
 /**
- * Computes a hash over a list of effects. The flight recorder stores one for each step, and a replay compares them with its own. The hash is fast and
- * not cryptographic. Frequent effects are hashed field by field. Of a list of entries, only the chain of the last one is hashed, because it covers
- * all entries before it.
+ * Computes a hash over a list of effects. The flight recorder stores one for each step, and a replay compares them with
+ * its own. The hash is fast and not cryptographic. Frequent effects are hashed field by field. Of a list of entries,
+ * only the chain of the last one is hashed, because it covers all entries before it.
  *
  * Used by `recorder.ts` and `packages/simulator/src/raft/replay.ts`.
  */
@@ -16,7 +16,10 @@ export function digestEffects(digest: number, effects: readonly Effect[], from: 
   return mixed
 }
 
-/** The multiplication by the fraction of the golden ratio spreads a change over the higher bits. The shift brings it back to the lower ones. */
+/**
+ * The multiplication by the fraction of the golden ratio spreads a change over the higher bits. The shift brings it
+ * back to the lower ones.
+ */
 function mix(digest: number, value: number): number {
   const product = Math.imul(digest ^ value, 0x9e3779b1)
   return product ^ (product >>> 15)
@@ -62,8 +65,8 @@ const digestEntries = (digest: number, entries: readonly Entry[]): number =>
   entries.length === 0 ? digest : mix(digest, entries[entries.length - 1]!.chain + entries.length)
 
 /**
- * Hashes one of the last characters of a node's name. They differ between nodes, because names are hashes of keys. One is enough, because a wrong
- * name never is the only difference.
+ * Hashes one of the last characters of a node's name. They differ between nodes, because names are hashes of keys. One
+ * is enough, because a wrong name never is the only difference.
  */
 const digestName = (digest: number, name: NodeId): number =>
   name.length === 0 ? digest : mix(digest, name.charCodeAt(name.length - 1))

@@ -1,4 +1,7 @@
-/** The event listeners of a node. If a listener throws, the error is logged and the other listeners still run. Created by `parts.ts`. */
+/**
+ * The event listeners of a node. If a listener throws, the error is logged and the other listeners still run. Created
+ * by `parts.ts`.
+ */
 
 import type { RaftEvents, RaftLogger } from '../api.ts'
 

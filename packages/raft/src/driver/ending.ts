@@ -1,6 +1,7 @@
 /**
- * Ends a node: because the application closed it, because of an error that it cannot recover from, or because its state is wrong (`diverged.ts`). In
- * each case the node first stops all activity and fails the waiting calls, then does what takes time. Used by `driver.ts`.
+ * Ends a node: because the application closed it, because of an error that it cannot recover from, or because its state
+ * is wrong (`diverged.ts`). In each case the node first stops all activity and fails the waiting calls, then does what
+ * takes time. Used by `driver.ts`.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -41,7 +42,10 @@ export class Ending<Result> {
     this.#parts.emitter.emit('halt', { reason })
   }
 
-  /** Halts because the state is wrong. The event `halt` comes only after the state is discarded, because the application may then end the process. */
+  /**
+   * Halts because the state is wrong. The event `halt` comes only after the state is discarded, because the application
+   * may then end the process.
+   */
   haltDiverged(detail: string): void {
     const { transport, stateMachine, snapshots, logger } = this.#components
     const { snapshotter, applier, emitter } = this.#parts

@@ -1,6 +1,7 @@
 /**
- * The file format of a flight record: a line that identifies it, then frames of length, CRC-32 and a value in Node's serialization format, which
- * later versions of Node can read. Long lists are split over several frames, so that writing one does not block the event loop for long.
+ * The file format of a flight record: a line that identifies it, then frames of length, CRC-32 and a value in Node's
+ * serialization format, which later versions of Node can read. Long lists are split over several frames, so that
+ * writing one does not block the event loop for long.
  *
  * The driver writes it through a `FlightRecordStore`, and `packages/simulator/src/raft/replay.ts` reads it.
  */

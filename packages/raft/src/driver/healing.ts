@@ -1,6 +1,6 @@
 /**
- * Gets from peers what a node lacks before it can start: missing parts of its log (`repair.ts`), or a snapshot for a state that is older than the
- * log. Meanwhile this node answers the same requests of others. Called by `startup.ts`.
+ * Gets from peers what a node lacks before it can start: missing parts of its log (`repair.ts`), or a snapshot for a
+ * state that is older than the log. Meanwhile this node answers the same requests of others. Called by `startup.ts`.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -79,7 +79,8 @@ export class Healing {
   }
 
   /**
-   * Fetches a snapshot from which the state can be restored, and makes it durable. The log continues from it, or it is newer than the log.
+   * Fetches a snapshot from which the state can be restored, and makes it durable. The log continues from it, or it is
+   * newer than the log.
    *
    * @throws {RaftStartError} when there are no peers to ask
    */
@@ -103,7 +104,8 @@ export class Healing {
       }
       for (const { peer } of await peers.reports(this.#signal)) {
         const offer = await peers.offer(peer, log.base.index, this.#signal)
-        // If the log has another entry at that index, that entry was never committed, and is dropped with everything after it.
+        // If the log has another entry at that index, that entry was never committed, and is dropped with everything
+        // after it.
         if (offer === undefined || !(offer.index > log.base.index || logHolds(log, offer))) continue
         try {
           await snapshotter.fetch(peer, offer)

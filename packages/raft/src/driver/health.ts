@@ -1,13 +1,15 @@
 /**
- * Judges how fit this node is to lead, from how long writes to the log take, how late the event loop runs its timers, and how much space is left on
- * the disk. The driver passes each change on to the core, which considers it in elections and hand-overs (`core/fitness.ts`).
+ * Judges how fit this node is to lead, from how long writes to the log take, how late the event loop runs its timers,
+ * and how much space is left on the disk. The driver passes each change on to the core, which considers it in elections
+ * and hand-overs (`core/fitness.ts`).
  *
- * Each measure becomes a score, where 1 is the limit: a write that takes an election timeout, or an event loop that is late by half of one on
- * average. The worst score counts. Single slow writes and pauses should not matter, so write latency is a high quantile that fades with time, and
- * lateness an average. A better class counts only once it has lasted, so that leadership does not move back and forth.
+ * Each measure becomes a score, where 1 is the limit: a write that takes an election timeout, or an event loop that is
+ * late by half of one on average. The worst score counts. Single slow writes and pauses should not matter, so write
+ * latency is a high quantile that fades with time, and lateness an average. A better class counts only once it has
+ * lasted, so that leadership does not move back and forth.
  *
- * A late event loop alone never makes a node unfit, and the time for which it was late is subtracted from the disk's. An overloaded machine slows all
- * nodes that run on it, so a hand-over would not help.
+ * A late event loop alone never makes a node unfit, and the time for which it was late is subtracted from the disk's.
+ * An overloaded machine slows all nodes that run on it, so a hand-over would not help.
  */
 
 import type { Health } from '../core/types.ts'
@@ -31,12 +33,18 @@ const SPACE_SCORE: Readonly<Record<SpaceLeft, number>> = { enough: 0, low: DEGRA
 const RANK: Readonly<Record<Health, number>> = { good: 0, degraded: 1, unfit: 2 }
 const THRESHOLD: Readonly<Record<Health, number>> = { good: 0, degraded: DEGRADED_SCORE, unfit: UNFIT_SCORE }
 
-/** Buckets for latencies from a quarter of a millisecond to about half a minute, each half as wide again as the one before. */
+/**
+ * Buckets for latencies from a quarter of a millisecond to about half a minute, each half as wide again as the one
+ * before.
+ */
 const BUCKETS = 30
 const SMALLEST_MS = 0.25
 const GROWTH = 1.5
 
-/** The part of all weight above the quantile, but at least the weight of one and a half writes, so that a single slow write does not count. */
+/**
+ * The part of all weight above the quantile, but at least the weight of one and a half writes, so that a single slow
+ * write does not count.
+ */
 const TAIL = 0.01
 const LEAST_TAIL_WEIGHT = 1.5
 

@@ -1,11 +1,14 @@
 /**
- * Counts values in buckets whose upper bounds double, as Prometheus defines them. Adding a value is cheap and allocates nothing. Used by `metrics.ts`
- * for times and sizes.
+ * Counts values in buckets whose upper bounds double, as Prometheus defines them. Adding a value is cheap and allocates
+ * nothing. Used by `metrics.ts` for times and sizes.
  */
 
 /** The counts so far, as plain data. */
 export interface HistogramSnapshot {
-  /** Upper bounds of the buckets in ascending order, in the unit of the values. The last bucket has no bound, so `counts` is longer by one. */
+  /**
+   * Upper bounds of the buckets in ascending order, in the unit of the values. The last bucket has no bound, so
+   * `counts` is longer by one.
+   */
   readonly bounds: readonly number[]
   /** The number of values in each bucket, not cumulative. `counts.length === bounds.length + 1` */
   readonly counts: readonly number[]

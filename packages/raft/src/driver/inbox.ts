@@ -1,8 +1,8 @@
 /**
  * The queue of inputs for the core, in order and with limits. Created by `parts.ts`.
  *
- * Inputs of this node itself (time, a finished write) are few and always accepted. Messages from the network are dropped beyond the limits, so that a
- * peer cannot fill this node's memory. Raft sends them again.
+ * Inputs of this node itself (time, a finished write) are few and always accepted. Messages from the network are
+ * dropped beyond the limits, so that a peer cannot fill this node's memory. Raft sends them again.
  */
 
 import type { Message } from '../core/messages.ts'

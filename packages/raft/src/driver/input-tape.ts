@@ -1,6 +1,7 @@
 /**
- * A compact list of inputs. Frequent inputs are stored as numbers in one long array, so that their objects can be collected at once. Rare inputs are
- * stored as they are, and entries by reference, because the log holds them anyway. Used by `recorder.ts`.
+ * A compact list of inputs. Frequent inputs are stored as numbers in one long array, so that their objects can be
+ * collected at once. Rare inputs are stored as they are, and entries by reference, because the log holds them anyway.
+ * Used by `recorder.ts`.
  */
 
 import type { AppendEntriesRequest, AppendEntriesResponse, Message } from '../core/messages.ts'
@@ -10,7 +11,9 @@ import type { Effect, Entry, Health, Input } from '../core/types.ts'
 /** The first number of an item is its form. Then follow the time, the digest, and the fields of that form. */
 const Form = { other: 0, tick: 1, persisted: 2, applied: 3, append: 4, answer: 5, agree: 6, propose: 7 } as const
 
-/** Checks that `Fields` lists every field of a type, so that a new field does not compile before this file stores it. */
+/**
+ * Checks that `Fields` lists every field of a type, so that a new field does not compile before this file stores it.
+ */
 type Complete<Fields, All> = Exclude<All, Fields> extends never ? true : never
 type AppendField = 'type' | 'term' | 'prevIndex' | 'prevTerm' | 'prevChain' | 'entries' | 'commitIndex' | 'readPosition'
 type AnswerField =
@@ -169,7 +172,10 @@ export class InputTape {
     return this.#names.push(from) - 1
   }
 
-  /** Stores references to the entries that were made from the payloads. The log keeps these entries anyway, so the payloads can be freed. */
+  /**
+   * Stores references to the entries that were made from the payloads. The log keeps these entries anyway, so the
+   * payloads can be freed.
+   */
   #addProposal(at: number, input: Proposal, effects: readonly Effect[], from: number): void {
     for (let i = from; i < effects.length; i++) {
       const effect = effects[i]!

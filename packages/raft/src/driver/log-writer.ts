@@ -1,9 +1,10 @@
 /**
- * Group commit: one write to the log runs at a time, and everything requested meanwhile becomes the next write. So a slow disk gets large batches,
- * and on an idle disk no write waits. Created by `parts.ts`.
+ * Group commit: one write to the log runs at a time, and everything requested meanwhile becomes the next write. So a
+ * slow disk gets large batches, and on an idle disk no write waits. Created by `parts.ts`.
  *
- * Compaction and reset go through the same queue, so that they see the log as it was when they were requested. The first error is final, because the
- * failed data may or may not be on disk, and a second sync could succeed without them.
+ * Compaction and reset go through the same queue, so that they see the log as it was when they were requested. The
+ * first error is final, because the failed data may or may not be on disk, and a second sync could succeed without
+ * them.
  */
 
 import type { Effect, Entry, Envelope, HardState, Index } from '../core/types.ts'
@@ -33,7 +34,10 @@ export class LogWriter {
   readonly #init: LogWriterInit
   #queue: (PersistEffect | Task)[] = []
   #running: Promise<void> = Promise.resolve()
-  /** Whether `#run` is working. It is separate from the promise, because a run without work ends before the promise is assigned. */
+  /**
+   * Whether `#run` is working. It is separate from the promise, because a run without work ends before the promise is
+   * assigned.
+   */
   #busy = false
   #failed = false
 
@@ -45,7 +49,10 @@ export class LogWriter {
     this.#push(effect)
   }
 
-  /** Runs `task` after everything requested before, and before everything requested later. If it rejects, the writer stops. */
+  /**
+   * Runs `task` after everything requested before, and before everything requested later. If it rejects, the writer
+   * stops.
+   */
   exclusive(task: () => Promise<void>): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const run = async (): Promise<void> => {
@@ -86,8 +93,8 @@ export class LogWriter {
 
   async #run(): Promise<void> {
     try {
-      // The messages of this turn are sent in earlier microtasks. They should leave first, because their way to the peers takes longer than this
-      // node's own write, and starting a write costs as much as sending a message.
+      // The messages of this turn are sent in earlier microtasks. They should leave first, because their way to the
+      // peers takes longer than this node's own write, and starting a write costs as much as sending a message.
       await undefined
       while (this.#queue.length > 0) {
         const first = this.#queue[0]!

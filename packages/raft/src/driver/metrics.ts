@@ -1,9 +1,9 @@
 /**
- * Counts what a node does. `driver.ts` and its parts call the hooks, and `raft.metrics()` returns the numbers, which the application exports in its
- * own format.
+ * Counts what a node does. `driver.ts` and its parts call the hooks, and `raft.metrics()` returns the numbers, which
+ * the application exports in its own format.
  *
- * Counting must cost next to nothing: hooks run once per turn, message, write or batch, never once per entry, allocate nothing, and get the time from
- * their caller. Counters start at 0 with the process and never decrease.
+ * Counting must cost next to nothing: hooks run once per turn, message, write or batch, never once per entry, allocate
+ * nothing, and get the time from their caller. Counters start at 0 with the process and never decrease.
  */
 
 import type { Message } from '../core/messages.ts'
@@ -291,7 +291,10 @@ const NOTE_EVERY_MS = 250
 /** The most notes. When there are more, every second one is removed, and new notes are made half as often. */
 const MAX_NOTES = 256
 
-/** Remembers when entries were appended, accurate to about 1 % of their age, in bounded memory. Notes are in ascending order of index and time. */
+/**
+ * Remembers when entries were appended, accurate to about 1 % of their age, in bounded memory. Notes are in ascending
+ * order of index and time.
+ */
 class EntryAges {
   #notes: { readonly index: Index; readonly atMs: number }[]
   #everyMs = NOTE_EVERY_MS
@@ -310,7 +313,10 @@ class EntryAges {
     this.#everyMs *= 2
   }
 
-  /** The time of the first note at or after `index`, the first entry of the log. Earlier notes are not needed any more, and are removed. */
+  /**
+   * The time of the first note at or after `index`, the first entry of the log. Earlier notes are not needed any more,
+   * and are removed.
+   */
   timeOf(index: Index): number {
     let from = 0
     while (from < this.#notes.length - 1 && this.#notes[from]!.index < index) from++

@@ -1,9 +1,11 @@
 /**
- * Sends messages through the transport. All are sent at once, except an AppendEntries without entries, which only tells a follower the leader's
- * commit index: it waits for the next turn. Under load that turn has entries for the same follower, which carry the commit index as well, and the
- * empty message is dropped. This saves a message that would cost each side as much as a full one. Created by `parts.ts`.
+ * Sends messages through the transport. All are sent at once, except an AppendEntries without entries, which only tells
+ * a follower the leader's commit index: it waits for the next turn. Under load that turn has entries for the same
+ * follower, which carry the commit index as well, and the empty message is dropped. This saves a message that would
+ * cost each side as much as a full one. Created by `parts.ts`.
  *
- * Dropping it is safe, because Raft tolerates lost messages and the later message carries a commit index and a read position at least as high.
+ * Dropping it is safe, because Raft tolerates lost messages and the later message carries a commit index and a read
+ * position at least as high.
  */
 
 import type { AppendEntriesRequest, Message } from '../core/messages.ts'
@@ -26,7 +28,8 @@ export class Outgoing {
       return
     }
     if (message.entries.length === 0) {
-      // A message that has already waited for one turn is sent at the end of this turn, with the newest content. It is not delayed again.
+      // A message that has already waited for one turn is sent at the end of this turn, with the newest content. It is
+      // not delayed again.
       if (this.#held.has(to)) this.#held.set(to, message)
       else this.#fresh.set(to, message)
       return

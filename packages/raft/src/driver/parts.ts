@@ -1,4 +1,7 @@
-/** Creates the parts of a running node and connects them. `driver.ts` starts them; they report to it through `PartsHooks`. */
+/**
+ * Creates the parts of a running node and connects them. `driver.ts` starts them; they report to it through
+ * `PartsHooks`.
+ */
 
 import { randomInt } from 'node:crypto'
 import { errorMessage } from '@quorate/base'

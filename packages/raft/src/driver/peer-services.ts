@@ -1,6 +1,6 @@
 /**
- * Answers the bulk calls of peers: chunks of a snapshot to a peer that installs it, and log entries to a peer that repairs its log (`repair.ts`).
- * Reads the core and changes nothing. Used by `driver.ts`.
+ * Answers the bulk calls of peers: chunks of a snapshot to a peer that installs it, and log entries to a peer that
+ * repairs its log (`repair.ts`). Reads the core and changes nothing. Used by `driver.ts`.
  */
 
 import type { CoreStatus, Index, LogBase, RaftCore } from '../core/types.ts'

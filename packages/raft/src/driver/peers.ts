@@ -1,4 +1,7 @@
-/** Calls to the other members from a node that has not started yet, each with a time limit. Used by `repair.ts` and `healing.ts`. */
+/**
+ * Calls to the other members from a node that has not started yet, each with a time limit. Used by `repair.ts` and
+ * `healing.ts`.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { isDiskFull } from '@quorate/base/disk'
@@ -7,7 +10,10 @@ import type { ClusterConfig, Index, LogBase, NodeId } from '../core/types.ts'
 import type { Clock, EntriesAnswer, EntriesRequest, LogReport, Transport } from '../ports.ts'
 import { delay } from './clock.ts'
 
-/** The time limit of a call that a peer answers from memory. Calls that make a snapshot may take longer; the transport limits them. */
+/**
+ * The time limit of a call that a peer answers from memory. Calls that make a snapshot may take longer; the transport
+ * limits them.
+ */
 const CALL_TIMEOUT_MS = 3000
 /** The first pause between two rounds of questions. Short, because a peer may be starting. */
 const FIRST_PAUSE_MS = 50
@@ -21,7 +27,11 @@ export type AskableTransport = Transport & Required<Pick<Transport, 'fetchLogRep
 export const isAskable = (transport: Transport): transport is AskableTransport =>
   transport.fetchLogReport !== undefined && transport.fetchEntries !== undefined && transport.fetchOffer !== undefined
 
-/** Decides whether to try a failed fetch of a snapshot again. @throws errors of this node's own disk, which are final */
+/**
+ * Decides whether to try a failed fetch of a snapshot again.
+ *
+ * @throws errors of this node's own disk, which are final
+ */
 export function judgeFailedFetch(error: unknown, signal: AbortSignal): void {
   signal.throwIfAborted()
   if (error instanceof Error && error.name === 'StorageFailedError' && !isDiskFull(error)) throw error

@@ -1,10 +1,11 @@
 /**
- * Follows commands from the caller to the state machine and back. Commands that are proposed together become one input for the core, one batch on
- * disk, and one message to each peer. These cost more than the commands in them, on every node, so under load the leader gathers commands while
- * earlier ones are being committed (group commit). Created by `parts.ts`.
+ * Follows commands from the caller to the state machine and back. Commands that are proposed together become one input
+ * for the core, one batch on disk, and one message to each peer. These cost more than the commands in them, on every
+ * node, so under load the leader gathers commands while earlier ones are being committed (group commit). Created by
+ * `parts.ts`.
  *
- * After its entries are appended, a call waits until the entries at its indexes are applied. If the entry there has the term in which the call was
- * appended, it is the call's own; otherwise another leader replaced it.
+ * After its entries are appended, a call waits until the entries at its indexes are applied. If the entry there has the
+ * term in which the call was appended, it is the call's own; otherwise another leader replaced it.
  */
 
 import type { Committed } from '../api.ts'
@@ -18,7 +19,9 @@ const MAX_INPUT_BYTES = 4 * 1024 * 1024
 /** The most bytes of one call. They are written at once, and kept in memory until they are committed. */
 const MAX_CALL_BYTES = 64 * 1024 * 1024
 
-/** The longest time for which commands are gathered. It matters only if commits take longer, for example on a slow disk. */
+/**
+ * The longest time for which commands are gathered. It matters only if commits take longer, for example on a slow disk.
+ */
 const MAX_GATHER_MS = 25
 
 interface Call<Result> {
@@ -47,7 +50,10 @@ export class Proposals<Result> {
   #takenMs = 0
   /** Calls that were proposed, by ticket. The core answers within the same turn. */
   readonly #asked = new Map<number, readonly Call<Result>[]>()
-  /** Calls whose commands are appended, sorted by index and therefore also by term. `#head` is the position of the first one that still waits. */
+  /**
+   * Calls whose commands are appended, sorted by index and therefore also by term. `#head` is the position of the first
+   * one that still waits.
+   */
   #waiting: Call<Result>[] = []
   #head = 0
 
@@ -63,8 +69,9 @@ export class Proposals<Result> {
   }
 
   /**
-   * Whether the queued commands should be proposed now: when as many calls are queued as are being committed. So half of the callers wait for a
-   * commit while the other half gathers. A call never waits if at most one other is in progress.
+   * Whether the queued commands should be proposed now: when as many calls are queued as are being committed. So half
+   * of the callers wait for a commit while the other half gathers. A call never waits if at most one other is in
+   * progress.
    */
   isRipe(nowMs: number): boolean {
     return this.#queued.length >= this.#waiting.length - this.#head || nowMs - this.#takenMs >= MAX_GATHER_MS
@@ -183,8 +190,8 @@ export class Proposals<Result> {
     for (const entry of entries) {
       const value = entry.kind === EntryKind.command ? results[result++] : undefined
       let call = this.#waiting[this.#head]
-      // Terms never decrease along the log. So a call of a lower term has no entry at this index or after it. A call of a higher term had its entry
-      // here, and the next leader replaced it by an older entry that a majority had.
+      // Terms never decrease along the log. So a call of a lower term has no entry at this index or after it. A call of
+      // a higher term had its entry here, and the next leader replaced it by an older entry that a majority had.
       while (call !== undefined && (call.term < entry.term || (call.term > entry.term && call.first <= entry.index))) {
         this.#head++
         this.#lose(call, entry.term, call.results.length)

@@ -1,6 +1,7 @@
 /**
- * Callers that wait until the state is fresh enough: at an index that they name (`waitApplied`), or at one that a leader confirms to include
- * everything acknowledged before (`readBarrier`, dissertation §6.4). All barriers of one turn share one request to the core. Created by `parts.ts`.
+ * Callers that wait until the state is fresh enough: at an index that they name (`waitApplied`), or at one that a
+ * leader confirms to include everything acknowledged before (`readBarrier`, dissertation §6.4). All barriers of one
+ * turn share one request to the core. Created by `parts.ts`.
  */
 
 import type { Index, RefusalReason } from '../core/types.ts'
@@ -36,8 +37,8 @@ export class Reads {
   #queued: Waiter[] = []
   readonly #asked = new Map<number, Question>()
   /**
-   * Callers whose index is known. A caller is removed as soon as it is answered or gives up, because it is unknown when the next entry will be
-   * applied.
+   * Callers whose index is known. A caller is removed as soon as it is answered or gives up, because it is unknown when
+   * the next entry will be applied.
    */
   readonly #waiting = new Set<Waiter>()
   /** Callers whose request is repeated soon, each with the function that cancels this. */
@@ -98,7 +99,11 @@ export class Reads {
     }
   }
 
-  /** The read was not confirmed: repeats the request for the callers that still wait. @returns whether the ticket was that of a read */
+  /**
+   * The read was not confirmed: repeats the request for the callers that still wait.
+   *
+   * @returns whether the ticket was that of a read
+   */
   onRefused(ticket: number, reason: RefusalReason, detail: string): boolean {
     const question = this.#asked.get(ticket)
     if (question === undefined) return false

@@ -1,11 +1,11 @@
 /**
- * The flight recorder keeps the recent inputs of the core. If the node halts, the steps that led there can be run again in a debugger
- * (`packages/simulator/src/raft/replay.ts`), because the core is deterministic: one checkpoint of its state and the inputs since then determine
- * everything.
+ * The flight recorder keeps the recent inputs of the core. If the node halts, the steps that led there can be run again
+ * in a debugger (`packages/simulator/src/raft/replay.ts`), because the core is deterministic: one checkpoint of its
+ * state and the inputs since then determine everything.
  *
- * It keeps two generations, each a checkpoint and the inputs that followed. When the newer one is full or old, the older one is dropped and a new one
- * begins, so there is always a checkpoint some time back. Inputs and entries are kept by reference, which avoids copies and holds them in memory a
- * little longer. Created by `parts.ts`.
+ * It keeps two generations, each a checkpoint and the inputs that followed. When the newer one is full or old, the
+ * older one is dropped and a new one begins, so there is always a checkpoint some time back. Inputs and entries are
+ * kept by reference, which avoids copies and holds them in memory a little longer. Created by `parts.ts`.
  */
 
 import { membersOf } from '../core/members.ts'

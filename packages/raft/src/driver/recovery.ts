@@ -1,7 +1,7 @@
 /**
- * Starts a new group from the data of one member, after a majority was lost permanently. All entries in its log count as committed, because they may
- * have been; entries that only the lost members had are gone. The old log is only read. The new group has another cluster ID, so surviving members of
- * the old group never exchange messages with it.
+ * Starts a new group from the data of one member, after a majority was lost permanently. All entries in its log count
+ * as committed, because they may have been; entries that only the lost members had are gone. The old log is only read.
+ * The new group has another cluster ID, so surviving members of the old group never exchange messages with it.
  *
  * An operator's tool calls this offline, on a copy of the state and an empty storage.
  */
@@ -30,7 +30,10 @@ export interface RecoveryComponents {
   readonly supportedLevel?: number
 }
 
-/** The end of a log. Of two members of one group, the one with the higher term has more entries; with equal terms, the one with the higher index. */
+/**
+ * The end of a log. Of two members of one group, the one with the higher term has more entries; with equal terms, the
+ * one with the higher index.
+ */
 export interface LogEnd {
   readonly term: Term
   readonly index: Index
@@ -46,8 +49,8 @@ export function logEnd({ base, entries }: Pick<LoadedLog, 'base' | 'entries'>): 
  * Brings the state up to the end of the log, and writes the beginning of a log whose only voter is `name`.
  *
  * @returns the base of the new log
- * @throws {RaftStartError} when the state does not belong to the log, the log and snapshots do not lead from the state to the end of the log, or this
- * version does not know the log's feature level. The new log is then empty.
+ * @throws {RaftStartError} when the state does not belong to the log, the log and snapshots do not lead from the state
+ *   to the end of the log, or this version does not know the log's feature level. The new log is then empty.
  * @throws {RangeError} when `name` is not a valid name of a member
  */
 export async function foundFromLog(components: RecoveryComponents, name: NodeId): Promise<LogBase> {
@@ -66,11 +69,12 @@ export async function foundFromLog(components: RecoveryComponents, name: NodeId)
 }
 
 /**
- * Applies the log to the state, as far as the log can be read. Tools also use it to inspect a node's data, on a copy of its state.
+ * Applies the log to the state, as far as the log can be read. Tools also use it to inspect a node's data, on a copy of
+ * its state.
  *
  * @returns the index and term that the state has reached
- * @throws {RaftStartError} when the state does not belong to the log, the log and snapshots do not lead from the state to the end of the log, or this
- * version does not know the log's feature level
+ * @throws {RaftStartError} when the state does not belong to the log, the log and snapshots do not lead from the state
+ *   to the end of the log, or this version does not know the log's feature level
  */
 export async function replayLog(components: Omit<RecoveryComponents, 'into'>): Promise<Omit<LogBase, 'config'>> {
   const { log, stateMachine } = components
@@ -80,8 +84,8 @@ export async function replayLog(components: Omit<RecoveryComponents, 'into'>): P
   const end = logEnd(log)
   const damaged = log.faults.length > 0 || log.baseLost === true
   if (damaged && applied >= end.index && applied > 0) {
-    // The state is ahead of the readable log. Applied entries were committed, so the new group can begin after the state. It needs no entry of the
-    // old group, and may begin with any chain.
+    // The state is ahead of the readable log. Applied entries were committed, so the new group can begin after the
+    // state. It needs no entry of the old group, and may begin with any chain.
     return { index: applied, term: Math.max(log.hardState.term, end.term), chain: 0 }
   }
   if (log.baseLost === true) {

@@ -1,21 +1,24 @@
 /**
- * Repairs a damaged log from the peers, before the node takes part (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
- * '18). The lost entries may have been counted for a commit, so the node must not vote as if it never had them. It stays out of the group until it
- * has them back; the others continue without it. Called by `healing.ts`.
+ * Repairs a damaged log from the peers, before the node takes part (Alagappan et al., "Protocol-Aware Recovery for
+ * Consensus-Based Storage", FAST '18). The lost entries may have been counted for a commit, so the node must not vote
+ * as if it never had them. It stays out of the group until it has them back; the others continue without it. Called by
+ * `healing.ts`.
  *
- * The log is rebuilt backwards from an entry whose index and chain are known. Equal chains mean equal histories, so whatever connects to that entry
- * is correct, whichever peer sends it. There are two such entries:
+ * The log is rebuilt backwards from an entry whose index and chain are known. Equal chains mean equal histories, so
+ * whatever connects to that entry is correct, whichever peer sends it. There are two such entries:
  *
- * 1. **The end of the node's own log**, if the damage spared it or the log was closed. Any peer can help, even one that is being repaired itself. So
- *   damaged nodes can repair each other without a leader, unless they lost the same entry.
- * 2. **The end of a leader's log**, if it leads in this node's term or a later one. This is safe whatever was lost. A leader of a later term was
- *   elected without this node's vote, so it holds everything that was committed with this node's help. A leader of the same term also holds
- *   everything that this node received from it. Taking over a leader's log is what every follower does.
+ * 1. **The end of the node's own log**, if the damage spared it or the log was closed. Any peer can help, even one that
+ *    is being repaired itself. So damaged nodes can repair each other without a leader, unless they lost the same
+ *    entry.
+ * 2. **The end of a leader's log**, if it leads in this node's term or a later one. This is safe whatever was lost. A
+ *    leader of a later term was elected without this node's vote, so it holds everything that was committed with this
+ *    node's help. A leader of the same term also holds everything that this node received from it. Taking over a
+ *    leader's log is what every follower does.
  *
  * If both are missing, the node waits, because it cannot tell which entries it had acknowledged.
  *
- * If peers have compacted the missing entries, the log may begin where this node's own state ends. Otherwise the node fetches a snapshot and keeps
- * the log from there on.
+ * If peers have compacted the missing entries, the log may begin where this node's own state ends. Otherwise the node
+ * fetches a snapshot and keeps the log from there on.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -134,7 +137,8 @@ export class Repair {
   async #walk({ end, from }: Goal): Promise<Walk> {
     const { loaded, appliedIndex, snapshots } = this.#init
     const own = loaded.baseLost === true ? undefined : loaded.base
-    // The log may begin at a base from which the state can continue: at or below the state, or at a snapshot of this node.
+    // The log may begin at a base from which the state can continue: at or below the state, or at a snapshot of this
+    // node.
     const places = new Map<Index, LogBase>()
     for (const { base } of from) if (base !== undefined && base.index <= appliedIndex) places.set(base.index, base)
     const snapshot = await snapshots.latest()
@@ -219,7 +223,10 @@ export class Repair {
   }
 }
 
-/** Whether the collected entries continue from a snapshot at `offer`, or all lie below it. A snapshot contains only committed entries. */
+/**
+ * Whether the collected entries continue from a snapshot at `offer`, or all lie below it. A snapshot contains only
+ * committed entries.
+ */
 function fits(offer: LogBase, { end }: Goal, walk: Walk, missing: LogPlace): boolean {
   if (offer.index > end.index) return true
   if (offer.index < missing.index) return false

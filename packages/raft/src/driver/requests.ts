@@ -1,9 +1,10 @@
 /**
  * Rare requests with one answer: changes of the membership, and transfers of leadership. Created by `parts.ts`.
  *
- * A change is done when the requested configuration is committed, without an outgoing half, at or after the index where the change was appended. It
- * has failed when the configuration in force is older than that index, or differs at that index, because then another leader replaced the entry. A
- * different configuration at a later index proves nothing: the change may have been done and followed by another.
+ * A change is done when the requested configuration is committed, without an outgoing half, at or after the index where
+ * the change was appended. It has failed when the configuration in force is older than that index, or differs at that
+ * index, because then another leader replaced the entry. A different configuration at a later index proves nothing: the
+ * change may have been done and followed by another.
  */
 
 import type { ClusterConfig, Index, MembershipChange, NodeId, RefusalReason } from '../core/types.ts'

@@ -1,6 +1,7 @@
 /**
- * Entries for a node that lost some: a peer serves them, and the node checks them. A request names an entry by its chain, so a peer that has this
- * entry also has the same entries before it. The answer includes the chain before its first entry, so that the node can check all of it.
+ * Entries for a node that lost some: a peer serves them, and the node checks them. A request names an entry by its
+ * chain, so a peer that has this entry also has the same entries before it. The answer includes the chain before its
+ * first entry, so that the node can check all of it.
  */
 
 import { isIntact } from '../core/record.ts'

@@ -1,6 +1,6 @@
 /**
- * Carries out the core's effects for snapshots: `need-snapshot` prepares one for a peer, `install-snapshot` replaces log and state by the leader's.
- * `snapshotter.ts` handles the bytes. Created by `parts.ts`.
+ * Carries out the core's effects for snapshots: `need-snapshot` prepares one for a peer, `install-snapshot` replaces
+ * log and state by the leader's. `snapshotter.ts` handles the bytes. Created by `parts.ts`.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -66,7 +66,8 @@ export class SnapshotExchange {
     try {
       const manifest = await snapshotter.fetch(from, base)
       await applier.exclusive(async () => {
-        // Replaces the state first, because only this shows whether the snapshot is valid. After a crash in between, the next start resets the log.
+        // Replaces the state first, because only this shows whether the snapshot is valid. After a crash in between,
+        // the next start resets the log.
         await restoreFrom(snapshots, manifest, stateMachine)
         await writer
           .exclusive(() => storage.reset(manifest.base))

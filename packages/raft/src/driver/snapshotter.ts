@@ -1,7 +1,7 @@
 /**
- * Makes snapshots for peers whose missing entries are no longer in the log, serves them, and fetches the leader's snapshot when this node needs one.
- * It makes and fetches one at a time, through `SnapshotStore` and the transport's bulk protocol. Used by `snapshot-exchange.ts` and
- * `peer-services.ts`.
+ * Makes snapshots for peers whose missing entries are no longer in the log, serves them, and fetches the leader's
+ * snapshot when this node needs one. It makes and fetches one at a time, through `SnapshotStore` and the transport's
+ * bulk protocol. Used by `snapshot-exchange.ts` and `peer-services.ts`.
  */
 
 import { crc32 } from 'node:zlib'
@@ -26,14 +26,17 @@ import { delay } from './clock.ts'
 const MAX_INFLIGHT_BYTES = 1024 * 1024
 /** The most chunks in flight, however small they are. The transport allows more calls to one peer than this. */
 const MAX_INFLIGHT_CHUNKS = 8
-/** How long a source that is no longer the leader may be silent. This node accepts no entries until the transfer ends. */
+/**
+ * How long a source that is no longer the leader may be silent. This node accepts no entries until the transfer ends.
+ */
 const DEPOSED_SOURCE_PATIENCE_MS = 2000
 /** Tries for one chunk before the transfer fails. The next transfer continues where this one ended. */
 const MAX_TRIES = 5
 const FIRST_RETRY_MS = 50
 /**
- * Making a snapshot reads the whole state, and replaces one that others may be fetching. So for a peer that asks by itself, this node makes a new
- * one only after a pause: this many times the duration of the last one, but at least a fixed time.
+ * Making a snapshot reads the whole state, and replaces one that others may be fetching. So for a peer that asks by
+ * itself, this node makes a new one only after a pause: this many times the duration of the last one, but at least a
+ * fixed time.
  */
 const REST_FACTOR = 4
 const LEAST_REST_MS = 1000
@@ -56,8 +59,9 @@ export async function* storedChunks(store: SnapshotStore, manifest: SnapshotMani
 }
 
 /**
- * Replaces the state by a stored snapshot. If the snapshot cannot be restored, the state is unchanged. The snapshot is then deleted, so that
- * the next start does not use it either, unless the system has failed and the snapshot may be sound.
+ * Replaces the state by a stored snapshot. If the snapshot cannot be restored, the state is unchanged. The snapshot is
+ * then deleted, so that the next start does not use it either, unless the system has failed and the snapshot may be
+ * sound.
  *
  * @throws the error of the state machine
  */
@@ -82,7 +86,10 @@ interface Source {
   readonly gone: AbortController
   /** The number of answers that have arrived. */
   answers: number
-  /** Stops the timer that ends the transfer if a source that is no longer the leader stops sending. Undefined while the source is the leader. */
+  /**
+   * Stops the timer that ends the transfer if a source that is no longer the leader stops sending. Undefined while the
+   * source is the leader.
+   */
   endWatch: (() => void) | undefined
 }
 
@@ -101,15 +108,20 @@ export class Snapshotter {
     this.#init = init
   }
 
-  /** Returns the base of a snapshot from which a peer can continue with this log. It is a stored one, or a new one that all callers share. */
+  /**
+   * Returns the base of a snapshot from which a peer can continue with this log. It is a stored one, or a new one that
+   * all callers share.
+   */
   async offer(): Promise<LogBase> {
     return await this.#share(0)
   }
 
   /**
-   * Like `offer`, but at or past `atLeast`, for a peer that asks by itself. Because it may ask often, a new snapshot is made only now and then.
+   * Like `offer`, but at or past `atLeast`, for a peer that asks by itself. Because it may ask often, a new snapshot is
+   * made only now and then.
    *
-   * @throws {SnapshotTransferError} when the state is not that far yet, or the last snapshot is too recent. The peer may ask again.
+   * @throws {SnapshotTransferError} when the state is not that far yet, or the last snapshot is too recent. The peer
+   *   may ask again.
    */
   async offerPast(atLeast: Index): Promise<LogBase> {
     const resting = this.#making === undefined && this.#init.clock.now() < this.#restUntilMs
@@ -313,8 +325,8 @@ export class Snapshotter {
   }
 
   /**
-   * `leader` is the new leader. A source that no longer leads may continue only while it sends. It may be dead, and a majority may need this node,
-   * which accepts no entries before the transfer is over.
+   * `leader` is the new leader. A source that no longer leads may continue only while it sends. It may be dead, and a
+   * majority may need this node, which accepts no entries before the transfer is over.
    */
   leaderIs(leader: NodeId): void {
     const source = this.#source

@@ -1,9 +1,10 @@
 /**
- * Loads log, snapshots and state, and completes what the last run left unfinished. Used by `driver.ts`, and by tools that inspect a folder without
- * starting a node.
+ * Loads log, snapshots and state, and completes what the last run left unfinished. Used by `driver.ts`, and by tools
+ * that inspect a folder without starting a node.
  *
- * Installing a snapshot from the leader has three steps: the snapshot becomes durable, the state is replaced, the log is reset. After a crash in
- * between, the snapshot is newer than the log; this file then completes the remaining steps. `healing.ts` repairs damaged data.
+ * Installing a snapshot from the leader has three steps: the snapshot becomes durable, the state is replaced, the log
+ * is reset. After a crash in between, the snapshot is newer than the log; this file then completes the remaining steps.
+ * `healing.ts` repairs damaged data.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -61,7 +62,10 @@ function requireKnownLevel(init: RaftInit, { base, entries }: Log): void {
   if (fault !== undefined) throw new RaftStartError('unknown-level', fault)
 }
 
-/** The term is stored before any entry of that term. If it is lower, the file is an older copy, and it is unknown how the node voted since. */
+/**
+ * The term is stored before any entry of that term. If it is lower, the file is an older copy, and it is unknown how
+ * the node voted since.
+ */
 function requireCurrentHardState({ hardState, base, entries }: Log): void {
   const { term } = entries.at(-1) ?? base
   if (term <= hardState.term) return
@@ -89,7 +93,9 @@ async function bootstrap({ storage }: RaftComponents<unknown>, init: RaftInit, l
   return { ...log, base: first }
 }
 
-/** Completes the installation of a leader's snapshot that is newer than the log, if the state can be restored from it. */
+/**
+ * Completes the installation of a leader's snapshot that is newer than the log, if the state can be restored from it.
+ */
 async function finishInstall(components: RaftComponents<unknown>, log: Log): Promise<Log> {
   const snapshot = await components.snapshots.latest()
   if (snapshot === undefined || snapshot.base.index <= log.base.index || logHolds(log, snapshot.base)) return log
@@ -106,7 +112,10 @@ async function finishInstall(components: RaftComponents<unknown>, log: Log): Pro
   return { hardState, base, entries: [] }
 }
 
-/** Restores the state from a snapshot if the log begins after it. Fetches a peer's snapshot if there is none here, or none that can be read. */
+/**
+ * Restores the state from a snapshot if the log begins after it. Fetches a peer's snapshot if there is none here, or
+ * none that can be read.
+ */
 async function catchUpState(
   components: RaftComponents<unknown>,
   init: RaftInit,
@@ -141,7 +150,8 @@ async function restored(components: RaftComponents<unknown>, snapshot: SnapshotM
 }
 
 /**
- * The state is newer than the log, so the log lost its end, or it is an older copy with an older vote. It is therefore unknown how the node voted since.
+ * The state is newer than the log, so the log lost its end, or it is an older copy with an older vote. It is therefore
+ * unknown how the node voted since.
  */
 function stateAhead(init: RaftInit, log: Log, applied: Index): Error {
   const detail = `the state is at ${applied}, but the log ends at ${log.base.index + log.entries.length}; they do not belong together, or the log is an older copy`

@@ -1,8 +1,9 @@
 /**
  * Tells the core that time has passed. Created by `parts.ts`.
  *
- * After a pause of the event loop (garbage collection, SIGSTOP) the timer fires before the network is read. A follower would then campaign although
- * its leader's heartbeats are waiting in the kernel. So a late tick first lets the event loop read the network.
+ * After a pause of the event loop (garbage collection, SIGSTOP) the timer fires before the network is read. A follower
+ * would then campaign although its leader's heartbeats are waiting in the kernel. So a late tick first lets the event
+ * loop read the network.
  */
 
 import type { Clock } from '../ports.ts'

@@ -1,7 +1,7 @@
 /**
- * The client's side of a session (`session-table.ts`): numbers the commands, remembers which are answered, and limits how many are under way. The
- * caller sends the commands, as often as necessary and through any node, and reports how each ended. This file only keeps records: it has no clocks
- * and no promises.
+ * The client's side of a session (`session-table.ts`): numbers the commands, remembers which are answered, and limits
+ * how many are under way. The caller sends the commands, as often as necessary and through any node, and reports how
+ * each ended. This file only keeps records: it has no clocks and no promises.
  */
 
 import type { Index } from '../core/types.ts'
@@ -11,7 +11,10 @@ import { defaultSessionLimits, type SessionStamp } from './session-table.ts'
 export interface SessionCommand {
   /** The stamp for the next try. The number stays the same, `answeredThrough` may rise. */
   stamp(): SessionStamp
-  /** Call this once, when the command is answered or the caller gives up. Its number is not used again, and late copies are not applied. */
+  /**
+   * Call this once, when the command is answered or the caller gives up. Its number is not used again, and late copies
+   * are not applied.
+   */
   end(): void
 }
 

@@ -1,6 +1,6 @@
 /**
- * A session table as records for a database and for snapshots: one head for each session, and its results in pages of 64 numbers, so that a batch of
- * commands writes few and small records. Used by `session-table.ts`.
+ * A session table as records for a database and for snapshots: one head for each session, and its results in pages of
+ * 64 numbers, so that a batch of commands writes few and small records. Used by `session-table.ts`.
  *
  * | record | key | value |
  * | --- | --- | --- |

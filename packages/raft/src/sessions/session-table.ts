@@ -1,15 +1,17 @@
 /**
- * Makes commands take effect exactly once (dissertation §6.3). The replicated state remembers the answers to its clients, so if a client repeats a
- * command because it does not know the outcome, the command is answered again but not applied again.
+ * Makes commands take effect exactly once (dissertation §6.3). The replicated state remembers the answers to its
+ * clients, so if a client repeats a command because it does not know the outcome, the command is answered again but not
+ * applied again.
  *
- * A client opens a session with a command of the log; the index of that command is the session's name. The client numbers its commands, and includes
- * in each the number up to which it needs no answers any more. A state machine calls `admit` before it applies a command, and `record` with the
- * result. The table is part of the replicated state. It depends on the log alone, not on clocks, and is stored in snapshots and in the same atomic
- * write as the changes of the commands. `session-rows.ts` defines its bytes, `session-client.ts` is the other side.
+ * A client opens a session with a command of the log; the index of that command is the session's name. The client
+ * numbers its commands, and includes in each the number up to which it needs no answers any more. A state machine calls
+ * `admit` before it applies a command, and `record` with the result. The table is part of the replicated state. It
+ * depends on the log alone, not on clocks, and is stored in snapshots and in the same atomic write as the changes of
+ * the commands. `session-rows.ts` defines its bytes, `session-client.ts` is the other side.
  *
- * The table is bounded by rules that every node applies at the same entry. If there are too many sessions, the least recently used one is dropped.
- * The number of commands of one session under way is limited. If the results take too many bytes, the oldest are dropped, and only the fact remains
- * that their command was applied.
+ * The table is bounded by rules that every node applies at the same entry. If there are too many sessions, the least
+ * recently used one is dropped. The number of commands of one session under way is limited. If the results take too
+ * many bytes, the oldest are dropped, and only the fact remains that their command was applied.
  */
 
 import type { Index } from '../core/types.ts'
@@ -19,7 +21,11 @@ import { decodeHead, decodePage, encodeHead, encodePage, PAGE_RESULTS, pageKey, 
 export interface SessionLimits {
   /** The most sessions. Opening one more ends the least recently used one. @default 256 */
   readonly maxSessions: number
-  /** The most commands of a session at a time, counted from the first that is not known to be answered. @default 4096 */
+  /**
+   * The most commands of a session at a time, counted from the first that is not known to be answered.
+   *
+   * @default 4096
+   */
   readonly maxWindow: number
   /** The most bytes of results kept for a session. @default 512 KiB */
   readonly maxResultBytes: number
@@ -74,7 +80,10 @@ interface Session {
   readonly id: Index
   lastUsedIndex: Index
   answeredThrough: number
-  /** Results by number, all above `answeredThrough` and at most `maxWindow` above it; undefined for one that is no longer kept. */
+  /**
+   * Results by number, all above `answeredThrough` and at most `maxWindow` above it; undefined for one that is no
+   * longer kept.
+   */
   readonly results: Map<number, Uint8Array | undefined>
   /** The size of all `results`. */
   resultBytes: number
@@ -178,8 +187,8 @@ export class SessionTable {
   }
 
   /**
-   * Opens the session that the command at `index` requests. If there are too many, the least recently used one ends. @returns the name of the
-   * session
+   * Opens the session that the command at `index` requests. If there are too many, the least recently used one
+   * ends. @returns the name of the session
    */
   open(index: Index): Index {
     this.#sessions.set(index, {
@@ -204,8 +213,8 @@ export class SessionTable {
   }
 
   /**
-   * Decides what to do with the command at `index`. Call it exactly once for each command of the log that has a stamp, in the order of the log,
-   * because it also notes which answers the client no longer needs.
+   * Decides what to do with the command at `index`. Call it exactly once for each command of the log that has a stamp,
+   * in the order of the log, because it also notes which answers the client no longer needs.
    */
   admit(index: Index, stamp: SessionStamp): Admission {
     const session = this.#sessions.get(stamp.session)
@@ -283,8 +292,8 @@ export class SessionTable {
   }
 
   /**
-   * The records that changed since the last call, or since the table was created. Write them in the same batch as the changes of the commands. Read
-   * the generator to its end; only then do the records count as written.
+   * The records that changed since the last call, or since the table was created. Write them in the same batch as the
+   * changes of the commands. Read the generator to its end; only then do the records count as written.
    */
   *takeChanges(): Generator<SessionRow> {
     for (const id of this.#changedHeads) {

@@ -1,11 +1,11 @@
 /**
- * The file `base.json`, which says where the log begins. It is replaced atomically. The rename is the instant at which a compaction, a reset or a
- * repair takes effect: segments numbered below `firstSegment` are no longer part of the log, even if their files still exist. The same holds for
- * segments from `before` on, which a repair is still writing.
+ * The file `base.json`, which says where the log begins. It is replaced atomically. The rename is the instant at which
+ * a compaction, a reset or a repair takes effect: segments numbered below `firstSegment` are no longer part of the log,
+ * even if their files still exist. The same holds for segments from `before` on, which a repair is still writing.
  *
- * No segment can be read without this file, so a copy of it is written after it. The copy with the higher revision counts. If the two differ, the
- * newer change was not acknowledged yet, and everything that the older one needs still exists. `segment-log.ts` reads and writes it, `log-reader.ts`
- * reads it.
+ * No segment can be read without this file, so a copy of it is written after it. The copy with the higher revision
+ * counts. If the two differ, the newer change was not acknowledged yet, and everything that the older one needs still
+ * exists. `segment-log.ts` reads and writes it, `log-reader.ts` reads it.
  */
 
 import { type FileSystem, writeFileAtomically } from '@quorate/base/disk'
@@ -57,7 +57,8 @@ export async function writeBase(
 
 /**
  * @returns undefined if there is no file
- * @throws {LogUnusableError} when both copies are damaged or belong to another node, or when a newer version wrote one of them
+ * @throws {LogUnusableError} when both copies are damaged or belong to another node, or when a newer version wrote one
+ *   of them
  */
 export async function readBase(fileSystem: FileSystem, folder: string, seed: number): Promise<ReadBase | undefined> {
   const copies: ReadBase[] = []

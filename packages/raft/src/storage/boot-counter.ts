@@ -1,7 +1,7 @@
 /**
- * Counts the starts of a data folder. The count is on disk before the node sends its first message, so a peer that meets a lower count than before
- * knows that the disk was put back to an older copy. The file also holds the term and the length of the log at that start, which shows when the log
- * itself is older than its counter.
+ * Counts the starts of a data folder. The count is on disk before the node sends its first message, so a peer that
+ * meets a lower count than before knows that the disk was put back to an older copy. The file also holds the term and
+ * the length of the log at that start, which shows when the log itself is older than its counter.
  *
  * The application calls this after it has looked at the folder (`inspectGroup`) and before it starts the node.
  */
@@ -31,7 +31,8 @@ export interface DiskPosition {
  * Counts this start, durably. If the disk is full, the space comes from the ballast file of the log.
  *
  * @param folder - the folder of the log; must exist
- * @returns the counted start, or a text that says why the log is older than its counter. In that case nothing was changed.
+ * @returns the counted start, or a text that says why the log is older than its counter. In that case nothing was
+ *   changed.
  */
 export async function countBoot(
   folder: string,
@@ -51,7 +52,10 @@ export async function countBoot(
   return { boot, bootId: randomBytes(8).toString('hex'), term, lastIndex }
 }
 
-/** Undefined if the file is missing or damaged. The count then starts again, and peers that remember a higher one will report it. */
+/**
+ * Undefined if the file is missing or damaged. The count then starts again, and peers that remember a higher one will
+ * report it.
+ */
 async function readCount(fileSystem: FileSystem, folder: string): Promise<Counted | undefined> {
   const bytes = await fileSystem.readFile(`${folder}/${BOOT_FILE}`)
   const content = bytes === undefined ? undefined : decodeCheckedJson(bytes)

@@ -1,4 +1,6 @@
-/** Little-endian integers in the fixed headers of the storage's files. 48-bit fields take 8 bytes; the upper two are 0. */
+/**
+ * Little-endian integers in the fixed headers of the storage's files. 48-bit fields take 8 bytes; the upper two are 0.
+ */
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 

@@ -1,6 +1,6 @@
 /**
- * The checksum of everything that is stored or sent: CRC-32 (IEEE) from zlib, about 1 to 3 GB/s. The core gets it as a parameter, because it imports
- * nothing; the storage uses it directly.
+ * The checksum of everything that is stored or sent: CRC-32 (IEEE) from zlib, about 1 to 3 GB/s. The core gets it as a
+ * parameter, because it imports nothing; the storage uses it directly.
  */
 
 import { crc32 } from 'node:zlib'

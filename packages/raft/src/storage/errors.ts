@@ -1,4 +1,7 @@
-/** Term and vote cannot be read, or are older than they must be. The node may have voted without remembering it, so it must not vote. */
+/**
+ * Term and vote cannot be read, or are older than they must be. The node may have voted without remembering it, so it
+ * must not vote.
+ */
 export class HardStateLostError extends Error {
   static override readonly name = 'HardStateLostError'
   override readonly name = 'HardStateLostError'
@@ -11,7 +14,8 @@ export class HardStateLostError extends Error {
 }
 
 /**
- * - `base-damaged`: the file that says where the log begins is missing or damaged, so nothing in the log can be trusted.
+ * - `base-damaged`: the file that says where the log begins is missing or damaged, so nothing in the log can be
+ *   trusted.
  * - `unsupported-version`: a newer version wrote the file. It is sound and must not be changed.
  * - `log-faulty`: `load` reported faults. The log accepts nothing until `replace` or `reset` puts another in its place.
  */
@@ -31,7 +35,10 @@ export class LogUnusableError extends Error {
   }
 }
 
-/** Whether the system has refused or failed a call, for example for lack of file descriptors. Such an error says nothing about the content of a file. */
+/**
+ * Whether the system has refused or failed a call, for example for lack of file descriptors. Such an error says nothing
+ * about the content of a file.
+ */
 export function isSystemFailure(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     if (at.name === 'StorageFailedError' || ('code' in at && /^E[A-Z]+$/.test(String(at.code)))) return true
@@ -39,7 +46,10 @@ export function isSystemFailure(error: unknown): boolean {
   return false
 }
 
-/** The caller broke a rule of the storage: a gap in the log, two calls at once, a base beyond the log. This is a bug, not a state of the disk. */
+/**
+ * The caller broke a rule of the storage: a gap in the log, two calls at once, a base beyond the log. This is a bug,
+ * not a state of the disk.
+ */
 export class StorageMisuseError extends Error {
   static override readonly name = 'StorageMisuseError'
   override readonly name = 'StorageMisuseError'

@@ -1,6 +1,6 @@
 /**
- * Stores flight records as files `flight-<time>.record` in a folder that the application chooses. Only the owner can read them, because they contain
- * proposed commands. The newest few are kept.
+ * Stores flight records as files `flight-<time>.record` in a folder that the application chooses. Only the owner can
+ * read them, because they contain proposed commands. The newest few are kept.
  */
 
 import { Lock } from '@quorate/base'

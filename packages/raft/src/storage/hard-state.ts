@@ -1,14 +1,17 @@
 /**
  * Term and vote on disk: one file with two slots of 4 KiB, each with a sequence number and a CRC over the whole slot.
  *
- * Every change is written to one slot and synced, then written to the other and synced. An acknowledged change is therefore in both slots, and a
- * reader can always decide:
- * - Both slots are sound: the one with the higher number counts. If they differ, the change was never acknowledged, and either is correct.
- * - One slot is damaged: either its write was cut short, and then the other slot holds everything acknowledged, or it is corrupt, and then the other is
- *   its copy. (Writing the slots alternately is common and saves a sync, but brings back an older vote if the newer slot is corrupted.)
+ * Every change is written to one slot and synced, then written to the other and synced. An acknowledged change is
+ * therefore in both slots, and a reader can always decide:
+ * - Both slots are sound: the one with the higher number counts. If they differ, the change was never acknowledged, and
+ *   either is correct.
+ * - One slot is damaged: either its write was cut short, and then the other slot holds everything acknowledged, or it
+ *   is corrupt, and then the other is its copy. (Writing the slots alternately is common and saves a sync, but brings
+ *   back an older vote if the newer slot is corrupted.)
  * - Both slots are damaged, which a single crash cannot cause: the vote is lost, and the node must not vote.
  *
- * The slots also contain the mark: the last frame of the log that was durable when the slot was written (`segment-log.ts`).
+ * The slots also contain the mark: the last frame of the log that was durable when the slot was written
+ * (`segment-log.ts`).
  */
 
 import { type FileSystem, type WritableFile, writeFileAtomically } from '@quorate/base/disk'
@@ -28,7 +31,10 @@ const NO_VOTE = 0xffff_ffff
 const FLAG_CLOSED = 1
 const FLAG_CHAIN_KNOWN = 2
 
-/** The state of the log when frame `seq` was durable: the log then ended at `lastIndex`. `frame` is the CRC of that frame. */
+/**
+ * The state of the log when frame `seq` was durable: the log then ended at `lastIndex`. `frame` is the CRC of that
+ * frame.
+ */
 export interface DurableMark {
   readonly seq: number
   readonly lastIndex: number
@@ -166,7 +172,8 @@ export class HardStateFile {
   }
 
   /**
-   * Opens the file from which `stored` was read. Write to the file before you rely on `stored`, because it may not be durable or not in both slots.
+   * Opens the file from which `stored` was read. Write to the file before you rely on `stored`, because it may not be
+   * durable or not in both slots.
    */
   static async open(
     fileSystem: FileSystem,
@@ -179,8 +186,8 @@ export class HardStateFile {
   }
 
   /**
-   * Writes a change to the first slot. When this resolves the change is durable, but it has no copy yet. Call `second`, which writes the copy, before
-   * you acknowledge the change. One change at a time.
+   * Writes a change to the first slot. When this resolves the change is durable, but it has no copy yet. Call `second`,
+   * which writes the copy, before you acknowledge the change. One change at a time.
    */
   async write(hardState: HardState, mark: DurableMark): Promise<{ second: () => Promise<void> }> {
     this.#version += 1

@@ -1,12 +1,13 @@
 /**
- * Reads a stored log without changing it, and judges damage. Called by `segment-log.ts` when a node starts, and by tools that look at a folder before
- * a start (`inspectGroup`).
+ * Reads a stored log without changing it, and judges damage. Called by `segment-log.ts` when a node starts, and by
+ * tools that look at a folder before a start (`inspectGroup`).
  *
- * If a part of the log cannot be read, there are two cases. Either a crash cut the last commit short; then it was never acknowledged, and is dropped.
- * Or acknowledged data is corrupt; this is a fault. It is a fault if anything newer exists (a later commit in the segment, a later segment, or a mark
- * in the hard state that includes it), or if all sectors of the part were written. `segment-log.ts` describes the remaining doubt. Every other
- * contradiction is a fault as well: a missing segment or one of the wrong length, entries that do not follow from the base, a log that ends before
- * the mark.
+ * If a part of the log cannot be read, there are two cases. Either a crash cut the last commit short; then it was never
+ * acknowledged, and is dropped. Or acknowledged data is corrupt; this is a fault. It is a fault if anything newer
+ * exists (a later commit in the segment, a later segment, or a mark in the hard state that includes it), or if all
+ * sectors of the part were written. `segment-log.ts` describes the remaining doubt. Every other contradiction is a
+ * fault as well: a missing segment or one of the wrong length, entries that do not follow from the base, a log that
+ * ends before the mark.
  */
 
 import { type FileSystem, nodeFileSystem } from '@quorate/base/disk'
@@ -51,7 +52,10 @@ export interface ReadSegment {
   readonly previousIndex: Index
   /** The lowest index after which a commit in this segment cut the log. Infinity without commits. */
   readonly minCut: Index
-  /** The highest index that was ever written to this segment, even if it was truncated since. Without entries, the index before the segment. */
+  /**
+   * The highest index that was ever written to this segment, even if it was truncated since. Without entries, the index
+   * before the segment.
+   */
   readonly maxIndex: Index
   readonly bytes: Uint8Array
   /** The length up to the end of the last undamaged commit. */
@@ -72,7 +76,10 @@ export interface StoredLog {
   readonly frame: number
   /** The highest segment number in the folder, including segments that are no longer part of the log. */
   readonly lastNumber: number
-  /** Files that are no longer part of the log: replaced or compacted segments, temporary files, and a segment whose creation was interrupted. */
+  /**
+   * Files that are no longer part of the log: replaced or compacted segments, temporary files, and a segment whose
+   * creation was interrupted.
+   */
   readonly leftovers: readonly string[]
   readonly faults: readonly LogFault[]
   /** Present if there are faults. */
@@ -351,9 +358,9 @@ class LogScan {
 }
 
 /**
- * Whether only the header of a file is damaged, in contrast to a file whose creation was interrupted. Such a file still contains frames. Their
- * checksums may not be verifiable, because the seed is in the header, so this looks for the magic number of frames. One frame is no proof, because it
- * is written together with the header.
+ * Whether only the header of a file is damaged, in contrast to a file whose creation was interrupted. Such a file still
+ * contains frames. Their checksums may not be verifiable, because the seed is in the header, so this looks for the
+ * magic number of frames. One frame is no proof, because it is written together with the header.
  */
 const mayHaveFrames = (bytes: Uint8Array): boolean => countFrameMagics(bytes) > 1
 
@@ -365,7 +372,8 @@ function countFrameMagics(bytes: Uint8Array): number {
 }
 
 /**
- * Lets a log be read although its term and vote are lost. Only for a copy of the log: a node that starts from it could vote twice.
+ * Lets a log be read although its term and vote are lost. Only for a copy of the log: a node that starts from it could
+ * vote twice.
  */
 export async function forgetLostVote(
   folder: string,

@@ -1,6 +1,6 @@
 /**
- * Writes term, vote and the durable mark, one write at a time, both copies before the next. After a commit the mark is updated in the background.
- * Used by `segment-log.ts`; `hard-state.ts` defines the file.
+ * Writes term, vote and the durable mark, one write at a time, both copies before the next. After a commit the mark is
+ * updated in the background. Used by `segment-log.ts`; `hard-state.ts` defines the file.
  */
 
 import type { FileSystem } from '@quorate/base/disk'
@@ -12,7 +12,10 @@ export interface MarkedHardStateInit {
   readonly fileSystem: FileSystem
   readonly folder: string
   readonly seed: number
-  /** How far the mark may lag behind the commits, in milliseconds. Infinity: it is written only together with other changes. */
+  /**
+   * How far the mark may lag behind the commits, in milliseconds. Infinity: it is written only together with other
+   * changes.
+   */
   readonly markDelayMs: number
   readonly clock: Pick<Clock, 'after'>
   /** Repeats a write if the disk is full. A file system that never overwrites a block needs space for each change. */
@@ -64,8 +67,8 @@ export class MarkedHardState {
   }
 
   /**
-   * Makes the first write to an empty folder. After a crash before the first log entry, the folder holds an empty log with a hard state, which is
-   * correct.
+   * Makes the first write to an empty folder. After a crash before the first log entry, the folder holds an empty log
+   * with a hard state, which is correct.
    */
   async create(hardState: HardState): Promise<void> {
     const { fileSystem, folder, seed } = this.#init
@@ -73,8 +76,8 @@ export class MarkedHardState {
   }
 
   /**
-   * Waits for its turn and writes the first copy. The caller must call the returned function, which writes the second. Without `next` only the mark
-   * is updated.
+   * Waits for its turn and writes the first copy. The caller must call the returned function, which writes the second.
+   * Without `next` only the mark is updated.
    */
   async begin(next?: HardState, closed = false): Promise<() => Promise<void>> {
     const before = this.#writing

@@ -1,10 +1,11 @@
 /**
- * Collects the sound entries of a damaged log: every entry that provably follows the entry before it, and the end of the log if it is certain. Called
- * by `log-reader.ts` after a fault; `driver/repair.ts` rebuilds the log from these entries and from peers.
+ * Collects the sound entries of a damaged log: every entry that provably follows the entry before it, and the end of
+ * the log if it is certain. Called by `log-reader.ts` after a fault; `driver/repair.ts` rebuilds the log from these
+ * entries and from peers.
  *
- * An entry is sound if another readable place (the entry before it, the header of a segment or a commit, the base, the mark) contains the chain that
- * seeds its checksum. There may be several sound entries at one index. `driver/repair.ts` finds the right one, because it walks back from a known end
- * by index and chain.
+ * An entry is sound if another readable place (the entry before it, the header of a segment or a commit, the base, the
+ * mark) contains the chain that seeds its checksum. There may be several sound entries at one index. `driver/repair.ts`
+ * finds the right one, because it walks back from a known end by index and chain.
  */
 
 import { decodeConfig } from '../core/members.ts'
@@ -70,8 +71,9 @@ export function salvage(remnants: Remnants): LogRemains {
 
 /** Lists the commits that can be found in a segment, and adds their entries to `into`. */
 function* readFrames(bytes: Uint8Array, isLastFile: boolean, into: Entry[]): Generator<Commit> {
-  // This field may be right although the header is damaged; the checksums of the frames then confirm it. They also do so in a file of another
-  // node. Its entries are still checked by their chains, but it says nothing about the end of this log.
+  // This field may be right although the header is damaged; the checksums of the frames then confirm it. They also do
+  // so in a file of another node. Its entries are still checked by their chains, but it says nothing about the end of
+  // this log.
   const frameSeed = frameSeedOf(bytes)
   for (let at = findFrame(bytes, SEGMENT_HEADER_BYTES, frameSeed); at !== undefined; ) {
     const { seq, bodyBytes, cutAfter, count, lastChain } = decodeFrameHeader(bytes, at, frameSeed)!
@@ -111,8 +113,9 @@ function linksOf(entries: readonly Entry[], places: ReadonlyMap<Index, ReadonlyS
 }
 
 /**
- * A log that was closed ends at its mark. Otherwise it ends with the last frame, if that is the last data in the last file, and the mark does not
- * count a later one. If the end of the file is corrupt, the end of the log is unknown, because there may have been more frames than the mark counts.
+ * A log that was closed ends at its mark. Otherwise it ends with the last frame, if that is the last data in the last
+ * file, and the mark does not count a later one. If the end of the file is corrupt, the end of the log is unknown,
+ * because there may have been more frames than the mark counts.
  */
 function endOf(last: Commit | undefined, mark: DurableMark): LogPlace | undefined {
   if (last !== undefined && last.seq > mark.seq) return last.isTail ? last.end : undefined

@@ -1,27 +1,33 @@
 /**
- * The log and hard state of a node on disk, in segment files of its own format. The driver calls it through `LogStorage`. `segment.ts` defines the
- * bytes, `log-reader.ts` reads them, `hard-state.ts` stores term and vote, and `base-file.ts` stores where the log begins.
+ * The log and hard state of a node on disk, in segment files of its own format. The driver calls it through
+ * `LogStorage`. `segment.ts` defines the bytes, `log-reader.ts` reads them, `hard-state.ts` stores term and vote, and
+ * `base-file.ts` stores where the log begins.
  *
- * **One sync per commit.** A call of `persist` writes one frame (a header that says where the log is cut and what follows, then the entries as they
+ * **One sync per commit.** A call of `persist` writes one frame (a header that says where the log is cut and what
+ * follows, then the entries as they
  *   are sent over the wire) to a file that the kernel syncs on each write. The next call begins only when that is done. Nothing is overwritten: a
  *   truncation is a frame, too, and takes effect when the log is read.
  *
- * **Interrupted or corrupt.** If a frame cannot be read, it is dropped if it was never acknowledged, and a fault otherwise. Recording after each commit
+ * **Interrupted or corrupt.** If a frame cannot be read, it is dropped if it was never acknowledged, and a fault
+ * otherwise. Recording after each commit
  *   that it is durable would need a second sync, so this is inferred:
  * 1. A later frame or segment proves that the frame was durable, because frames are written one at a time.
- * 2. The mark in the hard state counts the frames that were durable when it was written. It is updated at most `markDelayMs` after a commit, in
- *   another file, and when the log is loaded and closed.
+ * 2. The mark in the hard state counts the frames that were durable when it was written. It is updated at most
+ *    `markDelayMs` after a commit, in another file, and when the log is loaded and closed.
  * 3. A write that was cut short lacks sectors. If all bytes are there but wrong, they are corrupt.
  *
- * One doubt remains. Suppose a node stops without `close`, and the frames of its last `markDelayMs` are then damaged so that whole sectors become
- * zero, or the file is cut short. This looks like a write that the stop interrupted, so these frames are dropped. Damage anywhere else is a fault.
- * The opposite mistake needs a payload with the bytes of a frame of this very file; a secret nonce prevents that.
+ * One doubt remains. Suppose a node stops without `close`, and the frames of its last `markDelayMs` are then damaged so
+ * that whole sectors become zero, or the file is cut short. This looks like a write that the stop interrupted, so these
+ * frames are dropped. Damage anywhere else is a fault. The opposite mistake needs a payload with the bytes of a frame
+ * of this very file; a secret nonce prevents that.
  *
- * **Loading** does not trust the page cache. After a process died between a write and its sync, or after a failed sync, readable data may not be on
+ * **Loading** does not trust the page cache. After a process died between a write and its sync, or after a failed sync,
+ * readable data may not be on
  *   disk. Before `load` returns, it writes everything after the mark again in place, with the same bytes, and syncs it. It cuts off an incomplete
  *   last frame. New frames always go to a new segment.
  *
- * **A damaged log** is not changed, except for the vote, until `replace` writes a whole one (`driver/repair.ts`). **A full disk** costs a part of the
+ * **A damaged log** is not changed, except for the vote, until `replace` writes a whole one (`driver/repair.ts`). **A
+ * full disk** costs a part of the
  *   ballast file (`disk-reserve.ts`), and no commit. If that is used up, the write waits for space.
  */
 
@@ -62,11 +68,17 @@ const DEFAULT_MARK_DELAY_MS = 500
 const MAX_BODY_BYTES = 1024 * 1024 * 1024
 
 export interface SegmentLogInit {
-  /** The folder is created if necessary. It contains `hard-state`, `base.json` and `log-*.seg`. Other files are not touched, except `*.tmp`. */
+  /**
+   * The folder is created if necessary. It contains `hard-state`, `base.json` and `log-*.seg`. Other files are not
+   * touched, except `*.tmp`.
+   */
   readonly folder: string
   /** When a segment has reached this size, a new one begins. @default 16 MiB */
   readonly segmentBytes?: number
-  /** Mixed into every checksum, so that a file of another node, or of an earlier incarnation of this one, fails its checksum. */
+  /**
+   * Mixed into every checksum, so that a file of another node, or of an earlier incarnation of this one, fails its
+   * checksum.
+   */
   readonly seedContext?: Uint8Array
   /** How far the durable mark may lag behind the commits, in ms. @default 500 */
   readonly markDelayMs?: number
@@ -99,8 +111,8 @@ interface ActiveSegment extends Segment {
 }
 
 /**
- * Opens the log in `folder`. Call `load` first; nothing is touched before. An empty folder stays empty until the first write, and `load` then
- * returns term 0, no vote and an empty base.
+ * Opens the log in `folder`. Call `load` first; nothing is touched before. An empty folder stays empty until the first
+ * write, and `load` then returns term 0, no vote and an empty base.
  *
  * @example
  * const log = openSegmentLog({ folder: '/var/lib/quorate/raft' })
@@ -149,7 +161,10 @@ class SegmentLog implements LogStorage {
   #nextNumber = 1
 
   #lastIndex: Index = 0
-  /** Term and chain of the entry at `#lastIndex`. Undefined after a truncation without new entries, until more are appended. */
+  /**
+   * Term and chain of the entry at `#lastIndex`. Undefined after a truncation without new entries, until more are
+   * appended.
+   */
   #last: { readonly term: Term; readonly chain: number } | undefined = { term: 0, chain: 0 }
   #seq = 0
   #frame = 0
@@ -264,8 +279,8 @@ class SegmentLog implements LogStorage {
     await this.#exclusive('make entries and hard state durable', async () => {
       if (!this.#hardState.exists) await this.#hardState.create(hardState ?? this.#hardState.value)
       if (hasFrame && this.#baseRevision === 0) await this.#replaceBase(this.#base)
-      // The vote must be durable before the log changes. Its second copy may be written in parallel, because nothing is acknowledged before both are
-      // done.
+      // The vote must be durable before the log changes. Its second copy may be written in parallel, because nothing is
+      // acknowledged before both are done.
       const second = hardState === undefined ? undefined : await this.#hardState.begin(hardState)
       await settleAll([second?.(), hasFrame ? this.#writeFrame(cutAfter, entries) : undefined])
     })
@@ -289,8 +304,8 @@ class SegmentLog implements LogStorage {
   }
 
   /**
-   * Writes one commit. If the disk is full, frees space and writes again. This does not repeat a failed sync: the incomplete data is cut off,
-   * durably, and the whole commit goes to a new segment.
+   * Writes one commit. If the disk is full, frees space and writes again. This does not repeat a failed sync: the
+   * incomplete data is cut off, durably, and the whole commit goes to a new segment.
    */
   async #writeFrame(cutAfter: Index, entries: readonly Entry[]): Promise<void> {
     let isRepeated = false
@@ -312,18 +327,22 @@ class SegmentLog implements LogStorage {
     })
   }
 
-  /** Removes the result of a failed write to a full disk: a segment that was created for it, or the incomplete end of an existing segment. */
+  /**
+   * Removes the result of a failed write to a full disk: a segment that was created for it, or the incomplete end of an
+   * existing segment.
+   */
   async #takeBack(): Promise<void> {
     const active = this.#active
     if (active !== undefined && active.bytes > 0) {
       await active.file.truncate(active.bytes)
       await active.file.sync()
-      // The header of a new segment contains the term and chain of the entry before it. After a truncation without entries they are unknown, so the
-      // old segment continues.
+      // The header of a new segment contains the term and chain of the entry before it. After a truncation without
+      // entries they are unknown, so the old segment continues.
       if (this.#last !== undefined) await this.#seal()
       return
     }
-    // A segment without commits is not part of the log. Its number is used again, because a missing number would be a fault.
+    // A segment without commits is not part of the log. Its number is used again, because a missing number would be a
+    // fault.
     this.#active = undefined
     await active?.file.close()
     const number = active?.number ?? this.#nextNumber
@@ -335,8 +354,8 @@ class SegmentLog implements LogStorage {
   async #tryFrame(cutAfter: Index, entries: readonly Entry[]): Promise<void> {
     const last = entries.at(-1)
     const bodyBytes = bodyBytesOf(entries)
-    // The header of a new segment contains the term and chain of the entry before it. After a truncation without entries they are unknown, so the old
-    // segment then grows beyond its limit.
+    // The header of a new segment contains the term and chain of the entry before it. After a truncation without
+    // entries they are unknown, so the old segment then grows beyond its limit.
     if (this.#active !== undefined && this.#active.bytes >= this.#segmentBytes && this.#last !== undefined)
       await this.#seal()
     const prepared = this.#active === undefined ? await this.#createSegment() : { active: this.#active, headers: [] }
@@ -358,7 +377,10 @@ class SegmentLog implements LogStorage {
     this.#frame = frameCrcOf(header)
   }
 
-  /** Creates the file of the next segment. The caller writes its header together with the first frame, and then syncs the folder. */
+  /**
+   * Creates the file of the next segment. The caller writes its header together with the first frame, and then syncs
+   * the folder.
+   */
   async #createSegment(): Promise<{ active: ActiveSegment; headers: readonly Uint8Array[] }> {
     const previous = this.#sealed.at(-1)
     if (this.#last === undefined)
@@ -423,8 +445,8 @@ class SegmentLog implements LogStorage {
   }
 
   /**
-   * How many segments can be deleted. None of their entries may be above the base. The remaining segments must be readable by themselves, so no
-   * later commit may cut the log before the index at which the first of them begins.
+   * How many segments can be deleted. None of their entries may be above the base. The remaining segments must be
+   * readable by themselves, so no later commit may cut the log before the index at which the first of them begins.
    */
   #droppable(baseIndex: Index): number {
     const all: readonly Segment[] = this.#active === undefined ? this.#sealed : [...this.#sealed, this.#active]
@@ -454,7 +476,10 @@ class SegmentLog implements LogStorage {
     })
   }
 
-  /** Writes the new segments under numbers that the base on disk does not include yet. Then replaces the base by one that includes only them. */
+  /**
+   * Writes the new segments under numbers that the base on disk does not include yet. Then replaces the base by one
+   * that includes only them.
+   */
   async replace({ hardState, base, entries }: LogContent): Promise<void> {
     this.#requireLoaded()
     if (this.#state !== 'faulty') throw new StorageMisuseError('Only a log that was loaded with faults can be replaced')
@@ -483,7 +508,10 @@ class SegmentLog implements LogStorage {
     })
   }
 
-  /** Deletes segments that are no longer part of the log. If the names come back after a crash, the next load deletes them. */
+  /**
+   * Deletes segments that are no longer part of the log. If the names come back after a crash, the next load deletes
+   * them.
+   */
   async #remove(segments: readonly Segment[]): Promise<void> {
     for (const { name } of segments) await this.#fileSystem.remove(`${this.#folder}/${name}`)
   }
@@ -504,7 +532,8 @@ class SegmentLog implements LogStorage {
 
   async #replaceBase(stored: StoredBase): Promise<void> {
     const write = () => writeBase(this.#fileSystem, this.#folder, this.#seed, stored, this.#baseRevision + 1)
-    // The new file is written beside the old one, which stays until the new one is complete. So a second try loses nothing.
+    // The new file is written beside the old one, which stays until the new one is complete. So a second try loses
+    // nothing.
     await this.#withRoom(0, write)
     this.#base = stored
     this.#baseRevision += 1

@@ -1,18 +1,21 @@
 /**
- * The format of a segment file: a header, then frames. Each frame is one group commit: a small header, then the entries in the format of
- * `core/record.ts`. All numbers are little endian.
+ * The format of a segment file: a header, then frames. Each frame is one group commit: a small header, then the entries
+ * in the format of `core/record.ts`. All numbers are little endian.
  *
- * Segment header, 64 bytes: magic (8), CRC of bytes 12 to the end seeded with the node's context (4), version (4), number of the segment (8), index,
- * term and chain of the last entry before it (8, 8, 4), nonce (4), last frame number before it (8), bytes of the segment before it (8).
+ * Segment header, 64 bytes: magic (8), CRC of bytes 12 to the end seeded with the node's context (4), version (4),
+ * number of the segment (8), index, term and chain of the last entry before it (8, 8, 4), nonce (4), last frame number
+ * before it (8), bytes of the segment before it (8).
  *
- * Frame header, 40 bytes: magic (4), CRC of bytes 8 to the end seeded with the CRC of the segment header (4), frame number (8), the index after which
- * the log was cut (8), number of entries (4), bytes of entries (4), chain of the last entry (4), zero (4).
+ * Frame header, 40 bytes: magic (4), CRC of bytes 8 to the end seeded with the CRC of the segment header (4), frame
+ * number (8), the index after which the log was cut (8), number of entries (4), bytes of entries (4), chain of the last
+ * entry (4), zero (4).
  *
- * A frame whose entries begin at or below the end of the log replaces the entries there. So one write both truncates and appends, and a crash cannot
- * separate the two.
+ * A frame whose entries begin at or below the end of the log replaces the entries there. So one write both truncates
+ * and appends, and a crash cannot separate the two.
  *
- * The CRC of a frame covers only its header. The entries are covered by their own chain, and their lengths must add up to the length in the header.
- * The nonce prevents that frames of an older file, or bytes in a client's payload, are read as frames of this file.
+ * The CRC of a frame covers only its header. The entries are covered by their own chain, and their lengths must add up
+ * to the length in the header. The nonce prevents that frames of an older file, or bytes in a client's payload, are
+ * read as frames of this file.
  */
 
 import { isIntact, parseRecord, RECORD_HEADER_BYTES, recordLength } from '../core/record.ts'
@@ -72,7 +75,10 @@ export function encodeSegmentHeader(header: SegmentHeader, seed: number): Uint8A
   return bytes
 }
 
-/** @returns undefined if the header is damaged; `'newer'` if it is undamaged, but of a version that this one does not know */
+/**
+ * @returns undefined if the header is damaged; `'newer'` if it is undamaged, but of a version that this one does not
+ *   know
+ */
 export function decodeSegmentHeader(bytes: Uint8Array, seed: number): SegmentHeader | 'newer' | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES || !SEGMENT_MAGIC.equals(bytes.subarray(0, 8))) return undefined
   if (readU32(bytes, 8) !== checksum(bytes.subarray(12, SEGMENT_HEADER_BYTES), seed)) return undefined
@@ -123,7 +129,10 @@ export function decodeFrameHeader(segment: Uint8Array, at: number, frameSeed: nu
   }
 }
 
-/** The log as far as it has been read: the entries after `startIndex`, up to the frame with the number `seq`. `replayFrame` changes it. */
+/**
+ * The log as far as it has been read: the entries after `startIndex`, up to the frame with the number `seq`.
+ * `replayFrame` changes it.
+ */
 export interface Replay {
   readonly startIndex: Index
   readonly startTerm: Term
@@ -198,8 +207,8 @@ export function findFrame(segment: Uint8Array, from: number, frameSeed: number):
 }
 
 /**
- * Whether there is an undamaged frame with a number above `seq` at or after `from`. A frame is written only when the one before is durable. So such a
- * frame proves that everything before it was complete once.
+ * Whether there is an undamaged frame with a number above `seq` at or after `from`. A frame is written only when the
+ * one before is durable. So such a frame proves that everything before it was complete once.
  */
 export function hasLaterFrame(segment: Uint8Array, from: number, frameSeed: number, seq: number): boolean {
   for (let at = findFrame(segment, from, frameSeed); at !== undefined; at = findFrame(segment, at + 1, frameSeed)) {
@@ -211,8 +220,9 @@ export function hasLaterFrame(segment: Uint8Array, from: number, frameSeed: numb
 const SECTOR_BYTES = 512
 
 /**
- * Whether the bytes from `at` to `end` may be the result of an interrupted write to the end of a new file. In that case, some sectors were never
- * written, so they are zero or beyond the end of the file. If all bytes were written and some are wrong, they were damaged later.
+ * Whether the bytes from `at` to `end` may be the result of an interrupted write to the end of a new file. In that
+ * case, some sectors were never written, so they are zero or beyond the end of the file. If all bytes were written and
+ * some are wrong, they were damaged later.
  */
 export function mayBeTorn(segment: Uint8Array, at: number, end: number): boolean {
   if (end > segment.length || at >= segment.length) return true
@@ -225,8 +235,8 @@ export function mayBeTorn(segment: Uint8Array, at: number, end: number): boolean
 }
 
 /**
- * The end of the frame at `at` according to its header. If the header cannot be read, returns the end of the file, or a position past it if the file
- * has no room for a header.
+ * The end of the frame at `at` according to its header. If the header cannot be read, returns the end of the file, or a
+ * position past it if the file has no room for a header.
  */
 export function frameEndOf(segment: Uint8Array, at: number, frameSeed: number): number {
   const frame = decodeFrameHeader(segment, at, frameSeed)
@@ -238,8 +248,8 @@ export function frameEndOf(segment: Uint8Array, at: number, frameSeed: number): 
 const COALESCE_BYTES = 64 * 1024
 
 /**
- * Returns the buffers of one write. Small records are copied into shared buffers, because a system call takes at most 1,024 buffers, and each buffer
- * costs more than copying a few hundred bytes. Large records are not copied.
+ * Returns the buffers of one write. Small records are copied into shared buffers, because a system call takes at most
+ * 1,024 buffers, and each buffer costs more than copying a few hundred bytes. Large records are not copied.
  */
 export function gather(headers: readonly Uint8Array[], entries: readonly Entry[]): Uint8Array[] {
   const buffers: Uint8Array[] = []

@@ -1,13 +1,15 @@
 /**
- * Snapshots of the state on disk: `SnapshotStore` for the driver. A snapshot is a folder `snapshots/<index>-<term>-<id>` with `data`, the chunks back
- * to back, and `manifest.json`, which describes them and has a CRC.
+ * Snapshots of the state on disk: `SnapshotStore` for the driver. A snapshot is a folder
+ * `snapshots/<index>-<term>-<id>` with `data`, the chunks back to back, and `manifest.json`, which describes them and
+ * has a CRC.
  *
- * An incomplete snapshot is never used. It is written in a folder with another ending (`.new` if made here, `.part` if received): first the data,
- * then the manifest, then the folder are synced; then the folder is renamed and the rename synced. Compact the log only after `commit`. Removal
- * deletes the manifest first, so that a partly removed snapshot is not used either.
+ * An incomplete snapshot is never used. It is written in a folder with another ending (`.new` if made here, `.part` if
+ * received): first the data, then the manifest, then the folder are synced; then the folder is renamed and the rename
+ * synced. Compact the log only after `commit`. Removal deletes the manifest first, so that a partly removed snapshot is
+ * not used either.
  *
- * A `.part` folder holds the sender's manifest from the start, so an interrupted transfer continues after the chunks whose checksums are right. There
- * is at most one: beginning another transfer removes it.
+ * A `.part` folder holds the sender's manifest from the start, so an interrupted transfer continues after the chunks
+ * whose checksums are right. There is at most one: beginning another transfer removes it.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -24,7 +26,11 @@ export interface SnapshotStoreInit {
   readonly folder: string
   /** @default the file system of the machine */
   readonly fileSystem?: FileSystem
-  /** Generates the name of each snapshot that this node makes: letters, digits and `-`. @default 16 random hexadecimal digits */
+  /**
+   * Generates the name of each snapshot that this node makes: letters, digits and `-`.
+   *
+   * @default 16 random hexadecimal digits
+   */
   readonly newId?: () => string
 }
 
@@ -151,7 +157,8 @@ class SnapshotFiles implements SnapshotStore {
     if (newest === undefined) return
     for (const found of await this.#list()) {
       if (found.name === newest.name || this.#inUse.has(found.name)) continue
-      // A newer folder is still being written, or it is damaged and will be removed once there is a newer readable snapshot.
+      // A newer folder is still being written, or it is damaged and will be removed once there is a newer readable
+      // snapshot.
       if (byAge(found, newest) <= 0) await this.#remove(found.name)
     }
   }
@@ -174,7 +181,10 @@ class SnapshotFiles implements SnapshotStore {
     return undefined
   }
 
-  /** The manifest of a complete snapshot, if it can be read, belongs to this folder, and the data file has the right length. */
+  /**
+   * The manifest of a complete snapshot, if it can be read, belongs to this folder, and the data file has the right
+   * length.
+   */
   async #sound(name: string): Promise<SnapshotManifest | undefined> {
     const folder = `${this.#folder}/${name}`
     const manifest = await this.#readManifest(folder)

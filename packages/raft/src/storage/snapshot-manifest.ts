@@ -1,6 +1,6 @@
 /**
- * The manifest of a snapshot on disk, and the limits that a manifest from a peer must keep before anything is written. Used by `snapshot-files.ts`;
- * `../transport/manifest-codec.ts` has the format for the wire.
+ * The manifest of a snapshot on disk, and the limits that a manifest from a peer must keep before anything is written.
+ * Used by `snapshot-files.ts`; `../transport/manifest-codec.ts` has the format for the wire.
  */
 
 import type { SnapshotChunk, SnapshotManifest } from '../ports.ts'

@@ -1,4 +1,7 @@
-/** Writes one snapshot, which this node made or receives from a peer. `snapshot-files.ts` opens it and explains the order of the syncs. */
+/**
+ * Writes one snapshot, which this node made or receives from a peer. `snapshot-files.ts` opens it and explains the
+ * order of the syncs.
+ */
 
 import { type FileSystem, StorageFailedError, type WritableFile, writeFileAtomically } from '@quorate/base/disk'
 import type { LogBase } from '../core/types.ts'
@@ -132,9 +135,9 @@ export class SnapshotFilesWriter implements SnapshotWriter {
     this.#state = 'done'
     try {
       await this.#closeData()
-      // The transfer can be resumed only for a received snapshot, because this node's own state changes. After a failed sync it cannot be resumed,
-      // because the readable data may not be on disk.
-      // is read of it then need not be on disk.
+      // The transfer can be resumed only for a received snapshot, because this node's own state changes. After a failed
+      // sync it cannot be resumed, because the readable data may not be on disk. is read of it then need not be on
+      // disk.
       const resumable = this.#init.expected !== undefined && !failed
       if (!this.#init.complete && !(options.keep && resumable)) await this.#place.remove()
     } finally {

@@ -1,4 +1,7 @@
-/** Looks things up in a loaded log, before there is a core. Used by `log-reader.ts`, `driver/startup.ts` and `driver/healing.ts`. */
+/**
+ * Looks things up in a loaded log, before there is a core. Used by `log-reader.ts`, `driver/startup.ts` and
+ * `driver/healing.ts`.
+ */
 
 import { decodeConfig } from '../core/members.ts'
 import { payloadOf } from '../core/record.ts'

@@ -1,7 +1,7 @@
 /**
- * The calls of the bulk protocol, for client and server: the manifest of a snapshot and its chunks, and the three calls that repair a damaged node.
- * `manifest-codec.ts` and `repair-codec.ts` define their bytes. `libp2p-transport.ts` carries them over the network,
- * `packages/simulator/src/raft/full/simulated-transport.ts` in the simulator.
+ * The calls of the bulk protocol, for client and server: the manifest of a snapshot and its chunks, and the three calls
+ * that repair a damaged node. `manifest-codec.ts` and `repair-codec.ts` define their bytes. `libp2p-transport.ts`
+ * carries them over the network, `packages/simulator/src/raft/full/simulated-transport.ts` in the simulator.
  */
 
 import type { Index, LogBase, NodeId } from '../core/types.ts'
@@ -27,7 +27,9 @@ const REPORT_METHOD = 'log.report'
 const ENTRIES_METHOD = 'log.entries'
 const OFFER_METHOD = 'snapshot.offer'
 
-/** The client's side of the calls, as `Transport` declares them. A malformed answer causes a `SnapshotTransferError`. */
+/**
+ * The client's side of the calls, as `Transport` declares them. A malformed answer causes a `SnapshotTransferError`.
+ */
 export abstract class BulkCaller {
   /** Sends one call to the peer that has the name `to`. Resolves with the bytes of the answer. */
   protected abstract call(to: NodeId, method: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
@@ -55,7 +57,9 @@ export abstract class BulkCaller {
   }
 }
 
-/** Answers one call. Rejects with `SnapshotTransferError` if the request is malformed, or with the error of the handler. */
+/**
+ * Answers one call. Rejects with `SnapshotTransferError` if the request is malformed, or with the error of the handler.
+ */
 export type BulkAnswerer = (request: Uint8Array, context: { readonly peer: string }) => Promise<Uint8Array>
 
 /**

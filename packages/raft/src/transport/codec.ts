@@ -1,9 +1,10 @@
 /**
- * Messages between nodes as bytes: one type byte, fixed little-endian fields, and for AppendEntries the records of the entries exactly as they are in
- * the log, so that an entry is encoded once. This code is on the hot path, and costs about a tenth of a general codec.
+ * Messages between nodes as bytes: one type byte, fixed little-endian fields, and for AppendEntries the records of the
+ * entries exactly as they are in the log, so that an entry is encoded once. This code is on the hot path, and costs
+ * about a tenth of a general codec.
  *
- * `decodeMessage` gets bytes of peers that may be broken or hostile. It never throws, checks every bound, and accepts entries only if they follow
- * each other without a gap and their checksums are right. Used by `libp2p-transport.ts`.
+ * `decodeMessage` gets bytes of peers that may be broken or hostile. It never throws, checks every bound, and accepts
+ * entries only if they follow each other without a gap and their checksums are right. Used by `libp2p-transport.ts`.
  */
 
 import { ByteReader, ByteWriter, MalformedError, readWhole } from '@quorate/base'
@@ -44,12 +45,15 @@ const healths: readonly Health[] = ['good', 'degraded', 'unfit']
 const APPEND_OVERHEAD_BYTES = 1 + 6 + 6 + 6 + 4 + 6 + 6
 
 /**
- * Higher terms are refused. No group holds that many elections, and a node that followed such a term would soon campaign in one that does not fit
- * into 48 bits.
+ * Higher terms are refused. No group holds that many elections, and a node that followed such a term would soon
+ * campaign in one that does not fit into 48 bits.
  */
 export const MAX_TERM = 2 ** 47
 
-/** The largest message that a node with these limits sends. A transport that cannot carry it would block the group forever. */
+/**
+ * The largest message that a node with these limits sends. A transport that cannot carry it would block the group
+ * forever.
+ */
 export function largestMessageBytes(limits: MessageLimits): number {
   const largestEntry = RECORD_HEADER_BYTES + Math.max(limits.maxEntryBytes, MAX_CONFIG_BYTES)
   return APPEND_OVERHEAD_BYTES + Math.max(limits.maxAppendBytes, largestEntry)
@@ -240,8 +244,8 @@ interface AppendHead {
 }
 
 /**
- * Reads the records that fill `bytes`. Each must follow the one before in index and chain, terms must not decrease, and none may be above the term
- * of the message.
+ * Reads the records that fill `bytes`. Each must follow the one before in index and chain, terms must not decrease, and
+ * none may be above the term of the message.
  */
 function readEntries(bytes: Uint8Array, head: AppendHead, checksum: Checksum): Entry[] | string {
   const entries: Entry[] = []
@@ -265,7 +269,10 @@ function readEntries(bytes: Uint8Array, head: AppendHead, checksum: Checksum): E
   return entries
 }
 
-/** Packs three fields of an answer into one byte: bit 0 is success, bits 1 and 2 the sender's health, bits 3 to 6 its priority. */
+/**
+ * Packs three fields of an answer into one byte: bit 0 is success, bits 1 and 2 the sender's health, bits 3 to 6 its
+ * priority.
+ */
 function encodeStanding({ success, health, priority }: AppendEntriesResponse): number {
   return flag(success) | (healths.indexOf(health) << 1) | ((priority & 15) << 3)
 }

@@ -1,10 +1,11 @@
 /**
- * The hello is the first frame on a stream of the raft protocol. It says which group the sender belongs to, what its name is, which versions it
- * supports, and how much its disk contained when it started. With it the receiver refuses nodes of another group, nodes whose name does not match
- * their connection, and nodes whose disk was restored from an older copy (`peers-seen.ts`).
+ * The hello is the first frame on a stream of the raft protocol. It says which group the sender belongs to, what its
+ * name is, which versions it supports, and how much its disk contained when it started. With it the receiver refuses
+ * nodes of another group, nodes whose name does not match their connection, and nodes whose disk was restored from an
+ * older copy (`peers-seen.ts`).
  *
- * Bytes: version and feature level; three fields, each with a length byte and UTF-8 text; the start of the sender, of fixed length: boot (6 bytes,
- * big endian), boot ID (8), term (6), last index (6). The remaining bytes are the proof.
+ * Bytes: version and feature level; three fields, each with a length byte and UTF-8 text; the start of the sender, of
+ * fixed length: boot (6 bytes, big endian), boot ID (8), term (6), last index (6). The remaining bytes are the proof.
  */
 
 import type { NodeStart } from '../ports.ts'
@@ -22,7 +23,8 @@ export interface Hello {
   /** Undefined if the sender does not count its starts. */
   readonly nodeStart: NodeStart | undefined
   /**
-   * Shows a receiver that does not know the sender that a member added it. The application creates and reads it. Sent only together with `nodeStart`.
+   * Shows a receiver that does not know the sender that a member added it. The application creates and reads it. Sent
+   * only together with `nodeStart`.
    */
   readonly proof?: Uint8Array
 }
@@ -61,7 +63,9 @@ function encodeNodeStart({ boot, bootId, term, lastIndex }: NodeStart): Uint8Arr
   return bytes
 }
 
-/** @returns a text for the sender's operator that says why this version does not understand the hello, if it does not */
+/**
+ * @returns a text for the sender's operator that says why this version does not understand the hello, if it does not
+ */
 export function decodeHello(bytes: Uint8Array): Hello | string {
   if (bytes.length < 2) return 'the hello is cut short'
   if (bytes[0] !== CODEC_VERSION)

@@ -1,14 +1,15 @@
 /**
- * Connects a node to its peers over libp2p. Messages use `/quorate/raft/1`, with one long-lived stream in each direction between two members (the
- * links of `@quorate/wire`). Snapshots use `/quorate/bulk/1`, with one call for each chunk, so that they hardly delay messages. The class implements
- * `Transport` of `../ports.ts`, and the driver uses it.
+ * Connects a node to its peers over libp2p. Messages use `/quorate/raft/1`, with one long-lived stream in each
+ * direction between two members (the links of `@quorate/wire`). Snapshots use `/quorate/bulk/1`, with one call for each
+ * chunk, so that they hardly delay messages. The class implements `Transport` of `../ports.ts`, and the driver uses it.
  *
- * A link leads to a peer, and a message to the name of a member (`node-name.ts`). The hello of a peer says which name it has now. Messages to an
- * earlier name of the peer are dropped, because that member no longer exists. The transport refuses a peer at its hello, with the reason, if it is
- * not a member (`admission.ts`), or if its disk contains less than it acknowledged (`peers-seen.ts`).
+ * A link leads to a peer, and a message to the name of a member (`node-name.ts`). The hello of a peer says which name
+ * it has now. Messages to an earlier name of the peer are dropped, because that member no longer exists. The transport
+ * refuses a peer at its hello, with the reason, if it is not a member (`admission.ts`), or if its disk contains less
+ * than it acknowledged (`peers-seen.ts`).
  *
- * A frame that cannot be decoded is dropped and logged. The connection is authenticated, so the network cannot have damaged it: the peer has a bug or
- * is hostile. Raft works without the message.
+ * A frame that cannot be decoded is dropped and logged. The connection is authenticated, so the network cannot have
+ * damaged it: the peer has a bug or is hostile. Raft works without the message.
  */
 
 import { createLinks, createRpc, type FrameLinks, type Libp2pHost, type RpcEndpoint } from '@quorate/wire'
@@ -51,33 +52,49 @@ export interface Libp2pTransportInit {
   readonly clusterId: string
   /** Identifies this node's data folder; a wiped folder gets a new one. At most 255 bytes. */
   readonly incarnation: string
-  /** This start, as counted by `countBoot`. It lets the other nodes recognize an older copy of the disk. @default none: they cannot */
+  /**
+   * This start, as counted by `countBoot`. It lets the other nodes recognize an older copy of the disk.
+   *
+   * @default none: they cannot
+   */
   readonly nodeStart?: NodeStart
-  /** What this node remembers of the other nodes' disks. The transport updates it. @default none: older copies of their disks are not recognized */
+  /**
+   * What this node remembers of the other nodes' disks. The transport updates it.
+   *
+   * @default none: older copies of their disks are not recognized
+   */
   readonly seen?: PeersSeen
   /** Shows peers that do not know this node yet that a member added it. @default none */
   readonly proof?: Uint8Array
   /**
-   * Reads the proof of a peer: the grant of the peer, then that of the issuer, and so on. Must check the signatures and yield only valid grants.
+   * Reads the proof of a peer: the grant of the peer, then that of the issuer, and so on. Must check the signatures and
+   * yield only valid grants.
    * @default a proof has no effect
    */
   readonly readProof?: (peer: string, proof: Uint8Array) => Iterable<Grant>
-  /** Called when a peer refuses this node, with its reason: another cluster ID, or another version. At most every ten seconds for the same reason. */
+  /**
+   * Called when a peer refuses this node, with its reason: another cluster ID, or another version. At most every ten
+   * seconds for the same reason.
+   */
   readonly onRefused?: (peer: string, reason: string) => void
   /**
-   * Called when a member reports that this node's disk is an older copy. The node has stopped voting and acknowledging by then. The application
-   * should ask a leader whether to continue under another name.
+   * Called when a member reports that this node's disk is an older copy. The node has stopped voting and acknowledging
+   * by then. The application should ask a leader whether to continue under another name.
    */
   readonly onOlderCopy?: (peer: string, reason: string) => void
   readonly logger?: RaftLogger
   /** The feature level in the hello: the `supportedLevel` of `RaftInit`. @default the version's own */
   readonly featureLevel?: number
   /**
-   * The largest message. Must exceed `maxEntryBytes` and `maxAppendBytes` of all nodes by 64, and be at least 1 MiB. Checked at the start for this
-   * node's own limits. @default 4 MiB
+   * The largest message. Must exceed `maxEntryBytes` and `maxAppendBytes` of all nodes by 64, and be at least 1 MiB.
+   * Checked at the start for this node's own limits. @default 4 MiB
    */
   readonly maxMessageBytes?: number
-  /** The most bytes that wait for one peer. Messages beyond it are dropped, and Raft sends them again. @default 32 MiB */
+  /**
+   * The most bytes that wait for one peer. Messages beyond it are dropped, and Raft sends them again.
+   *
+   * @default 32 MiB
+   */
   readonly maxQueuedBytes?: number
   /** The longest wait before a lost peer is dialled again, in milliseconds. @default 1000 */
   readonly maxRedialMs?: number
@@ -86,9 +103,14 @@ export interface Libp2pTransportInit {
 }
 
 export interface Libp2pTransport extends Transport {
-  /** Stops sending and accepting messages, but keeps the links. For a node that may have lost data that it acknowledged. */
+  /**
+   * Stops sending and accepting messages, but keeps the links. For a node that may have lost data that it acknowledged.
+   */
   stopMessages(): void
-  /** Refuses a node from now on, because it does not have the data that it acknowledged. The peer is told at its next hello. */
+  /**
+   * Refuses a node from now on, because it does not have the data that it acknowledged. The peer is told at its next
+   * hello.
+   */
   refuseNode(name: NodeId, why: string): void
   /** Whether a peer is a member, as far as this node knows, or proved that a member added it. */
   admits(peer: string): boolean
@@ -192,8 +214,8 @@ class PeerTransport extends BulkCaller implements Libp2pTransport {
         if (hello === undefined) return undefined
         const message = decodeMessage(frame, checksum)
         if (typeof message === 'string') {
-          // A message of an unknown kind may come from a later version, so the peer is not at fault. Any other malformed message is an error of the
-          // peer.
+          // A message of an unknown kind may come from a later version, so the peer is not at fault. Any other
+          // malformed message is an error of the peer.
           if (!isOfKnownKind(frame)) this.#init.logger?.warn(`Dropped a message of ${hello.name}: ${message}`)
           return isOfKnownKind(frame) ? `a message is malformed: ${message}` : undefined
         }
@@ -202,7 +224,8 @@ class PeerTransport extends BulkCaller implements Libp2pTransport {
         return undefined
       },
       onUp: (peer) => {
-        // The last hello no longer counts once the streams are broken, because the peer sends a new one. A refusal stays until then.
+        // The last hello no longer counts once the streams are broken, because the peer sends a new one. A refusal
+        // stays until then.
         if (!this.#links.hears(peer) && this.#hellos.get(peer)?.refused !== true) this.#hellos.delete(peer)
         this.#reportUp(peer)
       },
@@ -283,7 +306,10 @@ class PeerTransport extends BulkCaller implements Libp2pTransport {
     return this.#hellos.get(peer)?.name ?? peer
   }
 
-  /** Reports a peer as up once both directions of its link work. If the peer had another name before, reports that name as down. */
+  /**
+   * Reports a peer as up once both directions of its link work. If the peer had another name before, reports that name
+   * as down.
+   */
   #reportUp(peer: string): void {
     const hello = this.#acceptedHello(peer)
     const reported = this.#up.get(peer)

@@ -1,6 +1,6 @@
 /**
- * The manifest of a snapshot, and the two requests of the bulk protocol, as bytes. Every field from a peer is checked, because a manifest decides
- * what is written to disk. Used by `bulk-calls.ts`.
+ * The manifest of a snapshot, and the two requests of the bulk protocol, as bytes. Every field from a peer is checked,
+ * because a manifest decides what is written to disk. Used by `bulk-calls.ts`.
  */
 
 import { ByteWriter, readWhole } from '@quorate/base'

@@ -1,7 +1,8 @@
 /**
- * The name of a member in a configuration: its libp2p peer ID, or its peer ID, `#`, and the incarnation of its data folder. The core compares names
- * as they are. A peer that lost its folder comes back under another name, so the group treats it as a new member that has promised nothing. A
- * configuration may contain two names of one peer: the voter that it was, and the learner that it is.
+ * The name of a member in a configuration: its libp2p peer ID, or its peer ID, `#`, and the incarnation of its data
+ * folder. The core compares names as they are. A peer that lost its folder comes back under another name, so the group
+ * treats it as a new member that has promised nothing. A configuration may contain two names of one peer: the voter
+ * that it was, and the learner that it is.
  *
  * The first members of a fixed list are named by their peer IDs alone, because they know nothing else of each other.
  */

@@ -1,14 +1,16 @@
 /**
- * Remembers the last start of each member, the highest term of its messages, and how much of the log it acknowledged. With this a node detects a
- * member whose disk was restored from an older copy. Such a member could vote twice in a term, or no longer have entries that it acknowledged.
+ * Remembers the last start of each member, the highest term of its messages, and how much of the log it acknowledged.
+ * With this a node detects a member whose disk was restored from an older copy. Such a member could vote twice in a
+ * term, or no longer have entries that it acknowledged.
  *
- * The transport checks each hello and records each message. The application stores the table on disk from time to time, without a sync
- * (`seen-file.ts`). It is needed only to detect a restored disk after all peers were restarted.
+ * The transport checks each hello and records each message. The application stores the table on disk from time to time,
+ * without a sync (`seen-file.ts`). It is needed only to detect a restored disk after all peers were restarted.
  *
- * A start is valid if its number is higher than any seen before, or if it is the last one seen. Two starts with the same number mean that a copy was
- * restored; the random boot ID distinguishes them. If the number is higher, the disk must also contain the recorded term, because terms never
- * decrease. If it has the same term, it must contain the entries acknowledged in that term, because acknowledged entries are not cut within a term.
- * In a later term they may be.
+ * A start is valid if its number is higher than any seen before, or if it is the last one seen. Two starts with the
+ * same number mean that a copy was restored; the random boot ID distinguishes them. If the number is higher, the disk
+ * must also contain the recorded term, because terms never decrease. If it has the same term, it must contain the
+ * entries acknowledged in that term, because acknowledged entries are not cut within a term. In a later term they may
+ * be.
  */
 
 import { BoundedMap } from '@quorate/base'
@@ -26,7 +28,10 @@ export interface Seen {
   bootId: string
   /** The highest term that the member must have on disk, according to its messages. */
   term: Term
-  /** The member acknowledged the log up to `matchIndex` to this node, which was the leader of `matchTerm`. `matchTerm <= term`. */
+  /**
+   * The member acknowledged the log up to `matchIndex` to this node, which was the leader of `matchTerm`.
+   * `matchTerm <= term`.
+   */
   matchTerm: Term
   matchIndex: Index
   /** Why this member is refused. Undefined if it is not. */

@@ -1,6 +1,6 @@
 /**
- * The calls that repair a damaged node, as bytes. This file checks the form of what a peer sends; `driver/shared-entries.ts` checks that the entries
- * are the requested ones. Used by `bulk-calls.ts`.
+ * The calls that repair a damaged node, as bytes. This file checks the form of what a peer sends;
+ * `driver/shared-entries.ts` checks that the entries are the requested ones. Used by `bulk-calls.ts`.
  */
 
 import { ByteWriter, readWhole } from '@quorate/base'

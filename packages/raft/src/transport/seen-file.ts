@@ -1,6 +1,7 @@
 /**
- * Stores `PeersSeen` over restarts, in a small file with a checksum. The file is replaced by rename and not synced; if it is missing or damaged, the
- * table starts empty, which only makes rollbacks of peers harder to notice. The application opens it before the transport and closes it after.
+ * Stores `PeersSeen` over restarts, in a small file with a checksum. The file is replaced by rename and not synced; if
+ * it is missing or damaged, the table starts empty, which only makes rollbacks of peers harder to notice. The
+ * application opens it before the transport and closes it after.
  */
 
 import { rename, writeFile } from 'node:fs/promises'

@@ -1,6 +1,7 @@
 /**
- * Runs a group of gossip cores in virtual time. Connections open and close as the cores ask for it, lose messages, and break when a process ends. Tests and
- * the measurements of `scale.ts` stop, kill and join nodes, and ask what the others see.
+ * Runs a group of gossip cores in virtual time. Connections open and close as the cores ask for it, lose messages, and
+ * break when a process ends. Tests and the measurements of `scale.ts` stop, kill and join nodes, and ask what the
+ * others see.
  */
 
 import type { Member } from '../../../gossip/src/api.ts'
@@ -129,7 +130,11 @@ export class GossipGroup {
     this.#world.run(this.#world.nowUs + Math.round(ms * 1000), (event) => this.#dispatch(event))
   }
 
-  /** Runs until the condition holds, which is checked every 10 ms. @returns the milliseconds it took; undefined if it did not within `limitMs` */
+  /**
+   * Runs until the condition holds, which is checked every 10 ms.
+   *
+   * @returns the milliseconds it took; undefined if it did not within `limitMs`
+   */
   runUntil(condition: () => boolean, limitMs: number): number | undefined {
     const startMs = this.nowMs
     while (!condition()) {
@@ -195,7 +200,11 @@ export class GossipGroup {
     this.#scheduleTick(node)
   }
 
-  /** Starts a process again that was killed. It remembers some members, as the real one does. @param address - if it is a new one */
+  /**
+   * Starts a process again that was killed. It remembers some members, as the real one does.
+   *
+   * @param address - if it is a new one
+   */
   restart(index: number, address?: string): void {
     const node = this.#node(index)
     node.address = address ?? node.address

@@ -1,4 +1,6 @@
-/** Measures how the cost of gossip, and the time until all members know of a change, depend on the size of the group. */
+/**
+ * Measures how the cost of gossip, and the time until all members know of a change, depend on the size of the group.
+ */
 
 import type { GossipOptions } from '../../../gossip/src/core/options.ts'
 import { GossipGroup, type GossipGroupInit, type Traffic } from './group.ts'

@@ -1,6 +1,7 @@
 /**
- * The interface of a simulated node, which workload, nemesis and liveness phase use. `node.ts` implements it with the core alone, `full/full-node.ts`
- * with the real driver. Each node runs on a slot, which stands for a machine: the slot keeps its number if the node gets another name.
+ * The interface of a simulated node, which workload, nemesis and liveness phase use. `node.ts` implements it with the
+ * core alone, `full/full-node.ts` with the real driver. Each node runs on a slot, which stands for a machine: the slot
+ * keeps its number if the node gets another name.
  */
 
 import type { CoreStatus, Health, NodeId } from '../../../raft/src/core/types.ts'

@@ -1,12 +1,13 @@
 /**
- * Decides which nodes accept messages from which others. Nodes accept messages only from proven members (`packages/raft/src/transport/admission.ts`).
- * A node that was away must still be able to follow or elect a node that joined in the meantime. The simulator does what a service does when it adds
- * a node, but at once: the leader gives the node a grant and the list of members. This data is never lost, because a service makes it durable before
- * the node starts.
+ * Decides which nodes accept messages from which others. Nodes accept messages only from proven members
+ * (`packages/raft/src/transport/admission.ts`). A node that was away must still be able to follow or elect a node that
+ * joined in the meantime. The simulator does what a service does when it adds a node, but at once: the leader gives the
+ * node a grant and the list of members. This data is never lost, because a service makes it durable before the node
+ * starts.
  *
- * A service first adds every node as a learner, and signs the grant when that is committed. The simulator adds voters directly, and the leader may
- * need them for this very commit. So it gives the grant as soon as the configuration is appended. A node therefore also keeps grants of
- * configurations that were never committed.
+ * A service first adds every node as a learner, and signs the grant when that is committed. The simulator adds voters
+ * directly, and the leader may need them for this very commit. So it gives the grant as soon as the configuration is
+ * appended. A node therefore also keeps grants of configurations that were never committed.
  *
  * Called by the nodes of both modes.
  */

@@ -1,8 +1,10 @@
 /**
- * The state machine of a simulated node: applies committed entries in batches, flushes the state, and answers proposals and reads when the state has
- * reached them. The state is an index, a few registers, and a digest of every command in order.
+ * The state machine of a simulated node: applies committed entries in batches, flushes the state, and answers proposals
+ * and reads when the state has reached them. The state is an index, a few registers, and a digest of every command in
+ * order.
  *
- * Called by `node.ts`, as the real driver calls its applier. Everything takes time, and a crash loses everything after the last flush.
+ * Called by `node.ts`, as the real driver calls its applier. Everything takes time, and a crash loses everything after
+ * the last flush.
  */
 
 import { payloadOf } from '../../../raft/src/core/record.ts'
@@ -91,7 +93,9 @@ export class SimApplier {
     return waiting
   }
 
-  /** The state as it is written to disk. It includes the sessions, which are too expensive to assemble at every step. */
+  /**
+   * The state as it is written to disk. It includes the sessions, which are too expensive to assemble at every step.
+   */
   stored(): StateImage {
     return this.#sessions === undefined ? this.state : { ...this.state, sessions: [...this.#sessions.rows()] }
   }
@@ -145,8 +149,8 @@ export class SimApplier {
   }
 
   /**
-   * Whether this node's state is corrupted now. This simulates a memory or disk error, or an application that is not deterministic. It happens once,
-   * on one node.
+   * Whether this node's state is corrupted now. This simulates a memory or disk error, or an application that is not
+   * deterministic. It happens once, on one node.
    */
   #breaksNow(): boolean {
     if (this.#broke || this.#around.profile.node.brokenSlot !== this.#node.slot) return false
@@ -161,7 +165,10 @@ export class SimApplier {
     return (broken === true ? ~digest : digest) >>> 0
   }
 
-  /** Whether the command writes to a register. It may instead open a session, repeat an earlier command, or come too late. */
+  /**
+   * Whether the command writes to a register. It may instead open a session, repeat an earlier command, or come too
+   * late.
+   */
   #applies(index: Index, payload: Uint8Array): boolean {
     const table = this.#sessions
     if (table === undefined) return true

@@ -1,6 +1,7 @@
 /**
- * CRC-32 for simulated entries, with the same result as the real checksum. Entries here have a few dozen bytes; for these a table in JavaScript is
- * several times faster than a call into zlib. Used by the core and the judges, except in the full mode.
+ * CRC-32 for simulated entries, with the same result as the real checksum. Entries here have a few dozen bytes; for
+ * these a table in JavaScript is several times faster than a call into zlib. Used by the core and the judges, except in
+ * the full mode.
  */
 
 import type { Checksum } from '../../../raft/src/core/types.ts'

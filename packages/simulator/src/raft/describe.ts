@@ -1,6 +1,6 @@
 /**
- * Describes each input and effect of a core in one line, so that a run can be read as text. Used by the transcripts of the tests, and for the last
- * steps of a flight record (`replay.ts`).
+ * Describes each input and effect of a core in one line, so that a run can be read as text. Used by the transcripts of
+ * the tests, and for the last steps of a flight record (`replay.ts`).
  */
 
 import { levelOf } from '../../../raft/src/core/announcements.ts'

@@ -1,10 +1,11 @@
 /**
- * The simulated disk of one node. `image` is durable and survives a crash. Queued writes are lost, and the write under way is cut off at an arbitrary
- * place.
+ * The simulated disk of one node. `image` is durable and survives a crash. Queued writes are lost, and the write under
+ * way is cut off at an arbitrary place.
  *
- * It works like the real driver and storage: one write at a time, and all `persist` effects that collect meanwhile become the next write, with one
- * sync (group commit). A write contains the hard state first, then truncations and entries in order, so a write that was cut short is a prefix of
- * that sequence. `node.ts` decides the timing. The judges read the disk, also of nodes that are down.
+ * It works like the real driver and storage: one write at a time, and all `persist` effects that collect meanwhile
+ * become the next write, with one sync (group commit). A write contains the hard state first, then truncations and
+ * entries in order, so a write that was cut short is a prefix of that sequence. `node.ts` decides the timing. The
+ * judges read the disk, also of nodes that are down.
  */
 
 import type { Effect, Entry, HardState, Index, LogBase } from '../../../raft/src/core/types.ts'

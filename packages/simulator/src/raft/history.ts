@@ -1,8 +1,8 @@
 /**
  * The trace of a run: a rolling hash over every event, and the last few hundred events for the report of a failure.
  *
- * Two runs of the same seed must end with the same hash, which proves that only the seed decides. Events are stored as numbers and references, and
- * become text only for a report.
+ * Two runs of the same seed must end with the same hash, which proves that only the seed decides. Events are stored as
+ * numbers and references, and become text only for a report.
  */
 
 import type { Message } from '../../../raft/src/core/messages.ts'

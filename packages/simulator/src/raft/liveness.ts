@@ -1,6 +1,7 @@
 /**
- * The second phase of a run: all faults have ended, and the group must recover. Within a number of election timeouts there must be a leader and a
- * commit, and then all members must catch up. Called by `simulate.ts`; a failure is a violation named `liveness`.
+ * The second phase of a run: all faults have ended, and the group must recover. Within a number of election timeouts
+ * there must be a leader and a commit, and then all members must catch up. Called by `simulate.ts`; a failure is a
+ * violation named `liveness`.
  */
 
 import { LONGEST_RETRY_TIMEOUTS } from '../../../raft/src/core/fitness.ts'
@@ -27,7 +28,12 @@ export interface LivenessComponents extends Stage {
   readonly workload: Workload
   /** Whether all activity beside the group has ended, such as the return of a node under a new name. @default it has */
   readonly settled?: () => boolean
-  /** The longest time that nodes may wait for other reasons than elections, such as pauses between retries or unanswered calls. @default 0 */
+  /**
+   * The longest time that nodes may wait for other reasons than elections, such as pauses between retries or unanswered
+   * calls.
+   *
+   * @default 0
+   */
   readonly slackUs?: number
 }
 
@@ -106,9 +112,11 @@ export class LivenessPhase {
   }
 
   /**
-   * How long the group may take. For a while after the end of the faults, disks may still be stalled, and late copies of messages may still arrive.
+   * How long the group may take. For a while after the end of the faults, disks may still be stalled, and late copies
+   * of messages may still arrive.
    *
-   * @param retryTimeouts - the time that a leader waits before it tries again to transfer leadership, if an attempt failed during the faults
+   * @param retryTimeouts - the time that a leader waits before it tries again to transfer leadership, if an attempt
+   *   failed during the faults
    */
   #patienceUs(retryTimeouts: number): number {
     const { slackUs = 0 } = this.#c
@@ -159,7 +167,10 @@ export class LivenessPhase {
     })
   }
 
-  /** The voter that should lead instead of the leader: a healthy one if the leader is unfit, or a healthy one with a higher priority. */
+  /**
+   * The voter that should lead instead of the leader: a healthy one if the leader is unfit, or a healthy one with a
+   * higher priority.
+   */
   #betterLeaderOf(statuses: readonly (CoreStatus | undefined)[], leader: number): CoreStatus | undefined {
     const present = statuses[leader] as CoreStatus
     return statuses.find((other) => {
@@ -169,7 +180,10 @@ export class LivenessPhase {
     })
   }
 
-  /** Whether every member of the final configuration has applied the same history, and no membership change is unfinished. */
+  /**
+   * Whether every member of the final configuration has applied the same history, and no membership change is
+   * unfinished.
+   */
   #allThere(statuses: readonly (CoreStatus | undefined)[], leader: number, index: Index): boolean {
     const { panel, settled } = this.#c
     if (settled?.() === false) return false

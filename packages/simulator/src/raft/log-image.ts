@@ -1,6 +1,6 @@
 /**
- * A log as a list of entries after a base. It is both the content of a simulated disk, and the judges' own copy of a node's log, which they build
- * from its `persist` effects. Entries are shared, not copied.
+ * A log as a list of entries after a base. It is both the content of a simulated disk, and the judges' own copy of a
+ * node's log, which they build from its `persist` effects. Entries are shared, not copied.
  */
 
 import {
@@ -91,7 +91,8 @@ export class LogImage {
   }
 
   /**
-   * The index of the configuration that is `back` configurations before the latest one. If the log does not have that many, the index of the base.
+   * The index of the configuration that is `back` configurations before the latest one. If the log does not have that
+   * many, the index of the base.
    */
   configIndex(back: number): Index {
     const configs = this.configIndexes

@@ -1,6 +1,7 @@
 /**
- * Injects the faults that come from outside a node: crashes, pauses, network partitions, membership changes, transfers of leadership, and faults
- * aimed at a new leader. The profile of the seed says which are on, and how often. Each kind has its own random generator.
+ * Injects the faults that come from outside a node: crashes, pauses, network partitions, membership changes, transfers
+ * of leadership, and faults aimed at a new leader. The profile of the seed says which are on, and how often. Each kind
+ * has its own random generator.
  *
  * It acts on nodes and network, and does not know the judges.
  */
@@ -100,7 +101,10 @@ export class Nemesis {
     })
   }
 
-  /** A node takes part from now on, which may be later than its start. It has not been told about connections that were opened before. */
+  /**
+   * A node takes part from now on, which may be later than its start. It has not been told about connections that were
+   * opened before.
+   */
   opened(slot: number): void {
     if (this.#c.profile.traits.upgrade === 0) return
     // Tells the node about every other running node and its version.
@@ -117,7 +121,10 @@ export class Nemesis {
     this.#askForChange(this.#c.nodes[slot] as SimActor, this.#churnAtOnce, this.#churnAtOnce.below(4) > 0)
   }
 
-  /** A group is most vulnerable during an election, after a change of leader, and until the first commit of a new leader. Injects faults then. */
+  /**
+   * A group is most vulnerable during an election, after a change of leader, and until the first commit of a new
+   * leader. Injects faults then.
+   */
   electionSeen(slot: number, stage: ElectionStage): void {
     if (this.#stopped) return
     if (stage === 'asks') {
@@ -245,8 +252,8 @@ export class Nemesis {
   }
 
   /**
-   * Isolates a node, sometimes in one direction only. It stays alone, with a random node, or with the smallest majority that it knows. The others can
-   * form another majority.
+   * Isolates a node, sometimes in one direction only. It stays alone, with a random node, or with the smallest majority
+   * that it knows. The others can form another majority.
    */
   #isolate(slot: number, prng: Prng): void {
     const shape = prng.below(4)
@@ -268,7 +275,10 @@ export class Nemesis {
     this.#writeToIsolatedLeader(slot)
   }
 
-  /** Clients of an isolated leader may keep writing, and may request a membership change. The leader then has many entries that no other node has. */
+  /**
+   * Clients of an isolated leader may keep writing, and may request a membership change. The leader then has many
+   * entries that no other node has.
+   */
   #writeToIsolatedLeader(slot: number): void {
     const node = this.#c.nodes[slot] as SimActor
     if (node.view.role !== 'leader' || !this.#insistence.chance(this.#c.profile.nemesis.insistence)) return
@@ -299,7 +309,8 @@ export class Nemesis {
     order.forEach((from, i) => {
       order.forEach((to, j) => {
         const sameSide = i < half === j < half
-        // Shapes 1 and 2: two sides. 3: two sides, and one node that is connected to both. 4: a ring. 5: each direction separately.
+        // Shapes 1 and 2: two sides. 3: two sides, and one node that is connected to both. 4: a ring. 5: each direction
+        // separately.
         if ((shape === 1 || shape === 2) && !sameSide) this.#block(from, to)
         if (shape === 3 && !sameSide && i !== 0 && j !== 0) this.#block(from, to)
         if (shape === 4 && (j - i + order.length) % order.length !== 1 && (i - j + order.length) % order.length !== 1) {
@@ -359,7 +370,9 @@ export class Nemesis {
     if (node.view.role === 'leader') this.#maybeStrike(node.slot)
   }
 
-  /** Whether the change adds a node whose version may not know the group's feature level. Such a node could only halt. */
+  /**
+   * Whether the change adds a node whose version may not know the group's feature level. Such a node could only halt.
+   */
   #tooOld(present: ClusterConfig, target: { readonly voters: NodeId[]; readonly learners: NodeId[] }): boolean {
     const known = membersOf(present)
     const added = [...target.voters, ...target.learners].filter((id) => !known.includes(id))

@@ -1,7 +1,7 @@
 /**
- * The differences between the nodes of a world that are not faults: priority, health and version. They decide which node should lead. `swarm.ts`
- * draws them, and the nodes of both modes and `nemesis.ts` use them. Times are in microseconds and probabilities in millionths, unless the name says
- * otherwise.
+ * The differences between the nodes of a world that are not faults: priority, health and version. They decide which
+ * node should lead. `swarm.ts` draws them, and the nodes of both modes and `nemesis.ts` use them. Times are in
+ * microseconds and probabilities in millionths, unless the name says otherwise.
  */
 
 import type { CoreOptions } from '../../../raft/src/core/types.ts'

@@ -1,8 +1,10 @@
 /**
- * A node of the core mode: the real core, on a simulated disk, network and state machine. It carries out effects in order, as the real driver does.
- * Every completion is an event of its own, so a crash, a message or another effect can happen between any two.
+ * A node of the core mode: the real core, on a simulated disk, network and state machine. It carries out effects in
+ * order, as the real driver does. Every completion is an event of its own, so a crash, a message or another effect can
+ * happen between any two.
  *
- * Called by `simulate.ts` with events, and by `nemesis.ts` and `workload.ts`. It reports everything to the judges, and never corrects the core.
+ * Called by `simulate.ts` with events, and by `nemesis.ts` and `workload.ts`. It reports everything to the judges, and
+ * never corrects the core.
  */
 
 import type { Message } from '../../../raft/src/core/messages.ts'
@@ -127,8 +129,8 @@ export class SimNode implements SimActor, SteppedNode {
   }
 
   /**
-   * The crash came between the reset of the log and the restore of the state. The snapshot became durable before both, so the state is restored from
-   * it.
+   * The crash came between the reset of the log and the restore of the state. The snapshot became durable before both,
+   * so the state is restored from it.
    */
   #recoverState(): void {
     const { image } = this.disk
@@ -286,7 +288,8 @@ export class SimNode implements SimActor, SteppedNode {
 
   #takeEffects(out: readonly Effect[]): void {
     const { panel } = this.#around
-    // Entries that a step appends already count for the messages of the same step. So the judges' view gets the log first.
+    // Entries that a step appends already count for the messages of the same step. So the judges' view gets the log
+    // first.
     for (let i = 0; i < out.length; i++) {
       const effect = out[i] as Effect
       if (effect.type === 'persist') panel.persists(this.view, effect, this.#known)

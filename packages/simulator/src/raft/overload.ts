@@ -1,7 +1,7 @@
 /**
- * Simulates an overloaded machine: for a while the event loops of all nodes pause again and again, together or each for itself. No node is broken, so
- * commits must continue. If the world has no other fault, this is checked during the overload. The liveness phase could not check it, because it
- * begins only after all faults have ended.
+ * Simulates an overloaded machine: for a while the event loops of all nodes pause again and again, together or each for
+ * itself. No node is broken, so commits must continue. If the world has no other fault, this is checked during the
+ * overload. The liveness phase could not check it, because it begins only after all faults have ended.
  *
  * `nemesis.ts` starts and stops it, `swarm.ts` draws its profile. Times are microseconds.
  */

@@ -1,6 +1,7 @@
 /**
- * Runs a flight record (`packages/raft/src/driver/recorder.ts`) through the real core: the same state, and the same inputs at the same times. At each
- * step the effects must be the recorded ones. Then the run shows exactly what the node did, and a debugger can follow it.
+ * Runs a flight record (`packages/raft/src/driver/recorder.ts`) through the real core: the same state, and the same
+ * inputs at the same times. At each step the effects must be the recorded ones. Then the run shows exactly what the
+ * node did, and a debugger can follow it.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -29,7 +30,10 @@ export interface ReplayReport {
   readonly steps: number
   /** The time between the first and the last input, in milliseconds. */
   readonly spanMs: number
-  /** The first step, counted from 1, after which this core differs from the recorded one. Undefined if there is no difference. */
+  /**
+   * The first step, counted from 1, after which this core differs from the recorded one. Undefined if there is no
+   * difference.
+   */
   readonly differsAt: number | undefined
   /** Why the core halted, if it did. */
   readonly halted: string | undefined
@@ -95,7 +99,10 @@ export async function replayFlightRecord(
   }
 }
 
-/** Compares serialized bytes, because equal values may be one shared object in one state and several objects in the other. */
+/**
+ * Compares serialized bytes, because equal values may be one shared object in one state and several objects in the
+ * other.
+ */
 function isSameState(core: RaftCore, { checkpoint }: FlightGeneration): boolean {
   const plain = (value: unknown): unknown => structuredClone(value)
   const own = plain(captureCore(core))

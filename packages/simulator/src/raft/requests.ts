@@ -1,6 +1,6 @@
 /**
- * Requests of clients and the nemesis to one node of the core mode: proposals, reads, changes of members and transfers of leadership. Every request
- * is answered once, at the latest when the node crashes.
+ * Requests of clients and the nemesis to one node of the core mode: proposals, reads, changes of members and transfers
+ * of leadership. Every request is answered once, at the latest when the node crashes.
  *
  * Called by `node.ts`; answers that need the state go through `applier.ts`.
  */

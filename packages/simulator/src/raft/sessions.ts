@@ -1,6 +1,6 @@
 /**
- * Clients that use sessions: they number their commands, and repeat a command through any node until it is answered. The state machine in
- * `applier.ts` keeps the same session table as a real application.
+ * Clients that use sessions: they number their commands, and repeat a command through any node until it is answered.
+ * The state machine in `applier.ts` keeps the same session table as a real application.
  *
  * | command | bytes |
  * | --- | --- |

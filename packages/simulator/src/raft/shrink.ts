@@ -1,6 +1,7 @@
 /**
- * Finds a smaller world with the same failure: it leaves out families of faults, nodes and time, as long as the same judge still objects. Each
- * attempt is a run of its own, because a change of the world changes the whole run. The result contains little more than the failure needs.
+ * Finds a smaller world with the same failure: it leaves out families of faults, nodes and time, as long as the same
+ * judge still objects. Each attempt is a run of its own, because a change of the world changes the whole run. The
+ * result contains little more than the failure needs.
  *
  * The command line calls it; it takes a few dozen runs.
  */
@@ -73,7 +74,8 @@ function* shrinking<I extends Init<F>, R extends SimulationReport, F extends Fam
     return true
   }
   let without = smallest.without ?? []
-  // A family that was needed before may not be needed any more after another one was left out. So this repeats until nothing changes.
+  // A family that was needed before may not be needed any more after another one was left out. So this repeats until
+  // nothing changes.
   for (let before = -1; before !== without.length; ) {
     before = without.length
     for (const family of families) {
@@ -91,7 +93,10 @@ function* shrinking<I extends Init<F>, R extends SimulationReport, F extends Fam
   return { report: yield smallest, without, runs: runs + 1 }
 }
 
-/** Ends the faults at the violation, because later ones do not matter. The liveness phase needs the full duration of the faults before it. */
+/**
+ * Ends the faults at the violation, because later ones do not matter. The liveness phase needs the full duration of the
+ * faults before it.
+ */
 function endAtViolation<I extends Init<Family>>(init: I, { violation }: SimulationReport, defaultMs: number): I {
   const faultsMs = init.faultsMs ?? defaultMs
   const endMs = Math.ceil(violation?.atMs ?? faultsMs)

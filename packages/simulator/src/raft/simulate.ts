@@ -1,10 +1,10 @@
 /**
- * One run of the core mode: builds a group from a seed, runs a workload and faults on it while the judges check every step, then ends all faults and
- * checks that the group recovers.
+ * One run of the core mode: builds a group from a seed, runs a workload and faults on it while the judges check every
+ * step, then ends all faults and checks that the group recovers.
  *
- * The first phase tests safety: anything may fail, at any time, in any number. The second tests liveness, as in TigerBeetle's simulator: the network
- * is whole, all nodes are up, and within a number of election timeouts there must be a leader, a commit, and no member behind. The same seed gives
- * the same run, event for event.
+ * The first phase tests safety: anything may fail, at any time, in any number. The second tests liveness, as in
+ * TigerBeetle's simulator: the network is whole, all nodes are up, and within a number of election timeouts there must
+ * be a leader, a commit, and no member behind. The same seed gives the same run, event for event.
  */
 
 import { EMPTY_CONFIG } from '../../../raft/src/core/members.ts'

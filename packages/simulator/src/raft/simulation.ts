@@ -26,8 +26,8 @@ export interface SimulationInit {
   /** Bugs to plant in every node. @default none */
   readonly mutations?: ReadonlySet<Mutation>
   /**
-   * Omits the judges of rules that only prevent harm, such as durability before sending and the membership barrier. Every violation is then actual
-   * harm. @default false
+   * Omits the judges of rules that only prevent harm, such as durability before sending and the membership barrier.
+   * Every violation is then actual harm. @default false
    */
   readonly consequencesOnly?: boolean
   /** Families of faults, and other properties of the world, to leave out. @default none */

@@ -1,6 +1,6 @@
 /**
- * Snapshots of one node of the core mode: made of the state, or fetched from a peer's disk. Both take a while, and the data they need may be gone by
- * then. Called by `node.ts`.
+ * Snapshots of one node of the core mode: made of the state, or fetched from a peer's disk. Both take a while, and the
+ * data they need may be gone by then. Called by `node.ts`.
  */
 
 import type { LogBase, NodeId } from '../../../raft/src/core/types.ts'

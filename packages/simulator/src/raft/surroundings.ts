@@ -1,4 +1,7 @@
-/** What all nodes of a run share, and the interfaces between the parts of a node. Used by `node.ts`, `requests.ts` and `applier.ts`. */
+/**
+ * What all nodes of a run share, and the interfaces between the parts of a node. Used by `node.ts`, `requests.ts` and
+ * `applier.ts`.
+ */
 
 import type { Message } from '../../../raft/src/core/messages.ts'
 import type { Checksum, Index, Input, RaftCore, Term } from '../../../raft/src/core/types.ts'

@@ -1,6 +1,7 @@
 /**
- * Draws the world of a seed. As in swarm testing (Groce et al., "Swarm Testing", 2012), each seed turns each family of faults off with probability
- * one half and draws the strength of the others, because faults that are always on hide one another. One seed in ten has no faults at all.
+ * Draws the world of a seed. As in swarm testing (Groce et al., "Swarm Testing", 2012), each seed turns each family of
+ * faults off with probability one half and draws the strength of the others, because faults that are always on hide one
+ * another. One seed in ten has no faults at all.
  *
  * Called by `simulate.ts`. Times are microseconds unless named otherwise, probabilities millionths.
  */
@@ -17,7 +18,10 @@ export interface DiskProfile {
   readonly meanWriteUs: number
   readonly stall: number
   readonly stallUs: number
-  /** The probability that a write fails. This ends the process, like a full disk or a failed sync. The beginning of the write may be on disk. */
+  /**
+   * The probability that a write fails. This ends the process, like a full disk or a failed sync. The beginning of the
+   * write may be on disk.
+   */
   readonly failure: number
   /** One node's disk is slower than the others by this factor. 1 if there is none. */
   readonly slowestFactor: number
@@ -51,8 +55,8 @@ export interface NemesisProfile {
   readonly churnEveryUs: number
   readonly transferEveryUs: number
   /**
-   * The probability that a node is crashed, paused or isolated within a few message delays after it became leader or was asked for a membership
-   * change.
+   * The probability that a node is crashed, paused or isolated within a few message delays after it became leader or
+   * was asked for a membership change.
    */
   readonly strike: number
   /** The probability that a new leader is asked for a membership change right after its election. */
@@ -112,7 +116,10 @@ const ordinaryCore = (): CoreOptions => ({
   priority: 0
 })
 
-/** The families of faults that can be left out of a world, to see whether a failure needs them. The rest of the world stays the same. */
+/**
+ * The families of faults that can be left out of a world, to see whether a failure needs them. The rest of the world
+ * stays the same.
+ */
 export const FAULT_FAMILIES = [
   'jitter',
   'drop',
@@ -151,9 +158,9 @@ export const FAULT_FAMILIES = [
 export type FaultFamily = (typeof FAULT_FAMILIES)[number]
 
 /**
- * The frequency of timers and client requests. `drawn`: the seed decides, over several orders of magnitude. `reference`: the default election timeout
- * and heartbeat, and 20 client requests per second in total, so that speeds can be compared. The seed still decides everything else, especially the
- * faults.
+ * The frequency of timers and client requests. `drawn`: the seed decides, over several orders of magnitude.
+ * `reference`: the default election timeout and heartbeat, and 20 client requests per second in total, so that speeds
+ * can be compared. The seed still decides everything else, especially the faults.
  */
 export const PACES = ['drawn', 'reference'] as const
 export type Pace = (typeof PACES)[number]
@@ -161,7 +168,9 @@ export type Pace = (typeof PACES)[number]
 /** The mean time between two client requests of any kind, at the reference pace. */
 const REFERENCE_REQUEST_US = 50 * MS
 
-/** The same world, with each of its kinds of requests equally frequent. Bursts and repeated requests come in addition. */
+/**
+ * The same world, with each of its kinds of requests equally frequent. Bursts and repeated requests come in addition.
+ */
 function atReferencePace({ workload, ...profile }: SwarmProfile): SwarmProfile {
   const kinds = [true, workload.sessions !== undefined, workload.meanReadUs > 0]
   const everyUs = kinds.filter(Boolean).length * REFERENCE_REQUEST_US

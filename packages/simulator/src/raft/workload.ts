@@ -1,7 +1,8 @@
 /**
- * The clients of a run: they write payloads that occur only once, and make linearizable reads. They ask the node that they believe to lead, and
- * sometimes another. They repeat nothing, so that each outcome can be judged by itself; only the clients in `sessions.ts` do. Writes and reads use a
- * few registers. `ClientPromises` and `Linearizability` judge the answers.
+ * The clients of a run: they write payloads that occur only once, and make linearizable reads. They ask the node that
+ * they believe to lead, and sometimes another. They repeat nothing, so that each outcome can be judged by itself; only
+ * the clients in `sessions.ts` do. Writes and reads use a few registers. `ClientPromises` and `Linearizability` judge
+ * the answers.
  */
 
 import type { Prng } from '../prng.ts'

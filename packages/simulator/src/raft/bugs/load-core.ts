@@ -1,9 +1,10 @@
 /**
- * Loads the consensus core with bugs planted in it (`core-patches.ts`). Each set of bugs is a separate copy of the core's modules in this process, so
- * that sound and broken cores can run side by side.
+ * Loads the consensus core with bugs planted in it (`core-patches.ts`). Each set of bugs is a separate copy of the
+ * core's modules in this process, so that sound and broken cores can run side by side.
  *
- * Node's module hooks do the work: a copy has addresses of its own, `packages/raft/src/core/@bug,bug/raft.ts`, where no file exists. The hook reads
- * the real file instead and patches its text. This works because the core imports nothing from outside of its folder.
+ * Node's module hooks do the work: a copy has addresses of its own, `packages/raft/src/core/@bug,bug/raft.ts`, where no
+ * file exists. The hook reads the real file instead and patches its text. This works because the core imports nothing
+ * from outside of its folder.
  */
 
 import { readFileSync } from 'node:fs'

@@ -2,7 +2,10 @@
 
 import { CORE_PATCHES, type CoreBug } from './core-patches.ts'
 
-/** Bugs of the simulated state machine: it applies a repeated command again, or its snapshots do not contain the sessions. */
+/**
+ * Bugs of the simulated state machine: it applies a repeated command again, or its snapshots do not contain the
+ * sessions.
+ */
 const APPLICATION_BUGS = ['session-ignored', 'session-not-in-snapshot'] as const
 
 /** A member that was away refuses messages from members that joined in the meantime. */

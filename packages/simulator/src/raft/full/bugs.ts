@@ -1,7 +1,8 @@
 /**
- * Bugs outside the core that a test can plant: in how the driver waits for the disk, in the storage, in how a service treats a machine that lost its
- * data, in the application. Nearly all are wrappers around a port (`raft/src/ports.ts` and `base/src/disk/file-system.ts`), so the shipped
- * code contains no trace of them. `../bugs/core-patches.ts` has the bugs of the core.
+ * Bugs outside the core that a test can plant: in how the driver waits for the disk, in the storage, in how a service
+ * treats a machine that lost its data, in the application. Nearly all are wrappers around a port (`raft/src/ports.ts`
+ * and `base/src/disk/file-system.ts`), so the shipped code contains no trace of them. `../bugs/core-patches.ts` has the
+ * bugs of the core.
  */
 
 import type { FileSystem, WritableFile } from '@quorate/base/disk'
@@ -119,7 +120,10 @@ function ignoringFull(file: WritableFile): WritableFile {
   })
 }
 
-/** The truncated entries that the bug `ghost-tail` restores. Stored outside of the simulated disk, for as long as the machine exists. */
+/**
+ * The truncated entries that the bug `ghost-tail` restores. Stored outside of the simulated disk, for as long as the
+ * machine exists.
+ */
 export interface TruncatedEntries {
   entries: PersistBatch['entries']
 }
@@ -224,7 +228,8 @@ class BuggyLog implements LogStorage {
 
   async reset(...[base]: Parameters<LogStorage['reset']>): Promise<void> {
     await this.#behind
-    // The first configuration, and a start that completes an installation, reset the log before any other call. These resets are not skipped.
+    // The first configuration, and a start that completes an installation, reset the log before any other call. These
+    // resets are not skipped.
     if (this.#init.bugs.has('log-kept-beside-snapshot') && this.#loaded && base.index > 0) return
     await this.#log.reset(base)
     this.#entries = []

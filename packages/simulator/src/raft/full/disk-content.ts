@@ -1,11 +1,11 @@
 /**
- * The content of a simulated disk. Each file has the content that a reader sees (the page cache), the content after a power cut (the durable
- * content), and the changes in between. Each folder has the same for its names. The disk guarantees only what `disk/file-system.ts` of
- * `packages/base` says: any part of the unsynced changes may survive a power cut, in units of sectors. Of the changes to the names in a folder, the
- * first few survive.
+ * The content of a simulated disk. Each file has the content that a reader sees (the page cache), the content after a
+ * power cut (the durable content), and the changes in between. Each folder has the same for its names. The disk
+ * guarantees only what `disk/file-system.ts` of `packages/base` says: any part of the unsynced changes may survive a
+ * power cut, in units of sectors. Of the changes to the names in a folder, the first few survive.
  *
- * Damage is applied when data is read, and never changes the durable content, so the judges can compare with the correct data. Used by
- * `simulated-file-system.ts`, `disk-reader.ts` and `disk-nemesis.ts`.
+ * Damage is applied when data is read, and never changes the durable content, so the judges can compare with the
+ * correct data. Used by `simulated-file-system.ts`, `disk-reader.ts` and `disk-nemesis.ts`.
  */
 
 import type { Prng } from '../../prng.ts'
@@ -85,7 +85,9 @@ export class FileNode {
     this.pending = []
   }
 
-  /** Simulates a power cut. Of each unsynced change, nothing, everything, a beginning, or any set of sectors survives. */
+  /**
+   * Simulates a power cut. Of each unsynced change, nothing, everything, a beginning, or any set of sectors survives.
+   */
   lose(prng: Prng): void {
     for (const change of this.pending) {
       const fate = prng.below(4)

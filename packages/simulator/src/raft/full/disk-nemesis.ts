@@ -1,10 +1,12 @@
 /**
- * Damages the data of machines: damaged bits, zeroed pages, lost and misdirected writes; disks that are wiped, restored from an earlier copy, or
- * swapped with another node's; and disks that are full for a while. It only affects a minority of the first voters. So a majority of every
- * configuration keeps all its data, and everything that an affected node acknowledged also exists on other nodes.
+ * Damages the data of machines: damaged bits, zeroed pages, lost and misdirected writes; disks that are wiped, restored
+ * from an earlier copy, or swapped with another node's; and disks that are full for a while. It only affects a minority
+ * of the first voters. So a majority of every configuration keeps all its data, and everything that an affected node
+ * acknowledged also exists on other nodes.
  *
- * It only damages data that the node can know to be durable (`DiskReader.markedCommits`), because a node cannot distinguish a damaged last commit
- * from one that a crash cut short; see `segment-log.ts` of `packages/raft`. Called by `simulate-full.ts`.
+ * It only damages data that the node can know to be durable (`DiskReader.markedCommits`), because a node cannot
+ * distinguish a damaged last commit from one that a crash cut short; see `segment-log.ts` of `packages/raft`. Called by
+ * `simulate-full.ts`.
  */
 
 import { readU64 } from '../../../../raft/src/storage/bytes.ts'
@@ -196,8 +198,8 @@ export class DiskNemesis {
     if (where === 2) return this.#partOfSnapshot(root)
     if (where <= 6) {
       const slot = prng.below(2)
-      // If a change of term or vote has only one copy yet, the node has not acted on it. Without that copy the change never happened, which is not a
-      // fault.
+      // If a change of term or vote has only one copy yet, the node has not acted on it. Without that copy the change
+      // never happened, which is not a fault.
       if (!copiesSettled(findNode(root, '/raft/hard-state'))) return undefined
       if (prng.below(4) === 0) this.#spoilCopy(whole('/raft/hard-state', 4096 * (1 - slot), 4096 * (2 - slot)))
       return whole('/raft/hard-state', 4096 * slot, 4096 * (slot + 1))

@@ -1,9 +1,10 @@
 /**
- * Reads term, vote and log from a simulated disk for the judges, without its damage, also while the node is down. It is called after every sync, so
- * it continues where it stopped; if more changed than commits added at the end, it reads everything again.
+ * Reads term, vote and log from a simulated disk for the judges, without its damage, also while the node is down. It is
+ * called after every sync, so it continues where it stopped; if more changed than commits added at the end, it reads
+ * everything again.
  *
- * It uses the storage's functions that decode single records, and is otherwise independent of the reader of a node. Called by `full-node.ts`;
- * `disk-nemesis.ts` asks it which bytes may be corrupted.
+ * It uses the storage's functions that decode single records, and is otherwise independent of the reader of a node.
+ * Called by `full-node.ts`; `disk-nemesis.ts` asks it which bytes may be corrupted.
  */
 
 import type { HardState, LogBase } from '../../../../raft/src/core/types.ts'

@@ -1,8 +1,10 @@
 /**
- * A machine of the full mode, and the node on it: `openRaft` with the real log and snapshot files on a simulated disk, the real codec on a simulated
- * network, and the clock of the world. Each start is a new process. The disk survives it, and so does the node's name, unless the data is lost.
+ * A machine of the full mode, and the node on it: `openRaft` with the real log and snapshot files on a simulated disk,
+ * the real codec on a simulated network, and the clock of the world. Each start is a new process. The disk survives it,
+ * and so does the node's name, unless the data is lost.
  *
- * Called by `simulate-full.ts` with events, and by nemesis, workload and service through `SimActor`. It reports to the judges.
+ * Called by `simulate-full.ts` with events, and by nemesis, workload and service through `SimActor`. It reports to the
+ * judges.
  */
 
 import { asError } from '@quorate/base'

@@ -1,6 +1,7 @@
 /**
- * Draws the part of a seed's world that only the full mode has: how machines crash, and how their disks fail. As in `../swarm.ts`, each family is off
- * with probability one half. Times are microseconds, probabilities millionths, unless named otherwise.
+ * Draws the part of a seed's world that only the full mode has: how machines crash, and how their disks fail. As in
+ * `../swarm.ts`, each family is off with probability one half. Times are microseconds, probabilities millionths, unless
+ * named otherwise.
  */
 
 import type { Prng } from '../../prng.ts'
@@ -33,8 +34,9 @@ const MS = 1000
 const S = 1_000_000
 
 /**
- * Draws the part of the world that the core mode does not have. If data can be lost permanently, the voters do not change, except for machines that
- * return under a new name. Up to a minority of the first voters can lose data, and any other membership change could make these a majority.
+ * Draws the part of the world that the core mode does not have. If data can be lost permanently, the voters do not
+ * change, except for machines that return under a new name. Up to a minority of the first voters can lose data, and any
+ * other membership change could make these a majority.
  *
  * @returns the two profiles, adapted to each other
  */

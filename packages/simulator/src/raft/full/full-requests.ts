@@ -1,6 +1,6 @@
 /**
- * Requests of clients and the nemesis to one node of the full mode, through the functions that an application calls. Every request is answered once,
- * at the latest when the process dies. Called by `full-node.ts`.
+ * Requests of clients and the nemesis to one node of the full mode, through the functions that an application calls.
+ * Every request is answered once, at the latest when the process dies. Called by `full-node.ts`.
  */
 
 import type { Raft } from '../../../../raft/src/api.ts'

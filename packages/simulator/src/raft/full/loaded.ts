@@ -1,4 +1,7 @@
-/** A judge of the full mode: a node must start with exactly what its disk holds. Called by `full-node.ts` when a core is created. */
+/**
+ * A judge of the full mode: a node must start with exactly what its disk holds. Called by `full-node.ts` when a core is
+ * created.
+ */
 
 import type { CoreInit, Index, Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
@@ -18,7 +21,10 @@ export const diskExtentOf = ({ hardState, log }: DiskImage): DiskExtent => ({
   lastChain: log.lastChain
 })
 
-/** Checks that a node starts with exactly the data on its disk, and that the disk still contains everything from before, unless it was damaged. */
+/**
+ * Checks that a node starts with exactly the data on its disk, and that the disk still contains everything from before,
+ * unless it was damaged.
+ */
 export function judgeLoaded(
   view: NodeView,
   { hardState, base, entries }: CoreInit,

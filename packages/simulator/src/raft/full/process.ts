@@ -1,6 +1,7 @@
 /**
- * A simulated process. Everything asynchronous in the full mode goes through it: callbacks run only while the process is alive, and wait while it is
- * paused. After its death no promise is settled and no timer fires. Created by `full-node.ts`.
+ * A simulated process. Everything asynchronous in the full mode goes through it: callbacks run only while the process
+ * is alive, and wait while it is paused. After its death no promise is settled and no timer fires. Created by
+ * `full-node.ts`.
  */
 
 import type { World } from '../../world.ts'
@@ -16,8 +17,8 @@ export class SimulatedProcess {
   }
 
   /**
-   * Calls `happen` after `delayUs`, once the process is not paused. Never calls it after the end of the process. @returns a function that cancels the
-   * call
+   * Calls `happen` after `delayUs`, once the process is not paused. Never calls it after the end of the
+   * process. @returns a function that cancels the call
    */
   after(delayUs: number, happen: () => void): () => void {
     let cancelled = false

@@ -1,6 +1,7 @@
 /**
- * The state machine of the full mode, in place of an application: a few registers, and a digest of every command in order. The state is one file,
- * which is replaced as a whole, so that index and content always belong together. Called by the real driver.
+ * The state machine of the full mode, in place of an application: a few registers, and a digest of every command in
+ * order. The state is one file, which is replaced as a whole, so that index and content always belong together. Called
+ * by the real driver.
  */
 
 import { type FileSystem, writeFileAtomically } from '@quorate/base/disk'

@@ -1,6 +1,7 @@
 /**
- * Does what a service does for a machine that lost its data: the machine gets a new name and joins as a learner. Once it has caught up, one
- * membership change puts it in the place of its old name. The requests go to the current leader and are repeated until they succeed.
+ * Does what a service does for a machine that lost its data: the machine gets a new name and joins as a learner. Once
+ * it has caught up, one membership change puts it in the place of its old name. The requests go to the current leader
+ * and are repeated until they succeed.
  *
  * Called by `simulate-full.ts`.
  */

@@ -1,9 +1,11 @@
 /**
- * One run of the full mode: the same worlds, judges, workload and nemesis as in `../simulate.ts`, but nodes with the real driver, storage and codec
- * (`full-node.ts`), on disks that fail in more ways (`disk-nemesis.ts`). It is some fifty times slower, so it runs fewer seeds.
+ * One run of the full mode: the same worlds, judges, workload and nemesis as in `../simulate.ts`, but nodes with the
+ * real driver, storage and codec (`full-node.ts`), on disks that fail in more ways (`disk-nemesis.ts`). It is some
+ * fifty times slower, so it runs fewer seeds.
  *
- * Everything asynchronous is an event in the world's queue, and after each event all promises settle before the next (`World.runSettled`). There is
- * no other source of time or randomness, so the same seed gives the same run in any process.
+ * Everything asynchronous is an event in the world's queue, and after each event all promises settle before the next
+ * (`World.runSettled`). There is no other source of time or randomness, so the same seed gives the same run in any
+ * process.
  */
 
 import { crc32 } from 'node:zlib'
@@ -38,7 +40,10 @@ import { type Packet, Switchboard } from './simulated-transport.ts'
 /** The default duration of the faults. */
 export const DEFAULT_FULL_FAULTS_MS = 6000
 
-/** The longest time for which the driver waits without an event: pauses between two tries of a repair or transfer, and the time limit of a call. */
+/**
+ * The longest time for which the driver waits without an event: pauses between two tries of a repair or transfer, and
+ * the time limit of a call.
+ */
 const DRIVER_SLACK_US = 10_000_000
 
 export interface FullSimulationInit extends Omit<SimulationInit, 'without'> {

@@ -1,9 +1,11 @@
 /**
- * The file system of one process, on the disk of its machine (`disk-content.ts`). Every operation takes time and may fail. Readers see the effect of
- * an operation when it begins. If it makes data durable, this happens when it ends. After a crash in between, either may be the case.
+ * The file system of one process, on the disk of its machine (`disk-content.ts`). Every operation takes time and may
+ * fail. Readers see the effect of an operation when it begins. If it makes data durable, this happens when it ends.
+ * After a crash in between, either may be the case.
  *
- * Faults: slow and stalled operations; writes and syncs that fail, after which the data is lost and the next sync succeeds, as on Linux; and a disk
- * that is full for a while, so that only the beginning of a write succeeds. Created by `full-node.ts` for each start.
+ * Faults: slow and stalled operations; writes and syncs that fail, after which the data is lost and the next sync
+ * succeeds, as on Linux; and a disk that is full for a while, so that only the beginning of a write succeeds. Created
+ * by `full-node.ts` for each start.
  */
 
 import type { FileSystem, OpenMode, WritableFile } from '@quorate/base/disk'

@@ -1,7 +1,7 @@
 /**
- * The transport of one simulated process. Messages are the bytes of the real codec in real frames, and arrive in pieces. What cannot be decoded is
- * dropped, as in `libp2p-transport.ts`. Calls of the bulk protocol may be lost in either direction. Created by `full-node.ts`; `Switchboard` knows
- * which process runs where, and which links are cut.
+ * The transport of one simulated process. Messages are the bytes of the real codec in real frames, and arrive in
+ * pieces. What cannot be decoded is dropped, as in `libp2p-transport.ts`. Calls of the bulk protocol may be lost in
+ * either direction. Created by `full-node.ts`; `Switchboard` knows which process runs where, and which links are cut.
  */
 
 import { FRAME_HEADER_BYTES, FrameParser } from '@quorate/wire'
@@ -118,8 +118,8 @@ export class SimulatedTransport extends BulkCaller implements Transport {
   }
 
   /**
-   * Makes a call, which may be answered, refused or lost. It ends with the answer, the time limit, or the signal of the caller, whichever comes
-   * first.
+   * Makes a call, which may be answered, refused or lost. It ends with the answer, the time limit, or the signal of the
+   * caller, whichever comes first.
    */
   protected call(to: NodeId, method: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const { id, process, board } = this.#init

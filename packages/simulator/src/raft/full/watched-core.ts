@@ -1,4 +1,7 @@
-/** Wraps the real core for the real driver: it reports all inputs and effects to the judges, and changes nothing. Created by `full-node.ts`. */
+/**
+ * Wraps the real core for the real driver: it reports all inputs and effects to the judges, and changes nothing.
+ * Created by `full-node.ts`.
+ */
 
 import type {
   ClusterConfig,
@@ -101,7 +104,8 @@ class Watch {
         break
       case 'role-changed':
         history.note(TraceCode.role, slot, effect.term, effect.role.length, effect.role)
-        // The leader may announce what it learned as a follower, because the driver sends messages at the end of its turn.
+        // The leader may announce what it learned as a follower, because the driver sends messages at the end of its
+        // turn.
         if (effect.role === 'leader') panel.committed.observed(view, this.#core.status(world.nowUs / 1000).commitIndex)
         panel.roleChanged(view, effect.role, effect.term)
         if (effect.role === 'leader') onElection(slot, 'leads')

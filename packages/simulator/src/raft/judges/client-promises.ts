@@ -1,7 +1,7 @@
 /**
- * Checks what clients were promised. An acknowledged write stays in the committed history forever, once, at the index in the answer. A read sees
- * every write acknowledged before it began, and every state that an earlier read has shown (dissertation §6.4). With one totally ordered history this
- * is linearizability for reads by index.
+ * Checks what clients were promised. An acknowledged write stays in the committed history forever, once, at the index
+ * in the answer. A read sees every write acknowledged before it began, and every state that an earlier read has shown
+ * (dissertation §6.4). With one totally ordered history this is linearizability for reads by index.
  */
 
 import type { Index } from '../../../../raft/src/core/types.ts'
@@ -51,7 +51,10 @@ export class ClientPromises {
     if (index > this.known) this.known = index
   }
 
-  /** Checks at the end that every acknowledged write is in the log of a node, given by its chains, whose state has reached `appliedIndex`. */
+  /**
+   * Checks at the end that every acknowledged write is in the log of a node, given by its chains, whose state has
+   * reached `appliedIndex`.
+   */
   kept(slot: number, appliedIndex: Index, chainAt: (index: Index) => number | undefined): void {
     for (const [index, chain] of this.#acknowledged) {
       const here = chainAt(index)

@@ -61,8 +61,8 @@ export class Committed {
   }
 
   /**
-   * Paper §5.4.2: a leader commits only entries of its own term. In the step in which it becomes leader, it may still announce the commit index that
-   * it knew before. This step is judged before the change of its role.
+   * Paper §5.4.2: a leader commits only entries of its own term. In the step in which it becomes leader, it may still
+   * announce the commit index that it knew before. This step is judged before the change of its role.
    */
   announces(view: NodeView, index: Index): void {
     const { term } = view.hardState
@@ -90,8 +90,9 @@ export class Committed {
   }
 
   /**
-   * Checks that a majority has the entry on disk. A leader may append a configuration in the same step in which it commits by the previous one, so a
-   * majority of either is accepted. During a joint change, a majority of the later configuration alone is more than necessary.
+   * Checks that a majority has the entry on disk. A leader may append a configuration in the same step in which it
+   * commits by the previous one, so a majority of either is accepted. During a joint change, a majority of the later
+   * configuration alone is more than necessary.
    */
   #standsOnQuorum(view: NodeView, index: Index): void {
     const chain = this.#chains[index] as number

@@ -1,6 +1,7 @@
 /**
- * What a message promises must be on the sender's disk when it is sent: the vote it grants, the entries it acknowledges, the term in which the sender
- * campaigns or leads. Otherwise a crash right after the message would break the promise. Pre-votes and refusals promise nothing.
+ * What a message promises must be on the sender's disk when it is sent: the vote it grants, the entries it
+ * acknowledges, the term in which the sender campaigns or leads. Otherwise a crash right after the message would break
+ * the promise. Pre-votes and refusals promise nothing.
  */
 
 import type { Message } from '../../../../raft/src/core/messages.ts'
@@ -31,7 +32,8 @@ export function durableBeforeSend(view: NodeView, to: NodeId, message: Message):
       if (hardState.term < message.term || (hardState.term === message.term && hardState.votedFor !== view.id)) {
         throw broken(view, message, `its disk says term ${hardState.term}, vote for ${hardState.votedFor}`)
       }
-      // If the candidate has lost the election in the meantime, the winner may have cut its log. The answers no longer count then.
+      // If the candidate has lost the election in the meantime, the winner may have cut its log. The answers no longer
+      // count then.
       if (view.role === 'candidate' && hardState.term === message.term && log.lastIndex < message.lastIndex) {
         throw broken(
           view,

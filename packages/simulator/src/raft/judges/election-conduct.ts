@@ -1,10 +1,11 @@
 /**
- * Checks when nodes campaign, vote and step down. A node must not campaign too early, too late, without need, or if it may not lead. It must not help
- * to replace a leader that it hears. A leader that cannot work must step down. Violations reduce availability and lose no data, so the judges of
- * safety do not find them. The liveness phase rarely does, because all faults have ended by then.
+ * Checks when nodes campaign, vote and step down. A node must not campaign too early, too late, without need, or if it
+ * may not lead. It must not help to replace a leader that it hears. A leader that cannot work must step down.
+ * Violations reduce availability and lose no data, so the judges of safety do not find them. The liveness phase rarely
+ * does, because all faults have ended by then.
  *
- * All times are from the clock of the node, in milliseconds. If a node may know more than the judge, the judge accepts its action. Disabled by
- * `consequencesOnly`.
+ * All times are from the clock of the node, in milliseconds. If a node may know more than the judge, the judge accepts
+ * its action. Disabled by `consequencesOnly`.
  */
 
 import { campaignDelayMs } from '../../../../raft/src/core/campaign-delay.ts'
@@ -34,7 +35,10 @@ class Conduct {
   readonly preVotes = new Set<NodeId>()
   /** The term of the last request by a leader to take over. */
   askedToLeadIn: Term = -1
-  /** The term before the current request. The node hears a leader and must ignore the request, so the term must not change. */
+  /**
+   * The term before the current request. The node hears a leader and must ignore the request, so the term must not
+   * change.
+   */
   ignores: Term | undefined
   /** The current or last vote request. */
   request: VoteRequest | undefined
@@ -51,8 +55,8 @@ class Conduct {
   pausedUntilMs = Number.NEGATIVE_INFINITY
   pauses = 0
   /**
-   * The end of the last pause after which the node may restart its timer. It differs from the above because the judge cannot always see when the node
-   * resets its count.
+   * The end of the last pause after which the node may restart its timer. It differs from the above because the judge
+   * cannot always see when the node resets its count.
    */
   mayWaitFromMs = Number.NEGATIVE_INFINITY
   lenientPauses = 0
@@ -138,8 +142,8 @@ export class ElectionConduct {
     const conduct = this.#of(view)
     // The timer begins with the first action of the node. A pause right after the start delays it.
     if (conduct.lastTickMs === undefined) conduct.cannotCampaignUntilMs = nowMs
-    // The process was paused, and the messages from that time are not read yet. So silence is counted from now, but only for a limited number of
-    // pauses.
+    // The process was paused, and the messages from that time are not read yet. So silence is counted from now, but
+    // only for a limited number of pauses.
     const pausedForMs = conduct.lastTickMs === undefined ? 0 : nowMs - conduct.lastTickMs
     if (pausedForMs > this.#timeoutMs / 2) {
       if (conduct.diskBehind !== undefined) conduct.diskBehind.sinceMs += pausedForMs
@@ -252,7 +256,10 @@ export class ElectionConduct {
     else if (role === 'leader' || view.role === 'leader') conduct.restarts(nowMs)
   }
 
-  /** A leader that has a quorum, and whose disk has all committed entries, has no reason to step down, however slow the disk is. */
+  /**
+   * A leader that has a quorum, and whose disk has all committed entries, has no reason to step down, however slow the
+   * disk is.
+   */
   #stepsDown(view: NodeView, conduct: Conduct, term: Term, nowMs: number): void {
     const config = this.#config(view)
     if (term !== view.ledInTerm || !isVoter(config, view.id) || view.log.configIndex(0) > view.commitIndex) return
@@ -307,7 +314,10 @@ export class ElectionConduct {
     }
   }
 
-  /** Paper §5.4.1: the log of the candidate must be at least as complete as that of the voter. Checked for every granted vote. */
+  /**
+   * Paper §5.4.1: the log of the candidate must be at least as complete as that of the voter. Checked for every granted
+   * vote.
+   */
   #checkCandidate(view: NodeView, to: NodeId, request: VoteRequest | undefined): void {
     const { lastTerm, lastIndex } = view.log
     if (request === undefined || request.lastTerm > lastTerm) return
@@ -376,7 +386,8 @@ export class ElectionConduct {
 
   #staysQuiet(view: NodeView, conduct: Conduct, nowMs: number, known: () => Index): void {
     if (view.installing || this.#diskHangs(view, nowMs)) conduct.cannotCampaign(nowMs)
-    // The timeout is drawn from one to two election timeouts. The node checks it at every tick, and ticks come at least every half timeout.
+    // The timeout is drawn from one to two election timeouts. The node checks it at every tick, and ticks come at least
+    // every half timeout.
     const silentMs = nowMs - Math.max(conduct.timerStartMs, conduct.cannotCampaignUntilMs, conduct.mayWaitFromMs)
     // Settles almost every tick, because no node must campaign this early.
     if (silentMs <= this.#timeoutMs / 2) return

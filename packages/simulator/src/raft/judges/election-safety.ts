@@ -1,4 +1,7 @@
-/** Paper §5.2, Election Safety: a term has at most one leader. A node leads if it reports so, or if it sends messages of a leader. */
+/**
+ * Paper §5.2, Election Safety: a term has at most one leader. A node leads if it reports so, or if it sends messages of
+ * a leader.
+ */
 
 import type { Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'

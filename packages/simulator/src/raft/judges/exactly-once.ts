@@ -1,4 +1,7 @@
-/** Dissertation §6.3: a command of a session takes effect at one index, the same on every node, however many copies of it are in the log. */
+/**
+ * Dissertation §6.3: a command of a session takes effect at one index, the same on every node, however many copies of
+ * it are in the log.
+ */
 
 import type { Index } from '../../../../raft/src/core/types.ts'
 import type { SessionStamp } from '../../../../raft/src/sessions/session-table.ts'

@@ -1,6 +1,6 @@
 /**
- * Checks the feature level of the group. A leader raises it only when every member, learners included, runs a version that knows the new level. Nodes
- * never forget a committed level, whatever they restart, compact or install.
+ * Checks the feature level of the group. A leader raises it only when every member, learners included, runs a version
+ * that knows the new level. Nodes never forget a committed level, whatever they restart, compact or install.
  */
 
 import { levelOf } from '../../../../raft/src/core/announcements.ts'

@@ -1,6 +1,6 @@
 /**
- * A leader must refuse proposals while more entries wait to be applied than its limits allow. Otherwise a group under too much load falls behind
- * without end. Called by a simulated node for each accepted proposal.
+ * A leader must refuse proposals while more entries wait to be applied than its limits allow. Otherwise a group under
+ * too much load falls behind without end. Called by a simulated node for each accepted proposal.
  */
 
 import type { CoreOptions, Effect, Index } from '../../../../raft/src/core/types.ts'

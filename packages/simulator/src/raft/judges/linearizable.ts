@@ -1,12 +1,14 @@
 /**
- * Checks that a few registers are linearizable (Herlihy and Wing, 1990): all writes and reads have one order in which each takes effect at a moment
- * between its call and its answer, and each read returns the latest write. The judge sees only calls and answers, not logs. Linearizability is local,
- * so each register is checked by itself.
+ * Checks that a few registers are linearizable (Herlihy and Wing, 1990): all writes and reads have one order in which
+ * each takes effect at a moment between its call and its answer, and each read returns the latest write. The judge sees
+ * only calls and answers, not logs. Linearizability is local, so each register is checked by itself.
  *
- * All written values differ, so each read identifies its write and no search is needed (Gibbons and Korach, "Testing Shared Memories", 1997). A write
- * and its reads form a cluster. Its zone lies between the first of its answers and the last of its calls. If the first answer comes before the last
- * call, the register must hold the value for the whole zone (a forward zone), so forward zones must not overlap. Otherwise all calls of the cluster
- * overlapped at some moment (a backward zone), and any moment in the zone will do, unless a forward zone of another value covers all of it.
+ * All written values differ, so each read identifies its write and no search is needed (Gibbons and Korach, "Testing
+ * Shared Memories", 1997). A write and its reads form a cluster. Its zone lies between the first of its answers and the
+ * last of its calls. If the first answer comes before the last call, the register must hold the value for the whole
+ * zone (a forward zone), so forward zones must not overlap. Otherwise all calls of the cluster overlapped at some
+ * moment (a backward zone), and any moment in the zone will do, unless a forward zone of another value covers all of
+ * it.
  *
  * A write with an unknown outcome may take effect at any time or never. It counts only if a read returned it.
  */
@@ -19,7 +21,10 @@ export const REGISTERS = 8
 /** A call of a client. */
 export interface Operation {
   readonly register: number
-  /** The written value. Undefined for a read. Every write has a different value above 0, which is the initial value of the registers. */
+  /**
+   * The written value. Undefined for a read. Every write has a different value above 0, which is the initial value of
+   * the registers.
+   */
   readonly written: number | undefined
   readonly calledAt: number
   /** Undefined if the call was not answered, or its outcome is unknown. */

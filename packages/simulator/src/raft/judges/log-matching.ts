@@ -1,6 +1,6 @@
 /**
- * Paper §5.3, Log Matching: if two logs have an entry with the same index and term, they agree up to there. The chain of an entry covers all entries
- * before it, so one comparison per entry is enough. Also checks that logs have no gaps.
+ * Paper §5.3, Log Matching: if two logs have an entry with the same index and term, they agree up to there. The chain
+ * of an entry covers all entries before it, so one comparison per entry is enough. Also checks that logs have no gaps.
  */
 
 import { isIntact } from '../../../../raft/src/core/record.ts'

@@ -1,6 +1,6 @@
 /**
- * A leader's `matchIndex` for a peer must be true: the entry there, and all before it, are on the peer's disk. Only a peer that has moved on to a
- * later term may have cut its log since.
+ * A leader's `matchIndex` for a peer must be true: the entry there, and all before it, are on the peer's disk. Only a
+ * peer that has moved on to a later term may have cut its log since.
  */
 
 import type { CoreStatus, NodeId } from '../../../../raft/src/core/types.ts'

@@ -1,7 +1,7 @@
 /**
- * Ongaro's correction of 2015 (raft-dev, "bug in single-server membership changes"): a leader starts a membership change only when the configuration
- * in force and an entry of its own term are committed. Otherwise it may build on a configuration that another leader replaces, and two majorities
- * without a common member may decide.
+ * Ongaro's correction of 2015 (raft-dev, "bug in single-server membership changes"): a leader starts a membership
+ * change only when the configuration in force and an entry of its own term are committed. Otherwise it may build on a
+ * configuration that another leader replaces, and two majorities without a common member may decide.
  */
 
 import { type ClusterConfig, type Entry, EntryKind, type Index } from '../../../../raft/src/core/types.ts'
@@ -15,7 +15,10 @@ export class MembershipBarrier {
     this.#decode = decode
   }
 
-  /** A leader is about to append entries of its own. `commitIndex` returns the index up to which it considers entries committed. */
+  /**
+   * A leader is about to append entries of its own. `commitIndex` returns the index up to which it considers entries
+   * committed.
+   */
   appends(view: NodeView, entries: readonly Entry[], commitIndex: () => Index): void {
     for (const entry of entries) {
       if (entry.kind !== EntryKind.config) continue

@@ -1,6 +1,6 @@
 /**
- * Owns all judges, and their common view of the group. Nodes and workload report what happens; the panel updates the view and calls the judges
- * concerned. A judge that objects throws {@link Violation}, which ends the run.
+ * Owns all judges, and their common view of the group. Nodes and workload report what happens; the panel updates the
+ * view and calls the judges concerned. A judge that objects throws {@link Violation}, which ends the run.
  */
 
 import type { Message } from '../../../../raft/src/core/messages.ts'
@@ -47,8 +47,8 @@ export class Panel {
   readonly matches: MatchIndex
   readonly levels: FeatureLevels
   /**
-   * Whether only actual harm is judged. Rules that prevent it are then skipped: durability before sending, the membership barrier, and the status of
-   * the nodes.
+   * Whether only actual harm is judged. Rules that prevent it are then skipped: durability before sending, the
+   * membership barrier, and the status of the nodes.
    */
   readonly #consequencesOnly: boolean
 

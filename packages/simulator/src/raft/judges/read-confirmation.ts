@@ -1,7 +1,8 @@
 /**
- * A leader may answer a read only when a quorum has answered messages sent after the read arrived (dissertation §6.4), because another node may lead
- * by then. Messages carry a read position and answers return it, so the first message with a position bounds the age of the answer. Checks only reads
- * of the leader itself. Left out with `consequencesOnly`.
+ * A leader may answer a read only when a quorum has answered messages sent after the read arrived (dissertation §6.4),
+ * because another node may lead by then. Messages carry a read position and answers return it, so the first message
+ * with a position bounds the age of the answer. Checks only reads of the leader itself. Left out with
+ * `consequencesOnly`.
  */
 
 import type { Message } from '../../../../raft/src/core/messages.ts'

@@ -1,6 +1,6 @@
 /**
- * Compares a node's `status` with what the judges have seen: its indexes are in order and do not decrease until it restarts, nothing counts as
- * durable that is not on disk, and the configuration in use is the last one in the log.
+ * Compares a node's `status` with what the judges have seen: its indexes are in order and do not decrease until it
+ * restarts, nothing counts as durable that is not on disk, and the configuration in use is the last one in the log.
  */
 
 import type { ClusterConfig, CoreStatus, NodeId } from '../../../../raft/src/core/types.ts'

@@ -1,4 +1,7 @@
-/** Paper §5.2: a node votes at most once in a term, crashes included. The judge learns the votes from the node's answers and its disk. */
+/**
+ * Paper §5.2: a node votes at most once in a term, crashes included. The judge learns the votes from the node's answers
+ * and its disk.
+ */
 
 import type { HardState, NodeId, Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'

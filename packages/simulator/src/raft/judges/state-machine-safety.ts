@@ -1,6 +1,7 @@
 /**
- * Paper §5.4.3, State Machine Safety: all nodes apply the same entries at the same indexes, in order, each once, and only after the entry is on their
- * own disk. The state machine computes a digest of its state; states at the same index must have the same digest.
+ * Paper §5.4.3, State Machine Safety: all nodes apply the same entries at the same indexes, in order, each once, and
+ * only after the entry is on their own disk. The state machine computes a digest of its state; states at the same index
+ * must have the same digest.
  */
 
 import type { Entry, Index } from '../../../../raft/src/core/types.ts'

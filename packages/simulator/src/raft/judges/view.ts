@@ -1,6 +1,6 @@
 /**
- * One node as the judges see it, built only from its effects, its messages and its disk. Its own `status` is compared with this view, and is never
- * part of it.
+ * One node as the judges see it, built only from its effects, its messages and its disk. Its own `status` is compared
+ * with this view, and is never part of it.
  */
 
 import type { ClusterConfig, Entry, HardState, Health, Index, Role, Term } from '../../../../raft/src/core/types.ts'
@@ -25,7 +25,10 @@ export class NodeView {
   ledInTerm: Term = 0
   /** The index from which the current step truncated the log. 0 if it did not. */
   truncatedFrom: Index = 0
-  /** When the oldest write that is not durable yet was requested, in milliseconds of the node's clock. Undefined if there is none. */
+  /**
+   * When the oldest write that is not durable yet was requested, in milliseconds of the node's clock. Undefined if
+   * there is none.
+   */
   oldestWriteMs: number | undefined
   /** Whether a snapshot is being fetched or installed. */
   installing = false
