@@ -85,3 +85,13 @@ const REASONS: Readonly<Record<string, string>> = {
 /** Says in plain words why a file or folder cannot be used. The text has no path, because the caller names it. */
 export const fileFault = (error: unknown): string =>
   REASONS[String((error as NodeJS.ErrnoException | undefined)?.code)] ?? errorMessage(error)
+
+/** Runs a parser, and returns the message of the error that it throws. Returns undefined if it succeeds. */
+export function faultOf(parse: () => unknown): string | undefined {
+  try {
+    parse()
+    return undefined
+  } catch (error) {
+    return errorMessage(error)
+  }
+}

@@ -8,19 +8,20 @@
 import { isAbsolute, join } from 'node:path'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, orUndefined } from '@quorate/base'
 import { parseSize } from '@quorate/base/format-bytes'
 import { type AccessRole, accessRoles, formatDuration, parseDuration } from '@quorate/client/api'
 import * as z from 'zod'
 import { isHost, joinAddressFault } from './addresses/join-address.ts'
 import { isLookup, lookupFault, ONLY_LOCAL, splitJoinList } from './addresses/join-lookup.ts'
 import { peerIdOf } from './addresses/peer-address.ts'
+import { faultOf } from './errors.ts'
 import type { Field, FieldContext, FieldOptions, JsonObject, JsonValue } from './field.ts'
 
 const isEmptyText = (value: JsonValue) => value === ''
 
 /** By default, the text of a variable is the value, and only null stands for the default. */
-function field<Value>(
+export function field<Value>(
   fallback: Field<Value>['fallback'],
   meaning: string,
   type: Pick<Field<Value>, 'schema' | 'allowed' | 'options'> &
@@ -29,10 +30,10 @@ function field<Value>(
   return { kind: 'field', fallback, meaning, fromText: (text) => text, isAbsent: () => false, ...type }
 }
 
-/** A text that is refused if `faultOf` gives a reason. */
-const textWithout = (faultOf: (text: string) => string | undefined) =>
+/** A text that is refused if `faultIn` gives a reason. */
+const textWithout = (faultIn: (text: string) => string | undefined) =>
   z.string().superRefine((value, context) => {
-    const message = faultOf(value)
+    const message = faultIn(value)
     if (message !== undefined) context.addIssue({ code: 'custom', message })
   })
 
@@ -179,7 +180,7 @@ function inFolder(value: string, { folder }: FieldContext): string {
   return isAbsolute(value) ? value : join(folder, value)
 }
 
-const splitList = (text: string): JsonValue => (text === '' ? [] : text.split(',').map((item) => item.trim()))
+export const splitList = (text: string): JsonValue => (text === '' ? [] : text.split(',').map((item) => item.trim()))
 
 /** A list of texts. */
 export function texts(
@@ -198,14 +199,11 @@ export function texts(
   })
 }
 
-const peerIdText = z.string().superRefine((value, context) => {
-  try {
-    peerIdFromString(value)
-  } catch {
-    const id = peerIdOf(value)
-    const advice = id === undefined ? '' : `, write only the ID at its end, ${id}`
-    context.addIssue({ code: 'custom', message: `${JSON.stringify(value)} is not one${advice}` })
-  }
+const peerIdText = textWithout((value) => {
+  if (orUndefined(() => peerIdFromString(value)) !== undefined) return undefined
+  const id = peerIdOf(value)
+  const advice = id === undefined ? '' : `, write only the ID at its end, ${id}`
+  return `${JSON.stringify(value)} is not one${advice}`
 })
 
 /** Peer IDs, or `*` for all peers. */
@@ -236,12 +234,7 @@ const addressText = textWithout(multiaddrFault)
 export function multiaddrFault(value: string): string | undefined {
   // The library would parse the path after /unix/ as protocols, but any path is valid there.
   if (/^\/unix\/./.test(value)) return undefined
-  try {
-    multiaddr(value)
-    return value === '/' || value === '' ? 'it is empty' : undefined
-  } catch (error) {
-    return errorMessage(error)
-  }
+  return faultOf(() => multiaddr(value)) ?? (value === '/' || value === '' ? 'it is empty' : undefined)
 }
 
 /** One multiaddress. */
@@ -341,29 +334,26 @@ export function textListMap(meaning: string): Field<Readonly<Record<string, read
   })
 }
 
-/** A size in bytes, written as Kubo writes `StorageMax`. */
-export function size(fallback: string, meaning: string, options: FieldOptions = {}): Field<number> {
-  const schema = z.union([z.string(), z.number()]).transform((value, context) => {
-    const bytes = parseSize(value)
+/** The schema of a text or number that `parse` converts to bytes. It rejects the value if `parse` returns undefined. */
+const bytesBy = (parse: (value: string | number) => number | undefined) =>
+  z.union([z.string(), z.number()]).transform((value, context) => {
+    const bytes = parse(value)
     if (bytes !== undefined) return bytes
     context.addIssue({ code: 'custom' })
     return z.NEVER
   })
-  return field(fallback, meaning, {
-    options,
-    schema,
-    allowed: 'a size such as "10GB" or "512MiB", or a number of bytes, at least 1',
-    isAbsent: isEmptyText
-  })
+
+/** A size in bytes, written as Kubo writes `StorageMax`. */
+export function size(fallback: string, meaning: string, options: FieldOptions = {}): Field<number> {
+  const allowed = 'a size such as "10GB" or "512MiB", or a number of bytes, at least 1'
+  return field(fallback, meaning, { options, schema: bytesBy(parseSize), allowed, isAbsent: isEmptyText })
 }
 
 /** Bytes a second. With fewer than 100 kB, a pin would wait longer for one block than `pin_timeout` allows. */
 export function rate(meaning: string, options: FieldOptions = {}): Field<number> {
-  const schema = z.union([z.string(), z.number()]).transform((value, context) => {
+  const schema = bytesBy((value) => {
     const bytes = String(value) === '0' ? 0 : parseSize(String(value).replace(/\/s$/, ''))
-    if (bytes === 0 || (bytes !== undefined && bytes >= 100_000)) return bytes
-    context.addIssue({ code: 'custom' })
-    return z.NEVER
+    return bytes === 0 || (bytes !== undefined && bytes >= 100_000) ? bytes : undefined
   })
   const allowed = 'bytes a second, such as "20MB", at least "100kB"; or "0" for no limit'
   return field('0', meaning, { options, schema, allowed, isAbsent: isEmptyText })

@@ -76,6 +76,13 @@ export type Values<S extends Shape> = {
       : never
 }
 
+/** A violation of a rule that involves several keys of a section. */
+export interface KeyFault {
+  /** The key that the operator should change, as a path inside its section. */
+  readonly key: string
+  readonly reason: string
+}
+
 export function group<Members extends Shape>(members: Members): Group<Members> {
   return { kind: 'group', members }
 }

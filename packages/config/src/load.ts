@@ -12,7 +12,7 @@ import { exists } from '@quorate/base/disk'
 import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul/consul-files.ts'
 import { applyEnvironment, type Environment, textOf } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem, fileFault } from './errors.ts'
-import { isObject, type JsonObject, type JsonValue, type Shape, type Values } from './field.ts'
+import { isObject, type JsonObject, type JsonValue, type KeyFault, type Shape, type Values } from './field.ts'
 import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './files/config-files.ts'
 import { mergeDocuments } from './files/merge.ts'
 import { fetchSource, refuseFetchedBackup, refuseFetchedLookups } from './files/remote-source.ts'
@@ -201,28 +201,25 @@ export function readDocument(
   const general = objectAt(json, sections.cluster.path)
   if (general !== undefined && !inWideArea && !mentionsDatacenters(general)) general.wan = { listen_multiaddress: [] }
 
-  const read = <S extends Shape>(name: SectionName, shape: S): Values<S> => {
-    const section: SectionSpec = sections[name]
-    const found = objectAt(json, section.path) ?? {}
-    return parseSection(shape, found, section.path.join('.'), context, findings, section.otherKeys)
-  }
-  const readIfPresent = <S extends Shape>(name: SectionName, shape: S): Values<S> | undefined =>
-    objectAt(json, sections[name].path) === undefined ? undefined : read(name, shape)
+  const read = <S extends Shape>({ shape, path, otherKeys }: SectionSpec<S>): Values<S> =>
+    parseSection(shape, objectAt(json, path) ?? {}, path.join('.'), context, findings, otherKeys)
+  const readIfPresent = <S extends Shape>(section: SectionSpec<S>): Values<S> | undefined =>
+    objectAt(json, section.path) === undefined ? undefined : read(section)
 
-  const cluster = read('cluster', sections.cluster.shape)
-  const raft = read('raft', sections.raft.shape)
-  const restapi = readIfPresent('restapi', sections.restapi.shape)
-  const pinsvcapi = readIfPresent('pinsvcapi', sections.pinsvcapi.shape)
-  const ipfsproxy = readIfPresent('ipfsproxy', sections.ipfsproxy.shape)
-  const gateway = readIfPresent('gateway', sections.gateway.shape)
-  const consul = readIfPresent('consul', sections.consul.shape)
-  const dns = readIfPresent('dns', sections.dns.shape)
-  const balanced = readIfPresent('balanced', sections.balanced.shape)
-  const backup = readIfPresent('backup', sections.backup.shape)
+  const cluster = read(sections.cluster)
+  const raft = read(sections.raft)
+  const restapi = readIfPresent(sections.restapi)
+  const pinsvcapi = readIfPresent(sections.pinsvcapi)
+  const ipfsproxy = readIfPresent(sections.ipfsproxy)
+  const gateway = readIfPresent(sections.gateway)
+  const consul = readIfPresent(sections.consul)
+  const dns = readIfPresent(sections.dns)
+  const balanced = readIfPresent(sections.balanced)
+  const backup = readIfPresent(sections.backup)
   const ipfsConnector: IpfsConnectorSection =
     objectAt(json, sections.embedded.path) === undefined
-      ? { kind: 'ipfshttp', ...read('ipfshttp', sections.ipfshttp.shape) }
-      : { kind: 'embedded', ...read('embedded', sections.embedded.shape) }
+      ? { kind: 'ipfshttp', ...read(sections.ipfshttp) }
+      : { kind: 'embedded', ...read(sections.embedded) }
   const config: ServiceConfig = {
     folder: context.folder,
     source: undefined,
@@ -235,18 +232,18 @@ export function readDocument(
     api: { restapi, pinsvcapi, ipfsproxy, gateway, consul, dns },
     ipfsConnector,
     ...(choice.kubo !== undefined && { replacingKubo: choice.kubo }),
-    pinTracker: { stateless: read('stateless', sections.stateless.shape) },
-    monitor: { pubsubmon: read('pubsubmon', sections.pubsubmon.shape) },
+    pinTracker: { stateless: read(sections.stateless) },
+    monitor: { pubsubmon: read(sections.pubsubmon) },
     // As in IPFS Cluster, peers are not chosen by tags without this section.
     allocator: { balanced: balanced ?? { allocateBy: ['freespace'] } },
     informer: {
-      disk: readIfPresent('disk', sections.disk.shape),
-      tags: readIfPresent('tags', sections.tags.shape),
-      pinqueue: readIfPresent('pinqueue', sections.pinqueue.shape)
+      disk: readIfPresent(sections.disk),
+      tags: readIfPresent(sections.tags),
+      pinqueue: readIfPresent(sections.pinqueue)
     },
     observations: {
-      metrics: read('metrics', sections.metrics.shape),
-      tracing: read('tracing', sections.tracing.shape)
+      metrics: read(sections.metrics),
+      tracing: read(sections.tracing)
     },
     ...(backup && { backup })
   }
@@ -333,11 +330,7 @@ function unknownPlaces(json: JsonObject): string[] {
   return warnings
 }
 
-function checkRules(
-  name: SectionName,
-  faults: readonly { readonly key: string; readonly reason: string }[],
-  { problems, variableOf }: Findings
-): void {
+function checkRules(name: SectionName, faults: readonly KeyFault[], { problems, variableOf }: Findings): void {
   const section = sections[name].path.join('.')
   // An invalid key was replaced by its default, which may break a rule that the operator's file does not break.
   if (problems.some(({ path }) => path.startsWith(`${section}.`))) return

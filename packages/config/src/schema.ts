@@ -7,50 +7,31 @@
 
 import { tcpRule } from './addresses/listen-options.ts'
 import type { Setting } from './consul/consul-keys.ts'
-import { isObject, type JsonObject, type Shape } from './field.ts'
+import { isObject, type JsonObject, type Shape, type Values } from './field.ts'
 import {
   consulShape,
-  type DnsSection,
   dnsRules,
   dnsShape,
-  type GatewaySection,
   gatewayShape,
-  type HttpApiSection,
   httpRules,
-  type IpfsProxySection,
   ipfsproxyShape,
   pinsvcapiShape,
-  type RestApiSection,
   restapiShape
 } from './sections/api.ts'
-import { type BackupSection, backupRules, backupShape } from './sections/backup.ts'
-import { type ClusterSection, clusterRules, clusterShape, legacyIdentityKeys } from './sections/cluster.ts'
+import { backupRules, backupShape } from './sections/backup.ts'
+import { clusterRules, clusterShape, legacyIdentityKeys } from './sections/cluster.ts'
 import {
-  type BalancedSection,
   balancedShape,
-  type DiskSection,
   diskShape,
-  type MetricsSection,
   metricsShape,
-  type PinqueueSection,
-  type PubsubmonSection,
   pinqueueShape,
   pubsubmonShape,
-  type StatelessSection,
   statelessShape,
-  type TagsSection,
-  type TracingSection,
   tagsShape,
   tracingShape
 } from './sections/components.ts'
-import { type RaftSection, raftRules, raftShape } from './sections/consensus.ts'
-import {
-  type EmbeddedSection,
-  embeddedRules,
-  embeddedShape,
-  type IpfsHttpSection,
-  ipfshttpShape
-} from './sections/ipfs-connector.ts'
+import { raftRules, raftShape } from './sections/consensus.ts'
+import { embeddedRules, embeddedShape, ipfshttpShape } from './sections/ipfs-connector.ts'
 import type { Definitions } from './services/types.ts'
 
 /** The configuration of a peer, checked and complete. Times are milliseconds (`…Ms`), sizes bytes, paths absolute. Never changed. */
@@ -63,16 +44,16 @@ export interface ServiceConfig extends Definitions {
   readonly warnings: readonly string[]
   /** About valid variables whose keys have no effect. They are no problems of the configuration, but the commands print them too. */
   readonly notices?: readonly string[]
-  readonly cluster: ClusterSection
-  readonly consensus: { readonly raft: RaftSection }
+  readonly cluster: Section<'cluster'>
+  readonly consensus: { readonly raft: Section<'raft'> }
   /** Undefined: not served. */
   readonly api: {
-    readonly restapi: RestApiSection | undefined
-    readonly pinsvcapi: HttpApiSection | undefined
-    readonly ipfsproxy: IpfsProxySection | undefined
-    readonly gateway: GatewaySection | undefined
-    readonly consul: HttpApiSection | undefined
-    readonly dns: DnsSection | undefined
+    readonly restapi: Section<'restapi'> | undefined
+    readonly pinsvcapi: Section<'pinsvcapi'> | undefined
+    readonly ipfsproxy: Section<'ipfsproxy'> | undefined
+    readonly gateway: Section<'gateway'> | undefined
+    readonly consul: Section<'consul'> | undefined
+    readonly dns: Section<'dns'> | undefined
   }
   readonly ipfsConnector: IpfsConnectorSection
   /** The address of Kubo, if it replaces the embedded node of the file. Set by `kubo-variable.ts`. */
@@ -81,18 +62,18 @@ export interface ServiceConfig extends Definitions {
   readonly advertised?: Advertised
   /** Set by `agent/process/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
   readonly consulKeys?: { readonly settings: ReadonlyMap<string, Setting>; readonly tolerated: readonly string[] }
-  readonly pinTracker: { readonly stateless: StatelessSection }
-  readonly monitor: { readonly pubsubmon: PubsubmonSection }
-  readonly allocator: { readonly balanced: BalancedSection }
+  readonly pinTracker: { readonly stateless: Section<'stateless'> }
+  readonly monitor: { readonly pubsubmon: Section<'pubsubmon'> }
+  readonly allocator: { readonly balanced: Section<'balanced'> }
   /** Undefined if not configured. At least one exists. */
   readonly informer: {
-    readonly disk: DiskSection | undefined
-    readonly tags: TagsSection | undefined
-    readonly pinqueue: PinqueueSection | undefined
+    readonly disk: Section<'disk'> | undefined
+    readonly tags: Section<'tags'> | undefined
+    readonly pinqueue: Section<'pinqueue'> | undefined
   }
-  readonly observations: { readonly metrics: MetricsSection; readonly tracing: TracingSection }
+  readonly observations: { readonly metrics: Section<'metrics'>; readonly tracing: Section<'tracing'> }
   /** Missing if this peer makes no backups. */
-  readonly backup?: BackupSection
+  readonly backup?: Section<'backup'>
 }
 
 /** What `--advertise` and its relatives mean for the IPFS node. */
@@ -105,8 +86,8 @@ export interface Advertised {
 
 /** The IPFS node of the peer, by its kind. */
 export type IpfsConnectorSection =
-  | ({ readonly kind: 'embedded' } & EmbeddedSection)
-  | ({ readonly kind: 'ipfshttp' } & IpfsHttpSection)
+  | ({ readonly kind: 'embedded' } & Section<'embedded'>)
+  | ({ readonly kind: 'ipfshttp' } & Section<'ipfshttp'>)
 
 /** A section and its path in the file. */
 export interface SectionSpec<S extends Shape = Shape> {
@@ -122,156 +103,86 @@ export interface SectionSpec<S extends Shape = Shape> {
   readonly meaning: string
 }
 
-function spec<const S extends SectionSpec>(section: S): S {
-  return section
+/** Defines a section that has an effect. The last key of its path gives the prefix: `api.dns` has `CLUSTER_DNS_`. */
+function section<S extends Shape>(path: SectionSpec['path'], shape: S, meaning: string): SectionSpec<S> {
+  return { path, prefix: `CLUSTER_${(path[1] ?? path[0]).toUpperCase()}_`, shape, status: 'served', meaning }
 }
 
 /** Every section, by a short name, in the order of the file. */
 export const sections = {
-  cluster: spec({
-    path: ['cluster'],
+  cluster: {
+    ...section(['cluster'], clusterShape, 'General settings of this peer, the cluster network and replication.'),
     prefix: 'CLUSTER_',
-    shape: clusterShape,
-    otherKeys: legacyIdentityKeys,
-    status: 'served',
-    meaning: 'General settings of this peer, the cluster network and replication.'
-  }),
-  raft: spec({
-    path: ['consensus', 'raft'],
-    prefix: 'CLUSTER_RAFT_',
-    shape: raftShape,
-    status: 'served',
-    meaning: 'The Raft consensus.'
-  }),
-  restapi: spec({
-    path: ['api', 'restapi'],
-    prefix: 'CLUSTER_RESTAPI_',
-    shape: restapiShape,
-    status: 'served',
-    meaning: 'The REST API, which `quorate-ctl` calls. Without this section, the API is not served.'
-  }),
-  pinsvcapi: spec({
-    path: ['api', 'pinsvcapi'],
-    prefix: 'CLUSTER_PINSVCAPI_',
-    shape: pinsvcapiShape,
-    status: 'served',
-    meaning:
-      'The Pinning Service API, for `ipfs pin remote` and other callers. Without this section, or if its address is in use, it is not served.'
-  }),
-  ipfsproxy: spec({
-    path: ['api', 'ipfsproxy'],
-    prefix: 'CLUSTER_IPFSPROXY_',
-    shape: ipfsproxyShape,
-    status: 'served',
-    meaning:
-      'The [IPFS proxy](endpoints.md#ipfs-proxy), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
-  }),
-  gateway: spec({
-    path: ['api', 'gateway'],
-    prefix: 'CLUSTER_GATEWAY_',
-    shape: gatewayShape,
-    status: 'served',
-    meaning: 'The [HTTP gateway](endpoints.md#gateway) for browsers. Without this section, it is not served.'
-  }),
-  consul: spec({
-    path: ['api', 'consul'],
-    prefix: 'CLUSTER_CONSUL_',
-    shape: consulShape,
-    status: 'served',
-    meaning:
-      "Consul's HTTP API for the nodes and services, see [finding nodes and services](../operate/discovery.md#consuls-http-api). Without this section, it is not served."
-  }),
-  dns: spec({
-    path: ['api', 'dns'],
-    prefix: 'CLUSTER_DNS_',
-    shape: dnsShape,
-    status: 'served',
-    meaning:
-      'DNS names of the nodes and services, see [finding nodes and services](../operate/discovery.md). Without this section, DNS is not served.'
-  }),
-  embedded: spec({
-    path: ['ipfs_connector', 'embedded'],
-    prefix: 'CLUSTER_EMBEDDED_',
-    shape: embeddedShape,
-    status: 'served',
-    meaning:
-      'The embedded IPFS node. Exactly one of `ipfs_connector.embedded` and `ipfs_connector.ipfshttp` is required.'
-  }),
-  ipfshttp: spec({
-    path: ['ipfs_connector', 'ipfshttp'],
-    prefix: 'CLUSTER_IPFSHTTP_',
-    shape: ipfshttpShape,
-    status: 'served',
-    meaning:
-      'A Kubo daemon as the IPFS node of the peer, instead of the embedded one. While content is added, `ipfs pin ls` also lists pins that begin with `bafyqa`. They keep its blocks.'
-  }),
-  stateless: spec({
-    path: ['pin_tracker', 'stateless'],
-    prefix: 'CLUSTER_STATELESS_',
-    shape: statelessShape,
-    status: 'served',
-    meaning: 'How this peer processes its pins.'
-  }),
-  pubsubmon: spec({
-    path: ['monitor', 'pubsubmon'],
-    prefix: 'CLUSTER_PUBSUBMON_',
-    shape: pubsubmonShape,
-    status: 'served',
-    meaning: 'How this peer monitors the other peers.'
-  }),
-  balanced: spec({
-    path: ['allocator', 'balanced'],
-    prefix: 'CLUSTER_BALANCED_',
-    shape: balancedShape,
-    status: 'served',
-    meaning: 'How the cluster chooses the peers for a pin. Without this section, only `freespace` decides.'
-  }),
-  disk: spec({
-    path: ['informer', 'disk'],
-    prefix: 'CLUSTER_DISK_',
-    shape: diskShape,
-    status: 'served',
-    meaning: 'Reports the storage of the IPFS node. At least one informer is required.'
-  }),
-  tags: spec({
-    path: ['informer', 'tags'],
-    prefix: 'CLUSTER_TAGS_',
-    shape: tagsShape,
-    status: 'served',
-    meaning: 'Reports the tags of this peer.'
-  }),
-  pinqueue: spec({
-    path: ['informer', 'pinqueue'],
-    prefix: 'CLUSTER_PINQUEUE_',
-    shape: pinqueueShape,
-    status: 'served',
-    meaning: 'Reports the number of pending pins on this peer.'
-  }),
-  metrics: spec({
-    path: ['observations', 'metrics'],
-    prefix: 'CLUSTER_METRICS_',
-    shape: metricsShape,
-    status: 'served',
-    meaning: '[Metrics](metrics.md) for Prometheus.'
-  }),
-  tracing: spec({
-    path: ['observations', 'tracing'],
-    prefix: 'CLUSTER_TRACING_',
-    shape: tracingShape,
-    status: 'accepted',
-    meaning: 'Traces for Jaeger.'
-  }),
-  backup: spec({
-    path: ['backup'],
-    prefix: 'CLUSTER_BACKUP_',
-    shape: backupShape,
-    status: 'served',
-    meaning:
-      '[Backups on a schedule](../operate/scheduled-backups.md), made by a server. `CLUSTER_BACKUP_TARGET` adds this section if the file lacks it.'
-  })
+    otherKeys: legacyIdentityKeys
+  },
+  raft: section(['consensus', 'raft'], raftShape, 'The Raft consensus.'),
+  restapi: section(
+    ['api', 'restapi'],
+    restapiShape,
+    'The REST API, which `quorate-ctl` calls. Without this section, the API is not served.'
+  ),
+  pinsvcapi: section(
+    ['api', 'pinsvcapi'],
+    pinsvcapiShape,
+    'The Pinning Service API, for `ipfs pin remote` and other callers. Without this section, or if its address is in use, it is not served.'
+  ),
+  ipfsproxy: section(
+    ['api', 'ipfsproxy'],
+    ipfsproxyShape,
+    'The [IPFS proxy](endpoints.md#ipfs-proxy), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
+  ),
+  gateway: section(
+    ['api', 'gateway'],
+    gatewayShape,
+    'The [HTTP gateway](endpoints.md#gateway) for browsers. Without this section, it is not served.'
+  ),
+  consul: section(
+    ['api', 'consul'],
+    consulShape,
+    "Consul's HTTP API for the nodes and services, see [finding nodes and services](../operate/discovery.md#consuls-http-api). Without this section, it is not served."
+  ),
+  dns: section(
+    ['api', 'dns'],
+    dnsShape,
+    'DNS names of the nodes and services, see [finding nodes and services](../operate/discovery.md). Without this section, DNS is not served.'
+  ),
+  embedded: section(
+    ['ipfs_connector', 'embedded'],
+    embeddedShape,
+    'The embedded IPFS node. Exactly one of `ipfs_connector.embedded` and `ipfs_connector.ipfshttp` is required.'
+  ),
+  ipfshttp: section(
+    ['ipfs_connector', 'ipfshttp'],
+    ipfshttpShape,
+    'A Kubo daemon as the IPFS node of the peer, instead of the embedded one. While content is added, `ipfs pin ls` also lists pins that begin with `bafyqa`. They keep its blocks.'
+  ),
+  stateless: section(['pin_tracker', 'stateless'], statelessShape, 'How this peer processes its pins.'),
+  pubsubmon: section(['monitor', 'pubsubmon'], pubsubmonShape, 'How this peer monitors the other peers.'),
+  balanced: section(
+    ['allocator', 'balanced'],
+    balancedShape,
+    'How the cluster chooses the peers for a pin. Without this section, only `freespace` decides.'
+  ),
+  disk: section(
+    ['informer', 'disk'],
+    diskShape,
+    'Reports the storage of the IPFS node. At least one informer is required.'
+  ),
+  tags: section(['informer', 'tags'], tagsShape, 'Reports the tags of this peer.'),
+  pinqueue: section(['informer', 'pinqueue'], pinqueueShape, 'Reports the number of pending pins on this peer.'),
+  metrics: section(['observations', 'metrics'], metricsShape, '[Metrics](metrics.md) for Prometheus.'),
+  tracing: { ...section(['observations', 'tracing'], tracingShape, 'Traces for Jaeger.'), status: 'accepted' },
+  backup: section(
+    ['backup'],
+    backupShape,
+    '[Backups on a schedule](../operate/scheduled-backups.md), made by a server. `CLUSTER_BACKUP_TARGET` adds this section if the file lacks it.'
+  )
 } as const satisfies Record<string, SectionSpec>
 
 export type SectionName = keyof typeof sections
+
+/** The checked values of the section with this name. */
+type Section<Name extends SectionName> = Values<(typeof sections)[Name]['shape']>
 
 /**
  * Sections of IPFS Cluster that Quorate ignores without a warning, and the prefixes of their environment variables. `consensus.crdt` is an
@@ -295,14 +206,14 @@ export const rules = {
   gateway: httpRules,
   consul: httpRules,
   dns: dnsRules,
-  ipfsproxy: ({ listenMultiaddress }: IpfsProxySection) =>
+  ipfsproxy: ({ listenMultiaddress }: Section<'ipfsproxy'>) =>
     tcpRule(
       'listen_multiaddress',
       listenMultiaddress.filter((address) => !address.startsWith('/unix/')),
       '/ip4/127.0.0.1/tcp/9095'
     ),
   embedded: embeddedRules,
-  metrics: ({ prometheusEndpoint }: MetricsSection) =>
+  metrics: ({ prometheusEndpoint }: Section<'metrics'>) =>
     tcpRule('prometheus_endpoint', [prometheusEndpoint], '/ip4/127.0.0.1/tcp/8888')
 } as const
 

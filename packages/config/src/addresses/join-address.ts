@@ -6,7 +6,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/base'
+import { faultOf } from '../errors.ts'
 
 /** The port of the cluster network, if the address has none. */
 const CLUSTER_PORT = 9096
@@ -17,14 +17,7 @@ export interface HostAndPort {
 }
 
 /** Why a text is not the address of a node; undefined if it is one. */
-export function joinAddressFault(text: string): string | undefined {
-  try {
-    parse(text)
-    return undefined
-  } catch (error) {
-    return errorMessage(error)
-  }
-}
+export const joinAddressFault = (text: string): string | undefined => faultOf(() => parse(text))
 
 /**
  * Converts an address to multiaddresses. Host names are resolved as the system does it, so `/etc/hosts` counts.

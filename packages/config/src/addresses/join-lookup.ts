@@ -5,7 +5,8 @@
  * An entry may contain secrets. Messages therefore name it by {@link lookupLabel}, and never quote it.
  */
 
-import { endpointUrl, errorMessage } from '@quorate/base'
+import { endpointUrl } from '@quorate/base'
+import { faultOf } from '../errors.ts'
 
 const ADDRESS_TYPES = ['private_v4', 'public_v4', 'public_v6'] as const
 /** The keys whose values may be shown. */
@@ -59,14 +60,7 @@ export function parseLookup(text: string): AwsLookup | CommandLookup {
 }
 
 /** Why a text is not a lookup; undefined if it is one. */
-export function lookupFault(text: string): string | undefined {
-  try {
-    parseLookup(text)
-    return undefined
-  } catch (error) {
-    return errorMessage(error)
-  }
-}
+export const lookupFault = (text: string): string | undefined => faultOf(() => parseLookup(text))
 
 /** The entry without credentials, endpoint and the arguments of a command. An address stays as it is. */
 export function lookupLabel(text: string): string {

@@ -4,13 +4,10 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
+import type { KeyFault } from '../field.ts'
 
 /** Rejects a listen address without a TCP port. @param example - a valid one */
-export function tcpRule(
-  key: string,
-  addresses: readonly string[],
-  example: string
-): readonly { readonly key: string; readonly reason: string }[] {
+export function tcpRule(key: string, addresses: readonly string[], example: string): readonly KeyFault[] {
   const odd = addresses.find((address) => !/^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/.test(address))
   return odd === undefined ? [] : [{ key, reason: `${odd} must be like ${example}` }]
 }

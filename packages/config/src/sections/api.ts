@@ -3,7 +3,7 @@
 import { accessRoles } from '@quorate/client/api'
 import * as z from 'zod'
 import { parseRange } from '../addresses/address-range.ts'
-import type { Field, Shape, Values } from '../field.ts'
+import type { Field, KeyFault, Shape, Values } from '../field.ts'
 import {
   address,
   addresses,
@@ -24,6 +24,14 @@ const exposedHeaders = ['Content-Type', 'X-Stream-Output', 'X-Chunked-Output', '
 
 const anonymousRole = (meaning: string) =>
   choice(['default', 'none', ...accessRoles], 'default', meaning, { omit: true })
+
+const timeouts = {
+  readTimeoutMs: duration('0s', 'Time limit for reading a request. `0s`: no limit.', { zero: true }),
+  readHeaderTimeoutMs: duration('5s', 'Time limit for reading the header of a request. `0s`: no limit.', {
+    zero: true
+  }),
+  writeTimeoutMs: duration('0s', 'Time limit for a response. `0s`: no limit.', { zero: true })
+}
 
 const maxHeaderBytes = integer(
   4096,
@@ -74,11 +82,7 @@ function httpShape(listen: string) {
       omit: true
     }),
     sslKeyFile: path('', 'The private key of the certificate, in PEM.', { omit: true }),
-    readTimeoutMs: duration('0s', 'Time limit for reading a request. `0s`: no limit.', { zero: true }),
-    readHeaderTimeoutMs: duration('5s', 'Time limit for reading the header of a request. `0s`: no limit.', {
-      zero: true
-    }),
-    writeTimeoutMs: duration('0s', 'Time limit for a response. `0s`: no limit.', { zero: true }),
+    ...timeouts,
     idleTimeoutMs: duration(
       '2m0s',
       'How long an idle connection is kept open, and how long the body of a request may pause. `0s`: no limit.',
@@ -145,11 +149,7 @@ export const ipfsproxyShape = {
   nodeMultiaddress: address('/ip4/127.0.0.1/tcp/5001', 'The address of the RPC API of Kubo.'),
   nodeHttps: boolean(false, 'Connect to Kubo over HTTPS.', { omit: true }),
   logFile: path('', 'The access log, a file with one line for each request.', { omit: true }),
-  readTimeoutMs: duration('0s', 'Time limit for reading a request. `0s`: no limit.', { zero: true }),
-  readHeaderTimeoutMs: duration('5s', 'Time limit for reading the header of a request. `0s`: no limit.', {
-    zero: true
-  }),
-  writeTimeoutMs: duration('0s', 'Time limit for a response. `0s`: no limit.', { zero: true }),
+  ...timeouts,
   idleTimeoutMs: duration('1m0s', 'How long an idle connection is kept open.', { zero: true }),
   maxHeaderBytes,
   anonymousRole: anonymousRole(
@@ -189,44 +189,38 @@ function omitted<S extends Shape>(shape: S): S {
   return Object.fromEntries(entries) as S
 }
 
-const consulAddresses = ['/ip4/127.0.0.1/tcp/8500']
 export const consulShape = {
   ...omitted(httpShape('')),
   httpListenMultiaddress: addresses(
-    consulAddresses,
+    ['/ip4/127.0.0.1/tcp/8500'],
     'The addresses that the API listens on. `[]`: none. If one is in use, the API is not served, with a warning.'
   )
 } as const
 
 export const gatewayShape = {
-  ...omitted(httpShape('')),
+  ...omitted({
+    ...httpShape(''),
+    corsAllowedOrigins: texts(['*'], 'Origins of the web pages that may read content through the gateway.'),
+    corsAllowedMethods: texts(['GET', 'HEAD', 'OPTIONS'], 'HTTP methods whose responses these pages may read.'),
+    corsAllowedHeaders: texts(
+      ['Accept', 'Content-Type', 'Range', 'User-Agent', 'X-Requested-With'],
+      'Request headers that these pages may send.'
+    ),
+    corsExposedHeaders: texts(
+      [...exposedHeaders, 'Content-Length', 'Content-Range', 'X-Ipfs-Path', 'X-Ipfs-Roots'],
+      'Response headers that these pages may read.'
+    ),
+    publicUrl: publicUrl(
+      'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). The web page uses it for all links to content, with subdomains if its host is in `subdomain_hosts`. Its host needs no entry in `allowed_hosts`.'
+    ),
+    subdomainHosts: texts(
+      [],
+      'Host names, without a port, under which each CID and IPNS name gets [a host name of its own](endpoints.md#host-names), as under `localhost`. They need no entry in `allowed_hosts`.'
+    )
+  }),
   httpListenMultiaddress: addresses(
     ['/ip4/127.0.0.1/tcp/8080'],
     'The addresses that the gateway listens on. `[]`: none. If one is in use, the gateway is not served, with a warning.'
-  ),
-  corsAllowedOrigins: texts(['*'], 'Origins of the web pages that may read content through the gateway.', {
-    omit: true
-  }),
-  corsAllowedMethods: texts(['GET', 'HEAD', 'OPTIONS'], 'HTTP methods whose responses these pages may read.', {
-    omit: true
-  }),
-  corsAllowedHeaders: texts(
-    ['Accept', 'Content-Type', 'Range', 'User-Agent', 'X-Requested-With'],
-    'Request headers that these pages may send.',
-    { omit: true }
-  ),
-  corsExposedHeaders: texts(
-    [...exposedHeaders, 'Content-Length', 'Content-Range', 'X-Ipfs-Path', 'X-Ipfs-Roots'],
-    'Response headers that these pages may read.',
-    { omit: true }
-  ),
-  publicUrl: publicUrl(
-    'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). The web page uses it for all links to content, with subdomains if its host is in `subdomain_hosts`. Its host needs no entry in `allowed_hosts`.'
-  ),
-  subdomainHosts: texts(
-    [],
-    'Host names, without a port, under which each CID and IPNS name gets [a host name of its own](endpoints.md#host-names), as under `localhost`. They need no entry in `allowed_hosts`.',
-    { omit: true }
   )
 } as const
 
@@ -256,7 +250,7 @@ export type IpfsProxySection = Values<typeof ipfsproxyShape>
 /** The values of `api.dns`. */
 export type DnsSection = Values<typeof dnsShape>
 
-export function dnsRules({ listenMultiaddress, domains }: DnsSection): readonly { key: string; reason: string }[] {
+export function dnsRules({ listenMultiaddress, domains }: DnsSection): readonly KeyFault[] {
   const address = listenMultiaddress.find((address) => !/^\/ip[46]\/[^/]+\/udp\/\d+$/.test(address))
   const domain = domains.find((domain) => !/^[a-z\d-]{1,63}(?:\.[a-z\d-]{1,63})*\.?$/i.test(domain))
   return [
@@ -268,7 +262,7 @@ export function dnsRules({ listenMultiaddress, domains }: DnsSection): readonly 
 }
 
 /** Checks rules that involve several keys. */
-export function httpRules(api: HttpApiSection): readonly { readonly key: string; readonly reason: string }[] {
+export function httpRules(api: HttpApiSection): readonly KeyFault[] {
   const stranger = Object.keys(api.basicAuthRoles).find((user) => !Object.hasOwn(api.basicAuthCredentials ?? {}, user))
   if (stranger !== undefined)
     return [

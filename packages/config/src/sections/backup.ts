@@ -3,7 +3,7 @@
 import { isAbsolute } from 'node:path'
 import type { BackupContent } from '@quorate/client'
 import * as z from 'zod'
-import type { Values } from '../field.ts'
+import type { KeyFault, Values } from '../field.ts'
 import { boolean, choice, duration, integer, path, size, text } from '../field-types.ts'
 
 const secret = { secret: true } as const
@@ -59,7 +59,7 @@ export const includedBy = ({ withNames, withServices, withTokens }: BackupSectio
   ...(withTokens ? (['tokens'] as const) : [])
 ]
 
-export function backupRules(section: BackupSection): readonly { readonly key: string; readonly reason: string }[] {
+export function backupRules(section: BackupSection): readonly KeyFault[] {
   const keyParts = [
     section.s3AccessKeyId,
     section.s3AccessKeyIdFile,

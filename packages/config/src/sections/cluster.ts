@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os'
 import { tcpRule } from '../addresses/listen-options.ts'
-import { group, type Values } from '../field.ts'
+import { group, type KeyFault, type Values } from '../field.ts'
 import {
   addresses,
   boolean,
@@ -299,50 +299,39 @@ export type ClusterSection = Values<typeof clusterShape>
 export const legacyIdentityKeys: ReadonlySet<string> = new Set(['id', 'private_key'])
 
 /** Checks rules that involve several keys. Each result names the key to change and the reason. */
-export function clusterRules(cluster: ClusterSection): readonly { readonly key: string; readonly reason: string }[] {
-  const faults: { key: string; reason: string }[] = [
-    ...tcpRule('wan.listen_multiaddress', cluster.wan.listenMultiaddress, '/ip4/0.0.0.0/tcp/9196')
-  ]
+export function clusterRules(cluster: ClusterSection): readonly KeyFault[] {
+  const faults = [...tcpRule('wan.listen_multiaddress', cluster.wan.listenMultiaddress, '/ip4/0.0.0.0/tcp/9196')]
+  const refuse = (key: string, reason: string) => faults.push({ key, reason })
   const { replicationFactorMin: min, replicationFactorMax: max, peername, datacenter } = cluster
   if (!/^[a-z0-9_-]{1,64}$/.test(datacenter)) {
-    faults.push({
-      key: 'datacenter',
-      reason: `it is ${JSON.stringify(datacenter)}, and may have at most 64 letters, digits, - and _`
-    })
+    refuse('datacenter', `it is ${JSON.stringify(datacenter)}, and may have at most 64 letters, digits, - and _`)
   }
   if (cluster.mirrors.some(({ from }) => from === datacenter)) {
-    faults.push({ key: 'mirrors', reason: `it contains ${datacenter}, which is this datacenter` })
+    refuse('mirrors', `it contains ${datacenter}, which is this datacenter`)
   }
   if (peername.length > MAX_PEERNAME_CHARACTERS) {
-    faults.push({
-      key: 'peername',
-      reason: `it has ${peername.length} characters, and may have ${MAX_PEERNAME_CHARACTERS}`
-    })
+    refuse('peername', `it has ${peername.length} characters, and may have ${MAX_PEERNAME_CHARACTERS}`)
   }
   if (cluster.previousSecret !== undefined) {
     const { secret, previousSecret } = cluster
     if (secret === undefined) {
-      faults.push({ key: 'previous_secret', reason: 'it is set and secret is empty; put the new secret into secret' })
+      refuse('previous_secret', 'it is set and secret is empty; put the new secret into secret')
     } else if (Buffer.compare(secret, previousSecret) === 0) {
-      faults.push({ key: 'previous_secret', reason: 'it is the same as secret; put the new secret into secret' })
+      refuse('previous_secret', 'it is the same as secret; put the new secret into secret')
     }
   }
   if ((min === -1) !== (max === -1)) {
-    faults.push({
-      key: 'replication_factor_min',
-      reason: `it is ${min} and replication_factor_max is ${max}; either both are -1 or neither is`
-    })
+    refuse(
+      'replication_factor_min',
+      `it is ${min} and replication_factor_max is ${max}; either both are -1 or neither is`
+    )
   } else if (min > max) {
-    faults.push({
-      key: 'replication_factor_min',
-      reason: `it is ${min}, and must not be above replication_factor_max, ${max}`
-    })
+    refuse('replication_factor_min', `it is ${min}, and must not be above replication_factor_max, ${max}`)
   }
   const both = cluster.storingPeers.find((peer) => cluster.trustedPeers.includes(peer))
-  if (both !== undefined)
-    faults.push({ key: 'storing_peers', reason: `it contains ${both}, and so does trusted_peers` })
+  if (both !== undefined) refuse('storing_peers', `it contains ${both}, and so does trusted_peers`)
   if (cluster.pinOnlyOnTrustedPeers && cluster.pinOnlyOnUntrustedPeers) {
-    faults.push({ key: 'pin_only_on_trusted_peers', reason: 'it excludes pin_only_on_untrusted_peers; both are true' })
+    refuse('pin_only_on_trusted_peers', 'it excludes pin_only_on_untrusted_peers; both are true')
   }
   return faults
 }

@@ -70,11 +70,4 @@ export const tracingShape = {
   serviceName: text('cluster-daemon', 'Under which name.', { inert: true })
 } as const
 
-export type StatelessSection = Values<typeof statelessShape>
-export type PubsubmonSection = Values<typeof pubsubmonShape>
-export type BalancedSection = Values<typeof balancedShape>
-export type DiskSection = Values<typeof diskShape>
-export type TagsSection = Values<typeof tagsShape>
-export type PinqueueSection = Values<typeof pinqueueShape>
 export type MetricsSection = Values<typeof metricsShape>
-export type TracingSection = Values<typeof tracingShape>

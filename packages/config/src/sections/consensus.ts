@@ -3,7 +3,7 @@
  * `priority` and `bootstrap_expect`.
  */
 
-import type { Values } from '../field.ts'
+import type { KeyFault, Values } from '../field.ts'
 import { duration, integer, peerIds, requiredPath, text } from '../field-types.ts'
 import { deprecatedRaftKeys } from './deprecated.ts'
 
@@ -75,8 +75,8 @@ export const raftShape = {
 export type RaftSection = Values<typeof raftShape>
 
 /** Checks rules that involve several keys. */
-export function raftRules(raft: RaftSection): readonly { readonly key: string; readonly reason: string }[] {
-  const broken: { key: string; reason: string }[] = []
+export function raftRules(raft: RaftSection): readonly KeyFault[] {
+  const broken: KeyFault[] = []
   if (raft.electionTimeoutMs < raft.heartbeatTimeoutMs) {
     broken.push({
       key: 'election_timeout',

@@ -6,7 +6,7 @@
 import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from '@quorate/ipfs'
 import * as z from 'zod'
 import { peerIdOf } from '../addresses/peer-address.ts'
-import type { Values } from '../field.ts'
+import type { KeyFault, Values } from '../field.ts'
 import {
   address,
   addresses,
@@ -136,7 +136,7 @@ export const ipfshttpShape = {
 /** The values of `ipfs_connector.embedded`. Times in milliseconds, sizes in bytes. */
 export type EmbeddedSection = Values<typeof embeddedShape>
 
-export function embeddedRules(section: EmbeddedSection): readonly { readonly key: string; readonly reason: string }[] {
+export function embeddedRules(section: EmbeddedSection): readonly KeyFault[] {
   const { listenMultiaddress, bootstrapMultiaddress, sslCertFile, sslKeyFile } = section
   const fault = (key: string, address: string | undefined, reason: string) =>
     address === undefined ? [] : [{ key, reason: `${address} ${reason}` }]
@@ -161,6 +161,3 @@ export function embeddedRules(section: EmbeddedSection): readonly { readonly key
     ...fault('disks', repeatedFolder(section.disks), 'is in the list twice')
   ]
 }
-
-/** The values of `ipfs_connector.ipfshttp`. */
-export type IpfsHttpSection = Values<typeof ipfshttpShape>

@@ -2,7 +2,7 @@
 
 import * as z from 'zod'
 import type { Field } from '../field.ts'
-import { texts } from '../field-types.ts'
+import { field, splitList } from '../field-types.ts'
 
 /** Pins of a datacenter that are copied. */
 export interface MirrorRule {
@@ -26,15 +26,10 @@ const rule = z.union([
 
 /** The name of a datacenter is a rule for all its pins, also in the environment. */
 export function mirrorRules(meaning: string): Field<readonly MirrorRule[]> {
-  const { kind, fromText, fallback, isAbsent, options } = texts([], meaning, { omit: true })
-  return {
-    kind,
-    fromText,
-    fallback,
-    isAbsent,
-    options,
-    meaning,
+  return field([], meaning, {
+    options: { omit: true },
+    fromText: splitList,
     schema: z.array(rule).readonly(),
     allowed: 'a list of datacenters, or of {"from": "dc1", "name": "photos/", "metadata": {"tier": "gold"}}'
-  }
+  })
 }

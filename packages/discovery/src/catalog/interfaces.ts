@@ -1,6 +1,5 @@
 /** What Consul's HTTP API and DNS need from the catalog. Only `agent/` knows the classes behind these interfaces. */
 
-import type { CheckDefinition, CheckStatus, NodeServices, ServiceDefinition } from '@quorate/config'
 import type { CatalogSnapshot } from './snapshot.ts'
 
 /** The catalog of this datacenter (`catalog.ts`). */
@@ -20,27 +19,6 @@ export type OtherCatalog = CatalogSnapshot | 'unreachable'
 export interface OtherCatalogReader {
   /** @returns the catalog, without nodes if there is no such datacenter; or a promise that resolves when it has arrived. Undefined for this datacenter */
   read(datacenter: string): OtherCatalog | Promise<void> | undefined
-}
-
-/** The services and checks of this node (`registry.ts`). */
-export interface LocalServices {
-  /** What runs on this node. The same object until something changes. */
-  current(): NodeServices
-  ttlCheckCount(): number
-  /** Replaces the service with the same ID. Resolves when it is on disk. @throws {RegistryError} */
-  register(definition: ServiceDefinition): Promise<void>
-  /** @throws {RegistryError} */
-  deregister(id: string): Promise<void>
-  /** @throws {RegistryError} */
-  registerCheck(definition: CheckDefinition): Promise<void>
-  /** @throws {RegistryError} */
-  deregisterCheck(id: string): Promise<void>
-  /** Makes a service critical, or with an empty ID the node, until `endMaintenance`. Resolves when it is on disk. @throws {RegistryError} */
-  startMaintenance(serviceId: string, reason: string): Promise<void>
-  /** @throws {RegistryError} */
-  endMaintenance(serviceId: string): Promise<void>
-  /** A service reports its own status. @throws {RegistryError} if there is no such check with a `ttl` */
-  report(id: string, status: CheckStatus, output: string): void
 }
 
 /** A request that this node cannot carry out. */

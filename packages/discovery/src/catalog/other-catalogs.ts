@@ -68,11 +68,7 @@ export class OtherCatalogs implements OtherCatalogReader {
       if (json === undefined) throw new Error('the catalog is too large')
       if (answer.statusCode !== 200)
         throw Object.assign(new Error(json.slice(0, 200)), { code: answer.headers[errorCodeHeader.toLowerCase()] })
-      const found = nodes.parse(JSON.parse(json))
-      catalog = snapshotOf(
-        found.map((node) => ({ ...node, ip4: node.ip4, ip6: node.ip6, hostname: node.hostname })),
-        ''
-      )
+      catalog = snapshotOf(nodes.parse(JSON.parse(json)), '')
     } catch (error) {
       catalog = errorCode(error) === 'unknown-datacenter' ? snapshotOf([], '') : 'unreachable'
       this.#logger.debug({ datacenter, error: errorMessage(error) }, 'cannot read the catalog of a datacenter')

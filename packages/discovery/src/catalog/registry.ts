@@ -17,7 +17,7 @@ import type {
   Service,
   ServiceDefinition
 } from '@quorate/config'
-import { type LocalServices, RegistryError } from './interfaces.ts'
+import { RegistryError } from './interfaces.ts'
 import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
 import { readRegistered } from './registered-file.ts'
 import { RunningCheck } from './running-check.ts'
@@ -45,7 +45,8 @@ export interface RegistryInit {
   readonly logger: Logger
 }
 
-export class ServiceRegistry implements LocalServices, Startable {
+/** The methods that change the registry throw a {@link RegistryError} if they refuse the change. */
+export class ServiceRegistry implements Startable {
   readonly #init: RegistryInit
   #configured: Definitions
   #registered: Definitions = { services: [], checks: [] }
@@ -79,6 +80,7 @@ export class ServiceRegistry implements LocalServices, Startable {
     await this.#writing.idle()
   }
 
+  /** What runs on this node. The same object until something changes. */
   current(): NodeServices {
     if (this.#current !== undefined) return this.#current
     const { nodeMeta = {} } = this.#init
@@ -139,6 +141,7 @@ export class ServiceRegistry implements LocalServices, Startable {
     if (this.#isStarted) this.#update()
   }
 
+  /** Replaces the service with the same ID. Resolves when it is on disk. */
   async register(definition: ServiceDefinition): Promise<void> {
     const { id } = definition.service
     await this.#store(({ services, checks }) => ({
@@ -176,6 +179,7 @@ export class ServiceRegistry implements LocalServices, Startable {
     })
   }
 
+  /** Makes a service critical, or with an empty ID the node, until `endMaintenance`. Resolves when it is on disk. */
   async startMaintenance(serviceId: string, reason: string): Promise<void> {
     const check = maintenanceCheck(serviceId, reason)
     await this.#store((registered) => {
@@ -195,6 +199,7 @@ export class ServiceRegistry implements LocalServices, Startable {
     if (id !== '' && !this.current().services.some((service) => service.id === id)) throw this.#notRegistered(id)
   }
 
+  /** A service reports its own status. @throws {RegistryError} if there is no such check with a `ttl` */
   report(id: string, status: CheckStatus, output: string): void {
     const check = this.#running.get(id)
     if (check === undefined) throw unknownCheck(id)

@@ -6,25 +6,17 @@ import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Se
 import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
 
 /** A member with one address of each family, and what runs on it. */
-export interface CatalogNode {
-  readonly id: PeerIdString
-  readonly name: string
-  readonly datacenter: string
-  readonly role: GroupMember['role']
-  readonly status: GroupMember['status']
-  readonly tags: Readonly<Record<string, string>>
-  /** What its operator has set. See `nodeMeta`. */
-  readonly meta?: Readonly<Record<string, string>> | undefined
-  readonly ip4: string | undefined
-  readonly ip6: string | undefined
+export interface CatalogNode
+  extends Pick<GroupMember, 'id' | 'name' | 'datacenter' | 'role' | 'status' | 'tags'>,
+    NodeServices {
+  readonly ip4?: string | undefined
+  readonly ip6?: string | undefined
   /** Set if `ip6` is the best address of the node. */
   readonly prefersIp6?: boolean
   /** The name of a node that announces a DNS name in place of addresses. */
-  readonly hostname: string | undefined
+  readonly hostname?: string | undefined
   /** Of the cluster network; 0 while the address is unknown. */
   readonly port: number
-  readonly services: readonly Service[]
-  readonly checks: readonly Check[]
 }
 
 export interface ServiceInstance {

@@ -3,12 +3,13 @@
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { AccessTokens, HttpAgent, OwnRaftState, PeersApi, Pins } from '@quorate/ports'
-import type { CatalogReader, LocalServices } from '../catalog/interfaces.ts'
+import type { CatalogReader } from '../catalog/interfaces.ts'
+import type { ServiceRegistry } from '../catalog/registry.ts'
 
 export interface ConsulApiComponents {
   readonly catalog: CatalogReader
   readonly agent: HttpAgent
-  readonly registry: LocalServices
+  readonly registry: ServiceRegistry
   readonly pins: Pick<Pins, 'refresh'>
   readonly peer: { readonly peers: Pick<PeersApi, 'raft' | 'remove'> }
   /** Undefined on a client, and on a server whose consensus does not run. */

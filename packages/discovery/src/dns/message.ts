@@ -64,21 +64,18 @@ export function readQuery(bytes: Buffer): Query | Buffer | undefined {
   const packet = orUndefined(() => decode(bytes))
   if (packet === undefined) return refusal(bytes, rcodes.FORMERR)
   const { name, type, class: questionClass } = packet.questions![0]!
+  const opt = packet.additionals!.find((record) => record.type === 'OPT')
   const query = {
     id: packet.id!,
     recursionDesired: packet.flag_rd,
     question: bytes.subarray(HEADER_BYTES, end),
     name: name === '.' ? '' : name.toLowerCase(),
-    type
+    type,
+    ednsBytes: opt?.udpPayloadSize
   }
-  const opt = packet.additionals!.find((record) => record.type === 'OPT')
-  const ednsBytes = opt?.type === 'OPT' ? opt.udpPayloadSize : undefined
-  const empty = { answers: [], ttlSeconds: 0 }
-  if (opt?.type === 'OPT' && opt.ednsVersion !== 0)
-    return writeResponse({ ...query, ednsBytes }, { ...empty, rcode: rcodes.BADVERS }, MIN_UDP_BYTES)
-  if (questionClass !== 'IN')
-    return writeResponse({ ...query, ednsBytes }, { ...empty, rcode: rcodes.REFUSED }, MIN_UDP_BYTES)
-  return { ...query, ednsBytes }
+  const refuse = (rcode: number): Buffer => writeResponse(query, { rcode, answers: [], ttlSeconds: 0 }, MIN_UDP_BYTES)
+  if (opt !== undefined && opt.ednsVersion !== 0) return refuse(rcodes.BADVERS)
+  return questionClass === 'IN' ? query : refuse(rcodes.REFUSED)
 }
 
 /** The largest answer to a query that came over UDP. */

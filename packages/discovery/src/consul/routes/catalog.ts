@@ -4,7 +4,7 @@ import { listed } from '../../catalog/built-in.ts'
 import { SNAPSHOT_PATH } from '../../catalog/interfaces.ts'
 import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../catalog/snapshot.ts'
 import { badRequest, type ConsulContext } from '../catalog-reads.ts'
-import type { ConsulRoutes } from '../context.ts'
+import type { ConsulCall, ConsulRoutes } from '../context.ts'
 import { instanceJson, nodeJson, serviceJson } from '../json.ts'
 
 export function catalogRoutes({ agent, reads, revisions }: ConsulContext): ConsulRoutes {
@@ -39,13 +39,8 @@ export function catalogRoutes({ agent, reads, revisions }: ConsulContext): Consu
       })
     },
     'GET /v1/catalog/service/:service': (call) => {
-      const matches = nodeMetaFilter(call.query)
-      const wanted = call.query.getAll('tag')
-      return reads.read(call, (catalog) =>
-        (catalog.services.get(call.params.service?.toLowerCase() ?? '') ?? [])
-          .filter(({ node, service }) => matches(node) && wanted.every((tag) => service.tags.includes(tag)))
-          .map((instance) => instanceJson(instance, revisions))
-      )
+      const select = instanceFilter(call, call.query.getAll('tag'))
+      return reads.read(call, (catalog) => select(catalog).map((instance) => instanceJson(instance, revisions)))
     }
   }
 }
@@ -66,4 +61,13 @@ export function nodeMetaFilter(query: URLSearchParams): (node: CatalogNode) => b
     return [text.slice(0, at), text.slice(at + 1)] as const
   })
   return (node) => wanted.every(([key, value]) => nodeMeta(node)[key] === value)
+}
+
+/** Returns a function that selects the instances of the service in the path that match `node-meta` and have all `tags`. */
+export function instanceFilter({ params, query }: ConsulCall, tags: readonly string[] = []) {
+  const matches = nodeMetaFilter(query)
+  return ({ services }: CatalogSnapshot) =>
+    (services.get(params.service?.toLowerCase() ?? '') ?? []).filter(
+      ({ node, service }) => matches(node) && tags.every((tag) => service.tags.includes(tag))
+    )
 }

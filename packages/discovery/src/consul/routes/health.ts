@@ -5,11 +5,11 @@ import type { CatalogNode } from '../../catalog/snapshot.ts'
 import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
 import { checkJson, nodeJson, serviceJson } from '../json.ts'
-import { findNode, nodeMetaFilter, present } from './catalog.ts'
+import { findNode, instanceFilter, nodeMetaFilter, present } from './catalog.ts'
 
 export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes {
-  const json = (node: CatalogNode, checks: readonly Check[]) =>
-    checks.map((check) => checkJson(node, check, revisions.of(node.id)))
+  const json = (node: CatalogNode, checks: readonly Check[], isShown = (_check: Check) => true) =>
+    checks.filter(isShown).map((check) => checkJson(node, check, revisions.of(node.id)))
   return {
     'GET /v1/health/node/:node': (call) =>
       reads.read(call, (catalog) => {
@@ -17,26 +17,20 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
         return node === undefined ? [] : json(node, node.checks)
       }),
     'GET /v1/health/checks/:service': (call) => {
-      const matches = nodeMetaFilter(call.query)
+      const select = instanceFilter(call)
       return reads.read(call, (catalog) =>
-        (catalog.services.get(call.params.service?.toLowerCase() ?? '') ?? [])
-          .filter(({ node }) => matches(node))
-          .flatMap(({ node, service, checks }) =>
-            json(
-              node,
-              checks.filter(({ serviceId }) => serviceId === service.id)
-            )
-          )
+        select(catalog).flatMap(({ node, service, checks }) =>
+          json(node, checks, ({ serviceId }) => serviceId === service.id)
+        )
       )
     },
+
     'GET /v1/health/service/:service': (call) => {
-      const { query, params } = call
-      const matches = nodeMetaFilter(query)
-      const wanted = query.getAll('tag')
+      const { query } = call
+      const select = instanceFilter(call, query.getAll('tag'))
       const onlyPassing = query.has('passing') && !['false', '0'].includes(query.get('passing')!)
       return reads.read(call, (catalog) =>
-        (catalog.services.get(params.service?.toLowerCase() ?? '') ?? [])
-          .filter(({ node, service }) => matches(node) && wanted.every((tag) => service.tags.includes(tag)))
+        select(catalog)
           .filter(({ status }) => !onlyPassing || status === 'passing')
           .map(({ node, service, checks }) => ({
             Node: nodeJson(node, revisions),
@@ -53,12 +47,7 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
       return reads.read(call, (catalog) =>
         present(catalog)
           .filter(matches)
-          .flatMap((node) =>
-            json(
-              node,
-              node.checks.filter(({ status }) => state === 'any' || status === state)
-            )
-          )
+          .flatMap((node) => json(node, node.checks, ({ status }) => state === 'any' || status === state))
       )
     }
   }
