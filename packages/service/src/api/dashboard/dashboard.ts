@@ -1,6 +1,6 @@
 /**
- * Serves the web page at `/ui/`, on the listener of the REST API, so that the page has the same origin and the same access rules as the API.
- * Registered by `rest-api.ts`.
+ * Serves the dashboard at `/ui/`. It uses the listener of the REST API, so that the page has the same origin and the
+ * same access rules as the API. Registered by `rest-api.ts`.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -10,7 +10,10 @@ import { type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardFile, dashboardFiles } from './files.ts'
 
-/** The page loads nothing from other origins, and no other page can show it in a frame. Content of users never becomes a script. */
+/**
+ * Security headers for the dashboard. They forbid loading anything from other origins, showing the page in a frame, and
+ * turning user content into a script.
+ */
 const HEADERS = {
   'Content-Security-Policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -24,15 +27,19 @@ const HEADERS = {
 
 export const isDashboardPath = (path: string): boolean => path === '/ui' || path.startsWith('/ui/')
 
-/** A browser behind a proxy may not reach the gateway. Its links lead to the API instead. */
+/**
+ * Returns the gateway URL for links in the page, or an empty string if the request may have come through a proxy. A
+ * browser behind a proxy may be unable to reach the gateway, so the page then links to the API instead.
+ */
 const gatewayFor = (request: IncomingMessage, url = ''): string => (mayBeForwarded(request) ? '' : url)
 
 const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
 
 /**
- * The files contain nothing of the cluster, so everybody may load them. Only `/ui/` needs credentials, which makes a browser ask for a password.
+ * Registers the routes of the dashboard. Its static files contain no data of the cluster, so anybody may load them. The
+ * page `/ui/` itself requires credentials, which makes a browser ask for a password.
  *
- * @param gateway - the URL of the gateway of this peer; undefined if it has none
+ * @param gateway - returns the URL of this peer's gateway, or undefined if it has none
  */
 export function dashboardRoutes(
   app: FastifyInstance,
@@ -41,17 +48,18 @@ export function dashboardRoutes(
 ): void {
   const open = { config: { role: 'none' } }
   const guarded = { config: { role: 'read', rule: forEverySender } }
-  // Relative, like every address in the page, so that it works under any path of a proxy.
+  // The redirect is relative, like every URL in the page, so that it works when a proxy serves the page under another
+  // path.
   app.get('/ui', open, (_request, reply) => reply.code(307).header('Location', 'ui/').send())
   const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
     if (!(error instanceof UnauthorizedError)) throw error
-    // The browser shows this if the user gives it no password.
+    // The browser shows this sign-in page if the user cancels the password prompt.
     sendPage(reply.code(401), true).catch((failure: unknown) => void reply.send(failure))
   }
   for (const path of ['/ui/', '/ui/index.html'])
     app.get(path, { ...guarded, errorHandler }, (_request, reply) => sendPage(reply, false))
   app.get('/ui/sign-in', open, (_request, reply) => sendPage(reply, true))
-  // Only for the page, which shows what its user may do.
+  // This route exists only for the dashboard, which uses it to show what the current user may do.
   app.get('/ui/session', guarded, ({ raw }, reply) => {
     const { name, role, tokenId, owner, names } = senderOf(raw)!
     return reply
@@ -73,7 +81,7 @@ async function sendPage(reply: FastifyReply, needsToken: boolean): Promise<Fasti
   return reply.send(needsToken ? Buffer.from(body.toString().replace('<html', '<html data-needs-token')) : body)
 }
 
-/** Also sets its headers. */
+/** Looks up a file of the dashboard, and sets the response headers for it. */
 async function fileFor(reply: FastifyReply, name: string): Promise<DashboardFile> {
   const file = (await dashboardFiles()).get(name)
   if (file === undefined) throw new RouteNotFoundError()

@@ -1,4 +1,7 @@
-/** Finds the files of the web page: beside the program in the package `quorate`, and built from their source in a checkout. */
+/**
+ * Loads the files of the dashboard. In the published package `quorate`, they are in a folder next to the program. In a
+ * source checkout, they are built on demand.
+ */
 
 import { createHash } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
@@ -23,7 +26,10 @@ const TYPES: Readonly<Record<string, string>> = {
 
 let files: Promise<ReadonlyMap<string, DashboardFile>> | undefined
 
-/** Reads or builds the files for the first caller, and again after a failure. */
+/**
+ * Returns the files by name. They are loaded on the first call and then cached. After a failure, the next call tries
+ * again.
+ */
 export function dashboardFiles(): Promise<ReadonlyMap<string, DashboardFile>> {
   files ??= load().catch((error: unknown) => {
     files = undefined
@@ -38,7 +44,7 @@ async function load(): Promise<ReadonlyMap<string, DashboardFile>> {
   return new Map(await Promise.all(prepared))
 }
 
-/** @returns undefined in a checkout */
+/** Reads the prebuilt files. @returns undefined in a source checkout, which has none */
 async function readShipped(): Promise<ReadonlyMap<string, Uint8Array> | undefined> {
   const folder = fileURLToPath(new URL('./ui', import.meta.url))
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {

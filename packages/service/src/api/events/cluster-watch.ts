@@ -1,6 +1,7 @@
 /**
- * Finds out what has changed in the cluster: the members, the leader and the alerts each second, and the numbers of all peers every two seconds. Runs
- * while somebody reads the events (`event-hub.ts`).
+ * Polls the cluster and turns changes into events. It checks the members, the leader and the alerts every second, and
+ * collects statistics from all peers every two seconds. It runs only while the event stream has readers
+ * (`event-hub.ts`).
  */
 
 import { errorMessage, type Logger, pause } from '@quorate/base'
@@ -29,7 +30,7 @@ export interface ClusterWatchComponents {
   readonly logger: Logger
 }
 
-/** The numbers of changes of the pinset since the start. */
+/** How many pins and unpins have occurred since the watch started. */
 export interface ChangeCounts {
   pins: number
   unpins: number
@@ -49,7 +50,10 @@ export class ClusterWatch {
     this.#changes = changes
   }
 
-  /** What the reader of later events has to know. */
+  /**
+   * Returns the `state` event: the current state of the cluster, which a new reader needs in order to interpret later
+   * events.
+   */
   state(): StateEvent {
     const foundingId = this.#parts.foundingId?.()
     return {
@@ -69,7 +73,7 @@ export class ClusterWatch {
     this.#alerts = await this.#alertsNow(signal).catch(() => new Map())
   }
 
-  /** Publishes changes until the signal aborts. @param isMeasured - whether somebody wants the numbers */
+  /** Publishes changes until the signal aborts. @param isMeasured - returns whether any reader wants `stats` events */
   async run(signal: AbortSignal, isMeasured: () => boolean): Promise<void> {
     const measure = this.#measurer()
     await Promise.all([
@@ -119,7 +123,7 @@ export class ClusterWatch {
     return new Map(alerts.map((alert) => [`${alert.name} ${alert.peer}`, alert]))
   }
 
-  /** @returns measures what has happened since the last call */
+  /** @returns a function that builds a `stats` event, with rates for the time since its previous call */
   #measurer(): (signal: AbortSignal) => Promise<StatsEvent> {
     const { peer, members } = this.#parts
     let before = { atMs: performance.now(), ...this.#changes }
@@ -145,7 +149,8 @@ export class ClusterWatch {
         peers: members.list().map(({ id, peername, status }): PeerStats => {
           const counted = peerMap[id]
           const server = raftOf.get(id)
-          // Members that hold no pins are not asked.
+          // A member that stores no pins is not asked for counts, so its membership status decides whether it has an
+          // error.
           const error = counted?.error ?? (status === 'alive' ? '' : 'the peer does not answer')
           return {
             id,
@@ -154,7 +159,7 @@ export class ClusterWatch {
             copies: counted?.copies ?? {},
             lagEntries:
               server === undefined || server.error !== '' ? undefined : Math.max(0, commitIndex - server.appliedIndex),
-            // The last metric of a peer stays valid for some time after its failure.
+            // Omit the disk of a failed peer, because its last metric stays valid for some time after the failure.
             disk: error === '' ? disks.get(id) : undefined
           }
         })
@@ -193,7 +198,10 @@ function membersNow(members: Members): Map<PeerIdString, EventMember> {
   return new Map(members.list().map((member) => [member.id, describe(member)]))
 }
 
-/** The average over all changes that were proposed since `before`. */
+/**
+ * Returns the average commit latency of all servers since the counters in `before` were read, or undefined if nothing
+ * was committed.
+ */
 function averageCommitMs(
   raft: readonly RaftPeer[],
   before: ReadonlyMap<PeerIdString, RaftPeer['commits']>

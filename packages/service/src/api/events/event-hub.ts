@@ -1,8 +1,10 @@
 /**
- * Sends what happens in the cluster to any number of readers: changes of the pinset, of this peer's copies, of the members, the leader and the alerts,
- * and measured numbers. `api/rest/routes/events.ts` sends it to callers, and `client-role/follow-pins.ts` reads the changes of the pinset from here.
+ * Streams the events of the cluster to many readers: changes of the pinset, of this peer's copies, of the members, of
+ * the leader and of the alerts, as well as statistics. `api/rest/routes/events.ts` sends the events to callers. On a
+ * client, the changes of the pinset come from `client-role/follow-pins.ts`.
  *
- * All events are in one `EventLog` in memory. A reader that is too slow for it continues with `restored`. Nothing runs while nobody reads.
+ * All readers share one `EventLog` in memory. A reader that falls behind that log gets a `restored` event, which means
+ * that it has missed events, and continues with the newest ones. While there are no readers, nothing runs.
  */
 
 import { Wakeup } from '@quorate/base'
@@ -13,11 +15,11 @@ import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './
 import { EventLog } from './event-log.ts'
 import { eventOf, listedEventOf, SILENCE_MS, sent } from './sent-event.ts'
 
-/** Each reader has a connection, which takes a file descriptor. */
+/** Maximum number of concurrent readers. Each reader's connection takes a file descriptor. */
 const MAX_READERS = 256
-/** Events that come within this time are sent together. */
+/** Events that occur within this time are sent together. */
 const COLLECT_MS = 20
-/** Approximate size of a block. */
+/** Approximate maximum size of a block, which is a group of events that is sent to a reader at once. */
 const BLOCK_CHARACTERS = 64 * 1024
 const BLOCK_EVENTS = 1_000
 
@@ -32,14 +34,15 @@ export interface EventHubComponents extends ClusterWatchComponents {
   readonly ownerEvents: OwnerEvents
   readonly tracker: Pick<LocalPinTracker, 'follow'>
   /**
-   * Calls the listener with the changes of the whole pinset, also those after a log index, as far as they are known. Resolves when it has begun.
+   * Subscribes a listener to the changes of the whole pinset. If a log index is given, it first replays the changes
+   * after that index, as far as they are still known. Resolves once the subscription is active.
    *
-   * @returns stops the calls
+   * @returns a function that unsubscribes the listener
    */
   readonly followPins: FollowPins
 }
 
-/** What runs while there are readers. */
+/** The event log and the watch that fills it. They exist only while there are readers. */
 interface Source {
   readonly log: EventLog
   readonly watch: ClusterWatch
@@ -54,7 +57,7 @@ export class EventHub implements ClusterEvents {
   #source: Promise<Source> | undefined
   #wake: NodeJS.Timeout | undefined
 
-  /** @param id - of this peer */
+  /** @param id - the ID of this peer */
   constructor(components: EventHubComponents, id: string) {
     this.#parts = components
     this.#id = id
@@ -64,7 +67,7 @@ export class EventHub implements ClusterEvents {
     if (owner !== undefined) return yield* this.#parts.ownerEvents(owner, query, signal)
     if (this.#readers.size >= MAX_READERS)
       throw new ApiError('too-many-streams', `this peer already sends events to ${MAX_READERS} clients`)
-    // A copy, because the same query may be used twice.
+    // The query is copied, because two readers may pass the same object and each needs its own entry in the set.
     const reader = { ...query }
     this.#readers.add(reader)
     try {
@@ -115,7 +118,10 @@ export class EventHub implements ClusterEvents {
     }
   }
 
-  /** Resolves with true when there are new events, with false after a silence, and when the signal aborts. */
+  /**
+   * Waits for new events. Resolves with true if there are new events or the signal aborts, and with false after
+   * `SILENCE_MS` without events.
+   */
   async #changed(signal: AbortSignal): Promise<boolean> {
     const wakeup = new Wakeup()
     this.#waiting.add(wakeup)

@@ -1,6 +1,6 @@
 /**
- * The latest events in memory. All readers share them, so a slow reader costs no memory: it loses its place when the events that it has not read are
- * dropped. Used by `event-hub.ts`.
+ * Keeps the latest events in memory. All readers share them, so a slow reader uses no additional memory. If events are
+ * dropped before a reader has read them, that reader misses them. Used by `event-hub.ts`.
  */
 
 import { type ClusterEvent, clusterEventCodec, type EventType, encodeJson } from '@quorate/client/api'
@@ -8,28 +8,33 @@ import { approximateBytes, RecentList, type Sized } from '../../state/recent-lis
 
 const KEPT_EVENTS = 10_000
 const KEPT_BYTES = 16 * 1024 * 1024
-/** Encoded events are kept for the other readers up to this size together. */
+/** Maximum total size of the cached JSON of events. The cache lets readers share one encoding of each event. */
 const MAX_ENCODED_CHARACTERS = 16 * 1024 * 1024
 
-/** One event. */
 export interface LoggedEvent {
   readonly type: EventType
-  /** The log index of a change of the pinset. Undefined for other events. */
+  /** The Raft log index, if the event is a change of the pinset. Undefined for other events. */
   readonly index: number | undefined
-  /** Whether this is the last change of its index, so that a reader can continue after the index. */
+  /**
+   * Whether this is the last change with its log index. A reader can resume from an index only after it has received
+   * this change.
+   */
   readonly isLast: boolean
-  /** As JSON. */
+  /** The event, encoded as JSON. */
   readonly data: string
-  /** Set for the change of a hidden pin, which only mirrors get. Other readers get this event instead, or none. */
+  /**
+   * Set if the event concerns a hidden pin, which is a replaced pin that the API does not list. Only mirrors get such
+   * an event. Other readers get the event `instead`, or nothing if that is undefined.
+   */
   readonly hidden?: { readonly instead: ClusterEvent | undefined } | undefined
 }
 
-/** The total size of the encoded events. */
+/** The total size of the cached JSON of all events. */
 interface Budget {
   characters: number
 }
 
-/** Encodes its event when the first reader needs it. */
+/** An event in the log. It is encoded as JSON when the first reader needs it. */
 class Entry implements LoggedEvent, Sized {
   readonly type: EventType
   readonly index: number | undefined
@@ -66,17 +71,20 @@ class Entry implements LoggedEvent, Sized {
 export class EventLog {
   readonly #budget: Budget = { characters: 0 }
   readonly #entries: RecentList<Entry>
-  /** The position of the first entry. Positions count all events since the start. */
+  /**
+   * The position of the oldest entry that is still kept. Positions number all events since this log was created,
+   * including dropped ones.
+   */
   #first = 0
   #lastChange: Entry | undefined
-  /** The log has every change of the pinset after this index. */
+  /** This event log contains every change of the pinset after this Raft log index. */
   #completeAfter = 0
 
   constructor(limit = KEPT_EVENTS) {
     this.#entries = new RecentList(limit, KEPT_BYTES)
   }
 
-  /** The position of the next event. */
+  /** The position that the next event will get. */
   get end(): number {
     return this.#first + this.#entries.items.length
   }
@@ -86,7 +94,7 @@ export class EventLog {
     return Math.max(this.#completeAfter, this.#lastChange?.index ?? 0)
   }
 
-  /** @param index - the log index if the event is a change of the pinset */
+  /** Appends an event. @param index - the Raft log index, if the event is a change of the pinset */
   push(event: ClusterEvent, index?: number, hidden?: LoggedEvent['hidden']): void {
     const entry = new Entry(event, index, this.#budget)
     entry.hidden = hidden
@@ -103,15 +111,20 @@ export class EventLog {
     for (const old of dropped) old.drop()
   }
 
-  /** @returns the position after the changes up to `index`; undefined if some of the later ones are missing */
+  /**
+   * Returns the position from which a reader resumes if it has seen all changes up to the Raft log index `index`.
+   * Returns undefined if some later changes are not available.
+   */
   positionAfter(index: number): number | undefined {
-    // An index beyond the last one is that of a peer that is ahead of this one, or of another cluster.
+    // An index beyond the latest one comes from a peer that is ahead of this peer, or from another cluster.
     if (index < this.#completeAfter || index > this.lastIndex) return undefined
     const at = this.#entries.items.findIndex((entry) => entry.index !== undefined && entry.index > index)
     return at === -1 ? this.end : this.#first + at
   }
 
-  /** @returns the events from a position on, at most `count`; undefined if they were dropped */
+  /**
+   * Returns up to `count` events, starting at `position`. Returns undefined if the event at that position was dropped.
+   */
   read(position: number, count: number): readonly LoggedEvent[] | undefined {
     const at = position - this.#first
     return at < 0 ? undefined : this.#entries.items.slice(at, at + count)

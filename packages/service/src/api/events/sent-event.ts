@@ -1,9 +1,12 @@
-/** What the streams of the operators and of owners have in common. */
+/** Converts changes of the pinset to events. The event streams of the operators and of owners share this code. */
 
 import { type ClusterEvent, clusterEventCodec, encodeJson } from '@quorate/client/api'
 import type { PinsetChange, SentEvent } from '@quorate/ports'
 
-/** A reader that hears nothing for this time gets an empty block, so that both sides notice a broken connection. */
+/**
+ * After this long without events, a reader is sent an empty block as a keepalive, so that both sides notice a broken
+ * connection.
+ */
 export const SILENCE_MS = 15_000
 
 export function eventOf(change: PinsetChange): ClusterEvent {
@@ -18,7 +21,11 @@ export function eventOf(change: PinsetChange): ClusterEvent {
     : change
 }
 
-/** A hidden pin leaves the lists when it is replaced, and nothing that happens to it later is an event. Mirrors get `eventOf` instead. */
+/**
+ * Returns the event that ordinary readers get for a change of a hidden pin, which is a replaced pin that the API does
+ * not list. The change that hides the pin is reported as an unpin, and later changes produce no event. Mirrors get the
+ * result of `eventOf` instead.
+ */
 export function listedEventOf(change: Exclude<PinsetChange, { type: 'restored' }>): ClusterEvent | undefined {
   return change.hidden === 'now' ? { type: 'unpin', cid: change.pin.cid, name: change.pin.name } : undefined
 }

@@ -1,8 +1,9 @@
 /**
- * Serves the metrics of a peer to Prometheus, as configured in `observations.metrics`. It uses plain HTTP without authentication, and
- * therefore listens on loopback by default. Created by `agent/shared/metrics.ts`.
+ * Serves the metrics of a peer to Prometheus, as configured in `observations.metrics`. It uses plain HTTP without
+ * authentication, and therefore listens on loopback by default. Created by `agent/shared/metrics.ts`.
  *
- * Most values are read at each request. Only the pins by status are counted every `reporting_interval`, because that takes longer.
+ * Most values are read at each request. Only the pins by status are counted every `reporting_interval`, because that
+ * takes longer.
  *
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/
  */
@@ -25,22 +26,25 @@ import { addProcessMetrics, createRegistry } from '../../node/telemetry/metrics/
 import type { Observed, PinStates } from '../../node/telemetry/metrics/table.ts'
 import type { OpResult } from '../../state/ops.ts'
 
-/** Enough for several Prometheus servers. */
+/** Maximum number of connections, which is enough for several Prometheus servers. */
 const MAX_CONNECTIONS = 32
-/** Requests are small and have no body. */
+/** Timeout for receiving a request. It can be short, because requests are small and have no body. */
 const REQUEST_TIMEOUT_MS = 10_000
-/** A client that reaches no server must still serve its own metrics. */
+/**
+ * Timeout for the metrics that depend on other peers. A client that cannot reach any server must still serve its own
+ * metrics.
+ */
 const REPORT_TIMEOUT_MS = 1_000
 
 export interface MetricsServerComponents {
-  /** Undefined on a client. */
+  /** The Raft node. Undefined on a client. */
   readonly raft: Pick<Raft<OpResult>, 'metrics'> | undefined
   readonly pinset: Pick<PinsetReader, 'count'>
   readonly tracker: Pick<PinTracker, 'statusAll'>
   readonly monitor: Pick<PeerMonitor, 'lastOf'>
-  /** On a client, this asks a server. */
+  /** Returns the metrics that the members have published. On a client, this sends a request to a server. */
   readonly report?: ClusterHealth['report']
-  /** Undefined on a client. */
+  /** Lists the owners. Undefined on a client. */
   readonly owners?: Pick<OwnersApi, 'list'>
   /** The mirrors that this peer runs. @default none */
   readonly mirrors?: () => Observed['mirrors']
@@ -56,11 +60,11 @@ export interface MetricsServerInit {
   /** The ID of this peer. */
   readonly id: string
   readonly section: Pick<MetricsSection, 'prometheusEndpoint' | 'reportingIntervalMs'> & Partial<MetricsSection>
-  /** The name of the disk informer's metric, if there is one. */
+  /** The name of the metric under which this peer publishes its disk space, or undefined if it publishes none. */
   readonly diskMetric: string | undefined
-  /** The names of this peer in the DNS of the cluster, which need no entry in `allowed_hosts`. */
+  /** The host names of this peer in the cluster's DNS. They are accepted without an entry in `allowed_hosts`. */
   readonly ownHosts?: readonly string[]
-  /** Include metrics of the process. @default true */
+  /** Whether to include the metrics of the Node.js process. @default true */
   readonly process?: boolean
 }
 
@@ -93,7 +97,7 @@ export class MetricsServer implements Startable {
     limitPipelining(this.#server)
   }
 
-  /** The URL of the metrics, with the real port. */
+  /** The URL of the metrics, with the port that the server is actually listening on. */
   get url(): string {
     const address = this.#server.address()
     if (address === null || typeof address === 'string') throw new Error('the metrics are not served')
@@ -155,7 +159,7 @@ export class MetricsServer implements Startable {
     const there = connected()
     const { id, diskMetric } = this.#init
     return {
-      // Without consensus, the registry has no metrics that read this.
+      // The cast is safe on a client, because its registry has no metrics that read this field.
       raft: raft?.metrics() as RaftMetrics,
       ipfs: ipfsCounts(),
       pins: pinset.count(),
@@ -175,13 +179,20 @@ export class MetricsServer implements Startable {
     return schedule && { ...schedule, ageMs: schedule.good && nowMs - schedule.good.atMs }
   }
 
-  /** A server without a quorum must still serve its other metrics. */
+  /**
+   * Lists the owners. Returns an empty list on failure, because a server without a quorum must still serve its other
+   * metrics.
+   */
   async #owners(): Promise<readonly Owner[]> {
     const pages = this.#parts.owners?.list({ signal: AbortSignal.timeout(REPORT_TIMEOUT_MS) }) ?? []
     return (await Array.fromAsync(pages).catch(() => [])).flat()
   }
 
-  /** Beyond loopback, Prometheus may know this peer by any DNS name, so the check needs `allowed_hosts` there. */
+  /**
+   * Returns why the request's host name is refused, or undefined if it is accepted. If the server listens on an address
+   * other than loopback, Prometheus may use any DNS name for it. The host is then checked only if `allowed_hosts` is
+   * configured.
+   */
   #hostRefusal({ headers }: IncomingMessage, client: Client): string | undefined {
     const { section, ownHosts = [] } = this.#init
     const { allowedHosts = [] } = section

@@ -1,6 +1,6 @@
 /**
- * Puts together what the endpoints call: the operations on pins, peers and content. They use the interfaces `Members`, `Pins` and `PinTracker`,
- * so they work on a server and on a client.
+ * Assembles the operations on pins, peers and content that the HTTP endpoints call. The operations depend only on
+ * interfaces such as `Members`, `Pins` and `PinTracker`, so they work both on a server and on a client.
  */
 
 import { ApiError, errorCodes } from '@quorate/client/api'
@@ -30,27 +30,40 @@ export interface ClusterPeerComponents
     Pick<ClusterBlocksComponents, 'ipfsNodeOf' | 'logger'>,
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector
-  /** The same node without the denied blocks. @default `connector` */
+  /** A connector to the same IPFS node that refuses denied blocks. @default `connector` */
   readonly refusing?: IpfsConnector
   readonly denyList?: DenyListSource
   readonly copies: Copies
   readonly trash: TrashApi
-  /** Called with what an upload has left behind when it was refused for a denied block. */
+  /**
+   * Called when an upload is refused because it contains a denied block. The argument describes what the upload had
+   * already stored.
+   */
   readonly onRefused: (refusal: RefusedUpload) => void
   readonly workers: Pick<Workers, 'list'>
 }
 
 export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOperationsInit, ContentOperationsInit {
   readonly version: string
-  /** Rejects all calls that change the cluster. */
+  /** If true, this peer rejects all requests that change the cluster. */
   readonly followerMode: boolean
-  /** Whether this member only stores. The servers refuse its writes, and this says so before an upload is read. */
+  /**
+   * Whether this peer is a storing member. The servers would refuse its writes anyway, but this check rejects an upload
+   * before its body is read.
+   */
   readonly onlyStores?: () => boolean
-  /** Adds a remedy to the message of a failed pin or upload. @default none */
+  /**
+   * Adds advice on how to fix the problem to the error message of a failed pin or upload.
+   *
+   * @default the message is unchanged
+   */
   readonly advise?: (message: string) => string
 }
 
-/** The operations that a peer has without any feature, and the parts behind them on which the features build. */
+/**
+ * The core operations of a peer, which exist without any feature, together with the components on which the features
+ * build.
+ */
 export interface CorePeer {
   readonly api: Pick<
     ClusterPeer,
@@ -59,11 +72,13 @@ export interface CorePeer {
   readonly blocks: BlockReader
   readonly content: ContentOperations
   readonly status: ClusterStatus
-  /** @throws {ApiError} if this peer must not change the cluster, because it is in follower mode or only stores */
+  /**
+   * @throws {ApiError} if this peer must not change the cluster, because it is in follower mode or is a storing member
+   */
   readonly refuseFollower: () => void
 }
 
-/** Also registers the RPC methods that the same operations of other peers call. */
+/** Creates the core operations of a peer, and registers the RPC methods that these operations call on other peers. */
 export function createClusterPeer(components: ClusterPeerComponents, init: ClusterPeerInit): CorePeer {
   const { members, pins, connector, copies, rpc, health, workers, onRefused } = components
   const { refusing = connector, denyList } = components
@@ -77,7 +92,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   }
   const advised = (error: unknown): unknown => {
     const message = error instanceof Error ? init.advise?.(error.message) : undefined
-    // The message of a `DOMException` cannot be assigned.
+    // `Reflect.set` is used because assigning to the read-only message of a `DOMException` would throw.
     if (message !== undefined) Reflect.set(error as Error, 'message', message)
     return error
   }

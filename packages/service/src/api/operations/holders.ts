@@ -1,4 +1,7 @@
-/** Asks any peer, this one included, about the content that it holds, and answers these questions for the other peers. */
+/**
+ * Sends requests about stored content to any peer, including this one: disk usage, sizes of pins, pending removals and
+ * garbage collection. It also handles the same requests from other peers.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, TrackerStatus } from '@quorate/client/api'
@@ -9,13 +12,20 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { dagBytes } from './dag-size.ts'
 
-/** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block, which can take a day. The holder has its own limit, `repogc_timeout`. */
+/**
+ * Timeout between two batches of results from a garbage collection on another peer. It is long, because the IPFS node
+ * reads every pin before it deletes the first block, which can take a day. The other peer enforces its own timeout,
+ * `repogc_timeout`.
+ */
 const GC_SILENCE_MS = 7 * 24 * 60 * 60 * 1000
 
 /** Timeout for the sizes of pins, which the holder reads from its disk. */
 const SIZES_TIMEOUT_MS = 30_000
 
-/** A peer may have to read many changes, and to count many copies. */
+/**
+ * Timeout for counting a peer's pending removals. The peer may first have to catch up with many changes, and then count
+ * many copies.
+ */
 const REMOVALS_TIMEOUT_MS = 30_000
 
 /** Statuses of a copy that is waiting to be removed. */
@@ -30,7 +40,10 @@ export interface HoldersComponents {
 
 export interface HoldersInit {
   readonly id: PeerIdString
-  /** Called when garbage was collected on this peer, so that it reports its free space before new pins are allocated. */
+  /**
+   * Called after a garbage collection on this peer, so that the peer publishes its new free space before more pins are
+   * allocated.
+   */
   readonly onCollected: () => void
 }
 
@@ -49,7 +62,10 @@ export class Holders {
     return peer === this.#init.id ? connector.repoStat(call) : rpc.call(peer, rpcMethods.ipfs.repoStat, null, call)
   }
 
-  /** The number of copies that a peer has to remove, because of any change that was committed before. */
+  /**
+   * Returns the number of copies that a peer still has to remove. It takes into account every change that was committed
+   * before this call.
+   */
   async keptCopies(peer: PeerIdString, call: AbortOptions): Promise<number> {
     const { pins, rpc, tracker } = this.#parts
     if (peer !== this.#init.id) {
@@ -62,7 +78,10 @@ export class Holders {
     return count
   }
 
-  /** The sizes of pins that a peer holds; 0 for those that its IPFS node cannot read. */
+  /**
+   * Returns the sizes of pins that a peer holds. The size is 0 for a pin whose root block the peer's IPFS node cannot
+   * read.
+   */
   async pinSizes(peer: PeerIdString, cids: readonly CidString[], call: AbortOptions): Promise<readonly number[]> {
     if (peer === this.#init.id) return await this.#pinSizesHere(cids, call)
     const options = { ...call, timeoutMs: SIZES_TIMEOUT_MS }
@@ -84,7 +103,11 @@ export class Holders {
     )
   }
 
-  /** @param call - `collectUnknown` applies only to this peer */
+  /**
+   * Runs a garbage collection on a peer, and yields the deleted blocks.
+   *
+   * @param call - `collectUnknown` takes effect only if `peer` is this peer
+   */
   collectGarbage(peer: PeerIdString, call: RepoGcOptions): AsyncIterable<{ cid: CidString }> {
     return peer === this.#init.id
       ? this.#collectHere(call)

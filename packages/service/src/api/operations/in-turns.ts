@@ -1,13 +1,17 @@
-/** Reads several streams at once, and yields the items of each without those of another in between. Used by `repositories.ts`. */
+/**
+ * Reads several streams concurrently, and yields their items grouped by stream, never interleaved. Used by
+ * `repositories.ts`.
+ */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
 /**
- * The next stream is one that has ended. A running one may hold up the others, so it gets its turn only when it is the last, or when the limit is
- * reached and it has the most waiting items.
+ * Yields all items of one stream, then all items of the next. Streams that have finished are yielded first, because
+ * yielding a stream that is still running delays the others. A running stream is chosen only if it is the last one, or
+ * if the buffer is full. In the second case, it is the stream with the most buffered items.
  *
- * @param sources - they must not throw. The caller makes them end if it stops early
- * @param limit - the number of items that may wait, of all streams together, besides one of each
+ * @param sources - the streams, which must not throw. If the consumer stops early, it must also abort them
+ * @param limit - the maximum number of buffered items of all streams together. Each stream may buffer one more
  */
 export async function* inTurns<T>(sources: readonly AsyncIterable<T>[], limit: number): AsyncGenerator<T> {
   let changed = Promise.withResolvers<void>()
@@ -38,7 +42,8 @@ export async function* inTurns<T>(sources: readonly AsyncIterable<T>[], limit: n
         (mustBegin ? streams.reduce((a, b) => (b.items.length > a.items.length ? b : a)) : undefined)
       if (next === undefined) {
         await changed.promise
-        // Streams that end at about the same time keep their order.
+        // Wait one turn of the event loop, so that streams that finish at about the same time keep their original
+        // order.
         await nextTurn()
         continue
       }

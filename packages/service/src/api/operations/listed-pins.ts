@@ -1,6 +1,7 @@
 /**
- * The pinset and its status as the API shows them: without the pins that are only kept until their replacements have their copies (decision 0071).
- * The tracker, repair and the gateway see those pins like any other.
+ * Presents the pinset and its status as the API shows them, which is without hidden pins. A pin is hidden if it was
+ * replaced, and is kept only until its replacement has its copies (decision 0071). The pin tracker, repair and the
+ * gateway treat hidden pins like any other pin.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -13,7 +14,10 @@ type Status = PinOperationsComponents['status']
 
 const NEXT = 'it was replaced, and is kept until its successor has its copies: see quorate-ctl pin why'
 
-/** Whether each pin with a superseded claim is listed. A client that reaches no server hides nothing, because its local status must still work. */
+/**
+ * Returns a map from the CID of each replaced pin to whether the API still lists it. Errors are ignored, so a client
+ * that cannot reach a server hides nothing and can still report its local status.
+ */
 async function replacedIn(pins: Pins, call: AbortOptions = {}): Promise<ReadonlyMap<CidString, boolean>> {
   const replaced = new Map<CidString, boolean>()
   try {
@@ -28,6 +32,7 @@ async function hiddenIn(pins: Pins, call?: AbortOptions): Promise<ReadonlySet<Ci
   return new Set((await replacedIn(pins, call)).entries().flatMap(([cid, isListed]) => (isListed ? [] : [cid])))
 }
 
+/** Wraps `pins` so that `get` and `list` omit hidden pins, unless `withHidden` is set. */
 export const listedPins = (pins: Pins): PinOperationsComponents['pins'] =>
   forwardTo<PinOperationsComponents['pins']>(() => pins, {
     get: (cid, call) => (call?.withHidden === true ? pins.get(cid) : pins.listed(cid)),
@@ -41,6 +46,9 @@ export const listedPins = (pins: Pins): PinOperationsComponents['pins'] =>
     }
   })
 
+/**
+ * Wraps `status` so that a hidden pin is reported as unpinned, and is omitted from lists and from the number of pins.
+ */
 export const listedStatus = (pins: Pins, status: Status): Status =>
   forwardTo<Status>(() => status, {
     async one(cid, scope, call) {

@@ -1,4 +1,7 @@
-/** The operations of the API on the members: list, add, drain and remove them, even out their disks, and transfer leadership. */
+/**
+ * The API operations on members: listing, adding, draining and removing them, rebalancing their disks, and transferring
+ * leadership.
+ */
 
 import { type AbortOptions, errorCode, retry } from '@quorate/base'
 import { ApiError, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
@@ -13,12 +16,12 @@ import { type RebalanceComponents, rebalance } from '../../pins/placement/rebala
 import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
 import type { Holders } from './holders.ts'
 
-/** The members notice within this time that one has failed. */
+/** The time within which the members detect that a member has failed. */
 const FAILURE_TIMEOUT_MS = 10_000
 const ANSWER_TIMEOUT_MS = 1_000
 const ANSWER_INTERVAL_MS = 100
 
-/** Moves pins to other peers (`rebalance.ts`). */
+/** Moves pins to other peers (`pins/placement/rebalance.ts`). */
 export type PinMover = Pick<RebalanceComponents, 'move' | 'zones'>
 
 export interface PeerOperationsComponents {
@@ -29,7 +32,10 @@ export interface PeerOperationsComponents {
   readonly status: ClusterStatus
   readonly holders: Holders
   readonly rpc: PeerRpc
-  /** Moves pins, or on a peer without consensus lets a server do all of `rebalance`. */
+  /**
+   * On a server, the functions that move pins. On a client, a function that delegates the whole `rebalance` operation
+   * to a server.
+   */
   readonly mover: PinMover | PeersApi['rebalance']
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
@@ -37,11 +43,15 @@ export interface PeerOperationsComponents {
 
 export interface PeerOperationsInit {
   readonly id: PeerIdString
-  /** Whether a leader has confirmed that this peer is not a member any more. @default never */
+  /** Returns whether a leader has confirmed that this peer was removed from the cluster. @default always false */
   readonly isRemoved?: (() => boolean) | undefined
-  /** Why no pin may be moved at the moment. @default never */
+  /**
+   * Returns the reason why pins must not be moved at the moment, or undefined if they may be moved.
+   *
+   * @default moving is never paused
+   */
   readonly pausedFor?: (() => string | undefined) | undefined
-  /** Begins the last step of a drain. @default there is none */
+  /** Creates the hand-over, which is the last step of draining a peer. @default a drain has no such step */
   readonly handOver?: ((peer: PeerIdString, isDown: boolean) => HandOver) | undefined
 }
 
@@ -73,7 +83,7 @@ export function peerOperations(components: PeerOperationsComponents, init: PeerO
         {
           members,
           pins,
-          // A peer that is down removes its copies once it is back.
+          // Do not wait for a peer that is down to remove its copies. It removes them when it is back.
           keptCopies: async (call) => (isDown ? 0 : await holders.keptCopies(peer, call)),
           statuses: (call) => status.all({ local: false, filter: undefined }, call),
           handOver: init.handOver?.(peer, isDown)
@@ -108,8 +118,9 @@ async function remove(
   options: AbortOptions
 ): Promise<void> {
   const { members, servers } = components
-  // Only a peer that answers is drained. The copies of a failed peer are replaced after its removal.
-  // No pin depends on a copy that does not count, and its holder must not be able to delay its removal.
+  // Only a peer that responds is drained first. The copies of a failed peer are replaced after its removal. A storing
+  // member with `uncounted` copies is not drained either: no pin depends on those copies, and the member must not be
+  // able to delay its own removal.
   const storing = members.list().find(({ id }) => id === peer)?.storing
   if (members.ids().length > 1 && storing !== 'uncounted' && (await answers(components, init.id, peer, options))) {
     try {
@@ -125,7 +136,8 @@ async function remove(
         )
       }
     } catch (error) {
-      // It is still a member, so it may hold pins again, also if the caller has cancelled the request.
+      // The peer stays a member, so it must be allowed to get pins again. No signal is passed, so that this also
+      // happens if the caller has cancelled the request.
       await api.undrain(peer).catch(() => undefined)
       throw error
     }
@@ -133,9 +145,10 @@ async function remove(
   try {
     await servers.remove(peer, options)
   } catch (error) {
-    // A peer may learn of its own removal before this call has its answer, and it ends all requests then.
+    // A peer that removes itself may learn of the removal before this call returns, and then aborts all its requests.
+    // That is a success.
     if (peer === init.id && init.isRemoved?.() === true) return
-    // It stays, so it may get new pins again.
+    // The peer stays a member, so it must be allowed to get new pins again.
     if (errorCode(error) === 'peer-needed') await api.undrain(peer, options)
     throw error
   }
@@ -149,7 +162,8 @@ async function* evenOut(
     yield* mover(options)
     return
   }
-  // A storing member could attract the copies of all others with a false size of its disk.
+  // Storing members are excluded, because one could attract the copies of all other members by reporting a false disk
+  // size.
   const available = members
     .list()
     .filter(
@@ -169,7 +183,7 @@ async function* evenOut(
         ),
       sizesAt: (peer, cids, call) => holders.pinSizes(peer, cids, call),
       keptCopies: async (call) => {
-        // A peer that does not answer may have some.
+        // Assume that a peer that does not respond still has a copy to remove.
         const counts = available.map(({ id }) => holders.keptCopies(id, call).catch(() => 1))
         const total = (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
         call.signal?.throwIfAborted()
@@ -184,8 +198,9 @@ async function* evenOut(
 }
 
 /**
- * Whether a member answers now. One that has just stopped may still be listed as alive, and one that has just returned as failed. A busy one is
- * asked until the others, too, say that it has failed.
+ * Checks whether a member responds, by sending it a request. The member list is not reliable enough: a member that has
+ * just stopped may still be listed as alive, and one that has just returned may be listed as failed. The request is
+ * retried while the member is listed as alive, so that a busy member is not mistaken for a failed one.
  */
 async function answers(
   { members, rpc }: PeerOperationsComponents,

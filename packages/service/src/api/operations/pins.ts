@@ -1,4 +1,4 @@
-/** The operations of the API on the pinset and on the status of its copies. */
+/** The API operations on the pinset and on the status of its copies. */
 
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import {
@@ -21,7 +21,7 @@ import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { matcherOf, SCAN_RESULT_BYTES } from '../../state/pin-scan.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 
-/** A search by status ends after this time, and the next one continues. */
+/** Time limit for one page of a search by status. The caller's next request continues where the search stopped. */
 const SCAN_STATUS_MS = 250
 
 const PINS_PER_TURN = 32
@@ -35,13 +35,17 @@ export interface PinOperationsComponents {
     list(call?: ListOptions): AsyncIterable<Pin>
   }
   readonly status: Pick<ClusterStatus, 'one' | 'all' | 'count' | 'recover' | 'recoverAll'>
-  /** As in `pinLines`. @default its own */
+  /**
+   * Limits how many batches of bulk pin requests are in progress at a time (see `pinLines`).
+   *
+   * @default a new semaphore with `MAX_BATCHES` slots
+   */
   readonly batchSlots?: Semaphore
   readonly connector: Pick<IpfsConnector, 'resolve'>
   readonly denyList?: DenyListSource | undefined
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
-  /** Returns the error, with a remedy in its message if there is one. */
+  /** Returns the error, after adding advice on how to fix the problem to its message, if there is any. */
   readonly advised: (error: unknown) => unknown
 }
 
@@ -114,7 +118,10 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
   return api
 }
 
-/** Without a status, this reads only the pinset. Otherwise it looks through the copies that have the status. */
+/**
+ * Returns one page of a pin search. A query without statuses reads only the pinset. A query with statuses asks the
+ * peers for the copies with these statuses, and filters the result by name and metadata.
+ */
 async function searchPins(
   { pins, status }: PinOperationsComponents,
   query: PinSearch,

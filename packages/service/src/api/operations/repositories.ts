@@ -1,4 +1,4 @@
-/** The operations of the API that measure and collect the repositories of all peers. */
+/** The API operations that report the size of the peers' IPFS repositories, and run garbage collection on them. */
 
 import { type AbortOptions, Deadline, errorMessage, pauseOrThrow } from '@quorate/base'
 import { BadRequestError, type CidString, type PeerIdString } from '@quorate/client/api'
@@ -8,12 +8,18 @@ import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
 import type { Holders } from './holders.ts'
 import { inTurns } from './in-turns.ts'
 
-/** The deleted blocks of a collection are passed on in parts of this many, so that they are never all in memory. */
+/**
+ * Maximum number of deleted blocks in one part of a garbage collection's result. The result is streamed in parts, so
+ * that it is never all in memory.
+ */
 const KEYS_PER_PART = 1000
-/** While the answer lists one peer, the others continue until this many of their parts wait. */
+/**
+ * Maximum number of buffered parts. While the response lists the blocks of one peer, the other peers continue until the
+ * buffer is full.
+ */
 const WAITING_PARTS = 250
 const PROBE_INTERVAL_MS = 2000
-/** The collection of a peer is given up if it does not answer a question within this time. */
+/** The garbage collection on a peer is aborted if the peer does not respond to a probe within this time. */
 const SILENCE_MS = 20_000
 
 interface RepoGcRequest {
@@ -33,9 +39,13 @@ export class Repositories implements Pick<ContentApi, 'repoGc' | 'repoStat'> {
     this.#parts = components
   }
 
-  /** All peers collect at once. The answer lists them in the order in which they end. */
+  /**
+   * Runs garbage collection on all peers concurrently, or only on this peer if `local` is set. The results are grouped
+   * by peer, and peers that finish first are listed first.
+   */
   async *repoGc({ local, collectUnknown }: RepoGcRequest, call: AbortOptions = {}): AsyncIterable<RepoGcResult> {
-    // The operator must have looked at each peer.
+    // `collectUnknown` confirms that blocks of unknown origin may be deleted. The operator must check and confirm that
+    // for each peer separately.
     if (collectUnknown === true && !local)
       throw new BadRequestError('collect-unknown applies to one peer: use it with local, at that peer')
     const ended = new AbortController()
@@ -48,7 +58,7 @@ export class Repositories implements Pick<ContentApi, 'repoGc' | 'repoStat'> {
     }
   }
 
-  /** Never throws. */
+  /** Runs garbage collection on one peer. It never throws, and reports a failure in the `error` of the last part. */
   async *#collect(
     { id, peername }: { readonly id: PeerIdString; readonly peername: string },
     options: RepoGcOptions & { readonly signal: AbortSignal }
@@ -73,7 +83,10 @@ export class Repositories implements Pick<ContentApi, 'repoGc' | 'repoStat'> {
     yield { peer: id, peername, keys, error }
   }
 
-  /** A collection may send nothing for hours, so this asks the peer another question meanwhile. An error is an answer too. */
+  /**
+   * Resolves when the peer stops responding. A garbage collection may send nothing for hours, so this probes the peer
+   * with `repoStat` requests in the meantime. An error response also shows that the peer is alive.
+   */
   async #untilSilent(peer: PeerIdString, signal: AbortSignal): Promise<void> {
     for (;;) {
       await pauseOrThrow(PROBE_INTERVAL_MS, signal)

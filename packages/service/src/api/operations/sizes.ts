@@ -1,8 +1,10 @@
 /**
- * The sizes of pins. They are not in the pinset: each holder knows those of its copies, and is asked for them.
+ * The API operations that report the sizes of pins. The pinset does not contain sizes. Each holder knows the sizes of
+ * its own copies, so the holders are asked.
  *
- * A member that only stores may lie. Its word counts only for a pin that is allocated to it and to no member with full rights. Such a size names the
- * member, and never competes with the measured ones.
+ * A storing member is not trusted, and may report false sizes. Its report is used only for a pin that is allocated to
+ * it and to no member with full rights. Such a size is labelled with the member's ID (`reportedBy`), and is never
+ * ranked together with the sizes from trusted members.
  */
 
 import { type AbortOptions, Deadline, each, errorMessage, threadTurns } from '@quorate/base'
@@ -24,15 +26,21 @@ import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 
-/** The pins of a list are looked up together, up to this number and this much memory. */
+/**
+ * Limits on the number of pins, and on their memory, in one page of a list. The sizes for a page are requested
+ * together.
+ */
 const PAGE_PINS = MAX_CIDS / 2
 const PAGE_BYTES = 1024 * 1024
-/** A pin that so many holders do not know has an unknown size. */
+/** The size of a pin is reported as unknown after this many holders have responded without it. */
 const MAX_HOLDERS_ASKED = 5
 const LOOK_UP_TIMEOUT_MS = 5000
-/** A holder reads the sizes of all its pins to find the largest. */
+/** Timeout for requesting a holder's largest pins. It is long, because the holder reads the sizes of all its pins. */
 const SCAN_TIMEOUT_MS = 120_000
-/** The time and the calls for all answers of a member that only stores, so that it cannot hold up the list. */
+/**
+ * Limits on the total time and on the number of requests for the largest pins of one storing member, so that it cannot
+ * stall the list.
+ */
 const STORING_TIMEOUT_MS = 15_000
 const STORING_CALLS = 2
 const CONCURRENT_MEMBERS = 16
@@ -51,7 +59,7 @@ export class SizeOperations implements SizesApi {
   readonly #parts: SizeOperationsComponents
   readonly #id: PeerIdString
 
-  /** Also registers the RPC methods that the other peers call. */
+  /** Registers the RPC methods through which other peers request sizes from this peer. */
   constructor(components: SizeOperationsComponents, id: PeerIdString) {
     this.#parts = components
     this.#id = id
@@ -86,7 +94,12 @@ export class SizeOperations implements SizesApi {
     if (page.length > 0) yield await this.#lookUp(page, holders, failed, call)
   }
 
-  /** Asks one holder of each pin, and the next one for the sizes that are still unknown. @param failed - the peers that are not asked again */
+  /**
+   * Gets the sizes of pins. It asks one holder of each pin, and then the next holder for each size that is still
+   * unknown.
+   *
+   * @param failed - the peers whose requests have failed, which are not asked again. New failures are added to this set
+   */
   async #lookUp(
     pins: readonly Pin[],
     holders: readonly Member[],
@@ -143,7 +156,10 @@ export class SizeOperations implements SizesApi {
     return { pins, reported: largestFirst(reported), gaps: gaps.sort((a, b) => (a.peer < b.peer ? -1 : 1)) }
   }
 
-  /** The largest pins of one holder that are in the pinset. Its IPFS node may have others, such as removed pins whose content is kept. */
+  /**
+   * Returns the largest pins of one holder that are in the pinset. The holder's IPFS node may also have other pins,
+   * such as removed pins that the trash retains, and these are filtered out.
+   */
   async #largestOf(
     peer: PeerIdString,
     limit: number,
@@ -156,7 +172,8 @@ export class SizeOperations implements SizesApi {
     const found: KnownSize[] = []
     let after: MeasuredPin | undefined
     for (let calls = 1; ; calls++) {
-      // Asking for more than are needed costs little, and usually saves a second search.
+      // Request more pins than needed, because some may be filtered out. That costs little, and usually saves a second
+      // scan on the holder.
       const query = { limit: calls === 1 ? Math.min(MAX_LARGEST, limit + 256) : MAX_LARGEST, after }
       const { pins: measured, isComplete } = await this.#largestAt(peer, query, { signal })
       for (let at = 0; at < measured.length && found.length < limit; at += CONCURRENT_READS) {
@@ -164,7 +181,8 @@ export class SizeOperations implements SizesApi {
         const known = await this.#inPinset(measured.slice(at, at + CONCURRENT_READS))
         found.push(...known.filter(({ pin }) => !onlyStores || isSourceOf(pin, peer, storing)))
       }
-      // The rest of a member that only stores is smaller than the many pins that it shares with others.
+      // A storing member is asked only `STORING_CALLS` times. Any pins that it has not reported by then are smaller
+      // than the many pins that it has reported and shares with other members.
       if (found.length >= limit || measured.length < query.limit || (onlyStores && calls === STORING_CALLS))
         return { found: found.slice(0, limit), isComplete }
       const last = measured.at(-1)!
@@ -182,7 +200,11 @@ export class SizeOperations implements SizesApi {
     })
   }
 
-  /** The members that hold pins, this peer first. @throws {ApiError} if this member may not ask them */
+  /**
+   * Returns the members that store pins, with this peer first.
+   *
+   * @throws {ApiError} `forbidden` if this peer is a storing member, which may not ask for sizes
+   */
   #holders(): Member[] {
     if (this.#storing().has(this.#id))
       throw new ApiError(
@@ -215,13 +237,16 @@ export class SizeOperations implements SizesApi {
   }
 }
 
-/** Whether the word of a peer counts for the size of a pin. */
+/**
+ * Whether the size that a peer reports for a pin can be used. The peer must be a holder. A storing member qualifies
+ * only if the pin is allocated to storing members alone.
+ */
 function isSourceOf(pin: Pin, peer: PeerIdString, storing: ReadonlySet<PeerIdString>): boolean {
   if (!concerns(pin, peer)) return false
   return !storing.has(peer) || (pin.allocations.length > 0 && pin.allocations.every((holder) => storing.has(holder)))
 }
 
-/** Has each pin once, with the largest of its sizes. */
+/** Sorts by size, largest first. If several holders reported a pin, only its largest size is kept. */
 function largestFirst(sizes: readonly KnownSize[]): KnownSize[] {
   const seen = new Set<string>()
   return sizes

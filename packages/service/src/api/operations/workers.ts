@@ -1,4 +1,7 @@
-/** The background workers that run in the main thread. Those of the embedded IPFS node run in its thread, and its connector lists them. */
+/**
+ * Starts and lists the background workers of the main thread. The workers of the embedded IPFS node run in that node's
+ * own thread, and its connector lists them.
+ */
 
 import type { BackgroundWorker, WorkerStatus } from '@quorate/base'
 
@@ -6,12 +9,19 @@ export class Workers {
   readonly #running = new Set<BackgroundWorker>()
   readonly #ofProcess: () => readonly WorkerStatus[]
 
-  /** @param ofProcess - the work that began before the role, and outlasts it */
+  /**
+   * @param ofProcess - lists the workers that belong to the whole process. They start before the peer takes its role as
+   *   a server or client, and outlast that role
+   */
   constructor(ofProcess: () => readonly WorkerStatus[] = () => []) {
     this.#ofProcess = ofProcess
   }
 
-  /** Starts a worker and lists it. @returns stops it */
+  /**
+   * Starts a worker and adds it to the list.
+   *
+   * @returns a disposable that stops the worker and removes it from the list
+   */
   run(worker: BackgroundWorker): AsyncDisposable {
     worker.start()
     this.#running.add(worker)

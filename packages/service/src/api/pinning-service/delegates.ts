@@ -1,9 +1,12 @@
-/** Chooses the addresses to which clients can send the content of a pin. Called by `pinning-api.ts`. */
+/**
+ * Chooses the *delegates* of the Pinning Service API: the addresses of IPFS nodes to which a caller can connect to send
+ * the content of a pin. Called by `pinning-api.ts`.
+ */
 
 import { isLinkLocalIp, isLoopbackIp } from '@quorate/base'
 import type { MultiaddrString } from '@quorate/client/api'
 
-/** The limit of the specification. */
+/** Maximum number of delegates that the specification allows. */
 const MAX_DELEGATES = 20
 
 function isOnlyLocal(address: MultiaddrString): boolean {
@@ -12,10 +15,11 @@ function isOnlyLocal(address: MultiaddrString): boolean {
 }
 
 /**
- * The IPFS nodes that hold the pin take turns, and addresses for other machines come first.
+ * Returns the delegates for a pin. It takes the addresses from the holders' IPFS nodes in round-robin order. Loopback
+ * and link-local addresses come last.
  *
- * @param allocations - without any, all peers hold the pin
- * @param addresses - those of the IPFS nodes, by peer
+ * @param allocations - the holders of the pin. An empty list means all peers
+ * @param addresses - the addresses of each peer's IPFS node, by peer ID
  */
 export function delegatesOf(
   allocations: readonly string[],

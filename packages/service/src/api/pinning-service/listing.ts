@@ -1,8 +1,9 @@
 /**
- * `GET /pins` of the Pinning Service API: the newest pins that match a query. Called by `pinning-api.ts`.
+ * Implements `GET /pins` of the Pinning Service API, which returns the newest pins that match a query. Called by
+ * `pinning-api.ts`.
  *
- * It asks the peers only for the copies that are not finished, and takes everything else from the pinset of this peer. So a page costs one walk over the
- * local pinset, unless the query names the CIDs.
+ * For the operators, it asks the peers only for the copies that are not pinned yet, and takes everything else from this
+ * peer's pinset. So each page costs one scan of the local pinset, unless the query names specific CIDs.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -24,12 +25,12 @@ import {
 
 const DEFAULT_LIMIT = 10
 const MAX_LIMIT = 1000
-/** The approximate size of the pins of one page. A thousand ordinary ones have half of it. */
+/** Approximate maximum size of the pins in one page. A thousand ordinary pins take half of this size. */
 const PAGE_BYTES = 1024 * 1024
 
 interface ListTime {
   readonly ms: number
-  /** As `createdOf` writes it. */
+  /** The time with nanoseconds, in the format that `createdOf` returns. */
   readonly text: string
 }
 
@@ -52,7 +53,12 @@ export interface Listed {
   readonly details?: string
 }
 
-/** The newest matches first. `count` includes those beyond the limit. @param isOwner - whether `peer` is the view of an owner */
+/**
+ * Returns one page of matching pins, newest first. `count` is the total number of matches, including the ones beyond
+ * the page.
+ *
+ * @param isOwner - whether `peer` is restricted to the pins of one owner
+ */
 export async function listPins(
   peer: ClusterPeer,
   query: ListQuery,
@@ -87,7 +93,10 @@ async function* pinsOf(
   }
 }
 
-/** For an owner, each list of statuses asks the peers about all of its pins. So one list must be enough. */
+/**
+ * Yields an owner's pins with their status. It makes a single status request, because for an owner every such request
+ * asks the peers about all of the owner's pins, whatever the filter is.
+ */
 async function* ownedPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
   for await (const page of peer.pins.statusAll({ local: false, filter: undefined }, { signal }))
     for (const info of page) {
@@ -106,7 +115,8 @@ async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<
     Object.entries(peerMap).flatMap(([id, { error, copies }]) => (error === '' && !copies.cluster_error ? [id] : []))
   )
   for await (const pin of peer.pins.allocations('default', { signal })) {
-    // As for a single pin, `pinned` needs a holder that can confirm its copy.
+    // As in the response for a single pin, the status is `pinned` only if at least one holder responds and can confirm
+    // its copy.
     const isConfirmed =
       pin.allocations.length === 0 ? confirming.size > 0 : pin.allocations.some((id) => confirming.has(id))
     yield { pin, status: unfinished.get(pin.cid) ?? (isConfirmed ? 'pinned' : 'queued') }
@@ -119,7 +129,10 @@ function matches(pin: ListedPin, { hasName, meta, before, after }: ListQuery): b
   return hasName(pin.name) && Object.entries(meta).every(([key, value]) => pin.metadata[key] === value)
 }
 
-/** The digits below a millisecond cost a hash, and are rarely needed. */
+/**
+ * Compares the creation time of a pin with a time from the query. The digits below a millisecond require a hash, so
+ * they are computed only if the milliseconds are equal.
+ */
 function compareCreated(pin: ListedPin, { ms, text }: ListTime): number {
   if (pin.timestampMs !== ms) return pin.timestampMs - ms
   const created = createdOf(pin)
@@ -130,9 +143,9 @@ function compareCreated(pin: ListedPin, { ms, text }: ListTime): number {
 class NewestItems {
   readonly #limit: number
   #items: Listed[] = []
-  /** Of the items since the last call of `page`. */
+  /** The size of the items that were added since the list was last trimmed to one page. */
   #addedBytes = 0
-  /** When the last item was created, if there is already a full page. */
+  /** The creation time of the oldest item on the page, once the page is full. Older candidates are only counted. */
   #oldestMs = Number.NEGATIVE_INFINITY
   count = 0
 
@@ -152,8 +165,8 @@ class NewestItems {
   }
 
   /**
-   * Ends at the limit, or sooner if the pins are large. The next page begins after the time of the last item, so all items of that time are
-   * on this one.
+   * Returns the newest items, up to the limit, or fewer if the pins are large. The caller requests the next page by the
+   * creation time of the last item. All items with that same time are therefore included, even beyond the limit.
    */
   page(): Listed[] {
     const sorted = this.#items.sort((a, b) => (a.created < b.created ? 1 : a.created > b.created ? -1 : 0))
@@ -167,7 +180,7 @@ class NewestItems {
   }
 }
 
-/** @throws {BadRequestError} naming the parameter that is wrong */
+/** Parses the query of `GET /pins`. @throws {BadRequestError} with a message that names the invalid parameter */
 export function readListQuery(query: URLSearchParams): ListQuery {
   const limit = Number(query.get('limit') || DEFAULT_LIMIT)
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT)
@@ -184,7 +197,7 @@ export function readListQuery(query: URLSearchParams): ListQuery {
   }
 }
 
-/** The items of comma lists. The parameter may be repeated. */
+/** Returns the items of a comma-separated parameter. The parameter may occur more than once. */
 const wordsOf = (query: URLSearchParams, name: string): string[] =>
   query.getAll(name).flatMap((list) => list.split(',').filter((word) => word !== ''))
 

@@ -1,7 +1,8 @@
 /**
- * The objects of the Pinning Service API, read from requests and written to answers.
+ * Parses and builds the JSON objects of the Pinning Service API.
  *
- * The request ID of a pin is its CID, as in IPFS Cluster, because the operators, and each owner, have one pin for each CID.
+ * As in IPFS Cluster, the request ID of a pin is its CID. That is unambiguous, because the operators and each owner
+ * have at most one pin per CID.
  *
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
@@ -28,7 +29,10 @@ export const requestStatuses: readonly RequestStatus[] = ['queued', 'pinning', '
 
 const MAX_NAME_CHARACTERS = 255
 
-/** The states of a copy from which each status follows, the one that counts most first. An unreachable peer does not change the status. */
+/**
+ * Maps the statuses of copies to the status of the whole pin, in order of precedence: the first row that matches any
+ * copy wins. An unreachable peer does not affect the status.
+ */
 const copyStates: readonly (readonly [RequestStatus, readonly TrackerStatus[]])[] = [
   ['failed', ['pin_error', 'unpin_error']],
   ['queued', ['pin_queued', 'unexpectedly_unpinned']],
@@ -36,26 +40,29 @@ const copyStates: readonly (readonly [RequestStatus, readonly TrackerStatus[]])[
   ['pinned', ['pinned']]
 ]
 
-/** The states of copies that are not finished. */
+/** The statuses of copies that are queued, still being pinned, or failed. */
 export const unfinishedStates: ReadonlySet<TrackerStatus> = new Set(
   copyStates.slice(0, -1).flatMap(([, states]) => states)
 )
 
 type Copies = Pick<GlobalPinInfo, 'peerMap' | 'allocations'>
 
-/** Callers delete their content when it is `pinned`. So the copies of members that only store matter only if no other member holds the pin. */
+/**
+ * Returns the copies that determine the status of a pin. Callers delete their own content once the status is `pinned`,
+ * so the copies of untrusted storing members are considered only if no other member holds the pin.
+ */
 export function decidingCopies({ peerMap, allocations }: Copies): readonly PinInfoShort[] {
   const isOnlyStored = allocations.length > 0 && allocations.every((id) => peerMap[id]?.storing !== undefined)
   return Object.values(peerMap).filter(({ storing }) => isOnlyStored || storing === undefined)
 }
 
-/** The status of the whole pin. `queued` if no peer has begun with it. */
+/** Returns the status of the whole pin. It is `queued` if no peer has started pinning it. */
 export function requestStatusOf(info: Copies): RequestStatus {
   const found = new Set(decidingCopies(info).map(({ status }) => status))
   return copyStates.find(([, states]) => states.some((state) => found.has(state)))?.[0] ?? 'queued'
 }
 
-/** Why copies of a pin are not finished. */
+/** Joins the errors of all copies of a pin into one text. */
 export function detailsOf({ peerMap }: Pick<GlobalPinInfo, 'peerMap'>): string {
   return Object.values(peerMap)
     .filter(({ error }) => error !== '')
@@ -64,19 +71,22 @@ export function detailsOf({ peerMap }: Pick<GlobalPinInfo, 'peerMap'>): string {
 }
 
 /**
- * When the pin was created, in nanoseconds. Clients use the time of the last pin of a page to ask for the next page, so each pin needs its own. The digits
- * below a millisecond come from the hash of the CID. The milliseconds are always 0, because only the answer to a new pin has them, and the pinset does not.
+ * Returns the creation time of a pin, with nanoseconds. Callers request the next page by the time of the last pin on a
+ * page, so each pin needs a unique time. The digits below a millisecond are therefore filled from a hash of the CID.
+ *
+ * The milliseconds are always 0. The pinset stores only whole seconds, and the response to a new pin must show the same
+ * time as later lists.
  */
 export function createdOf({ cid, timestampMs }: Pick<Pin, 'cid' | 'timestampMs'>): string {
   const tieBreak = createHash('sha256').update(cid).digest().readUIntBE(0, 6) % 1_000_000
   return withNanoseconds(Math.floor(timestampMs / 1000) * 1000, String(tieBreak).padStart(6, '0'))
 }
 
-/** Times in this form are in order when their texts are. */
+/** Formats a time with six more digits after the milliseconds. Times in this format can be compared as strings. */
 export const withNanoseconds = (ms: number, digits: string): string =>
   new Date(ms).toISOString().replace('Z', `${digits}Z`)
 
-/** @param created - as `createdOf` returns it */
+/** Builds the `PinStatus` object of the specification. `created` must be in the format that `createdOf` returns. */
 export function pinStatus(
   pin: Pick<Pin, 'cid' | 'name' | 'origins' | 'metadata'>,
   {
@@ -102,7 +112,7 @@ export function pinStatus(
   }
 }
 
-/** @throws {BadRequestError} naming the field that is wrong */
+/** Parses the `Pin` object in a request body. @throws {BadRequestError} with a message that names the invalid field */
 export function readPin(body: string): { readonly cid: CidString; readonly options: PinOptions } {
   const pin = jsonObject(body, 'the body')
   const { cid, name = '', origins = [], meta = {} } = pin
@@ -121,14 +131,14 @@ export function readPin(body: string): { readonly cid: CidString; readonly optio
   }
 }
 
-/** @throws {BadRequestError} unless all values are texts */
+/** @throws {BadRequestError} unless the value is an object whose values are all strings */
 export function readMeta(value: unknown): Readonly<Record<string, string>> {
   if (isObject(value) && Object.values(value).every((text) => typeof text === 'string'))
     return value as Record<string, string>
   throw new BadRequestError('meta must be an object with texts as values')
 }
 
-/** @throws {BadRequestError} */
+/** @throws {BadRequestError} if the text is not a JSON object */
 export function jsonObject(text: string, what: string): Readonly<Record<string, unknown>> {
   const value = field(what, () => JSON.parse(text) as unknown)
   if (!isObject(value)) throw new BadRequestError(`${what} must be a JSON object`)

@@ -1,6 +1,6 @@
 /**
- * The Pinning Service API, with which `ipfs pin remote` and other clients pin content in the cluster: registers its routes on an `HttpListener`. Created
- * by `agent/listeners/endpoints.ts`.
+ * Serves the Pinning Service API on an `HttpListener`. `ipfs pin remote` and other callers use this API to pin content
+ * in the cluster. Created by `agent/listeners/endpoints.ts`.
  *
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
@@ -48,7 +48,12 @@ export interface PinningApiComponents extends Gated {
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
-  /** The leader fetches the pins of owners first. @default unknown */
+  /**
+   * Returns the ID of the leader. It is the first delegate for an owner's new pin, because the leader fetches that
+   * content first.
+   *
+   * @default the leader is unknown
+   */
   readonly leader?: () => string | undefined
 }
 
@@ -60,7 +65,7 @@ interface Answer {
 interface Call {
   readonly request: FastifyRequest
   readonly signal: AbortSignal
-  /** As the sender may see it. */
+  /** The operations of the peer, restricted to what the sender of the request may see. */
   readonly peer: ClusterPeer
   readonly isOwner: boolean
 }
@@ -70,7 +75,7 @@ interface PinningRoute extends LimitRule {
   readonly url: string
 }
 
-/** All routes that need credentials, by the method of `PinRoutes` that answers. */
+/** All routes that require credentials, keyed by the method of `PinRoutes` that handles each. */
 export const pinningRoutes: Readonly<Record<keyof PinRoutes, PinningRoute>> = {
   list: { method: 'GET', url: '/pins', ownerRole: 'read' },
   add: { method: 'POST', url: '/pins', ownerRole: 'pin' },
@@ -102,7 +107,10 @@ function roleFor({ raw }: FastifyRequest): AccessRole | 'none' {
 const ruleFor = ({ method, routeOptions }: FastifyRequest): LimitRule | undefined =>
   Object.values(pinningRoutes).find((route) => route.method === method && route.url === routeOptions.url)
 
-/** The reason is the error code in capital letters, as the specification wants it. It has its own answer for a quota. */
+/**
+ * Builds an error response as the specification defines it. The `reason` is the error code in capital letters. An
+ * exceeded quota is an exception, for which the specification prescribes 409 and `INSUFFICIENT_FUNDS`.
+ */
 function errorResponse(error: unknown): ErrorResponse {
   const answer = restErrorResponse(error)
   const [status, reason] =
@@ -159,7 +167,7 @@ function send(reply: FastifyReply, { status, body }: Answer): FastifyReply {
     : reply.header('Content-Type', 'application/json').send(Buffer.from(JSON.stringify(body)))
 }
 
-/** A list needs memory for each pin that is not finished. */
+/** Maximum number of concurrent list requests. Each needs memory for every pin whose copies are not all pinned yet. */
 const MAX_LISTS = 4
 
 type Addresses = ReadonlyMap<string, readonly MultiaddrString[]>
@@ -168,7 +176,7 @@ class PinRoutes {
   readonly #parts: PinningApiComponents
   readonly #passwords: HttpApiSection['basicAuthCredentials']
   readonly #listSlots = new Semaphore(MAX_LISTS)
-  /** So that the operators do not wait for the lists of owners. */
+  /** Separate slots for the list requests of owners, so that the operators never wait behind them. */
   readonly #ownerListSlots = new Semaphore(MAX_LISTS)
 
   constructor(parts: PinningApiComponents, passwords: HttpApiSection['basicAuthCredentials']) {
@@ -176,7 +184,10 @@ class PinRoutes {
     this.#passwords = passwords
   }
 
-  /** Not in the specification, but IPFS Cluster has it: `ipfs pin remote` sends a token, and no user and password. */
+  /**
+   * Exchanges a user name and password for a bearer token, because `ipfs pin remote` can send only a token. This route
+   * comes from IPFS Cluster, and is not in the specification.
+   */
   async token({ request }: Call): Promise<Answer> {
     return { status: 200, body: await userToken(senderOf(request.raw)?.user, this.#passwords) }
   }
@@ -184,7 +195,7 @@ class PinRoutes {
   async list({ request, signal, peer, isOwner }: Call): Promise<Answer> {
     const { searchParams } = new URL(request.raw.url ?? '/', 'http://localhost')
     const query = readListQuery(searchParams)
-    // Before it takes a place for which other owners wait.
+    // Reserve the memory first, so that a request that waits for memory does not occupy a slot that other owners need.
     await reserveMemory('list', signal)
     const slots = isOwner ? this.#ownerListSlots : this.#listSlots
     const { count, page } = await slots.run(() => listPins(peer, query, isOwner, signal))
@@ -209,7 +220,7 @@ class PinRoutes {
     return { status: 200, body: await this.#describe(pin, call) }
   }
 
-  /** The old content is kept until the new content has its copies. */
+  /** Replaces a pin. The old content is kept until the new content has its copies. */
   async replace(call: Call): Promise<Answer> {
     const { request, signal, peer, isOwner } = call
     const old = requestIdOf(request)
@@ -240,7 +251,10 @@ class PinRoutes {
     return pinStatus(pin, state, this.#delegates(pin, state.status, isOwner, addresses))
   }
 
-  /** The leader fetches the content of an owner to measure it, also if it will not hold it. */
+  /**
+   * Chooses the delegates. For an owner's pin that is not pinned yet, the leader comes first, because it fetches the
+   * content to measure its size even if it will not be a holder.
+   */
   #delegates(
     { allocations }: Pick<Pin, 'allocations'>,
     status: RequestStatus,
@@ -259,7 +273,10 @@ class PinRoutes {
   }
 }
 
-/** A CID has one pin, and the first caller must still find it by its name and metadata. */
+/**
+ * Keeps the name and metadata of an existing pin when its CID is pinned again. There is only one pin per CID, and the
+ * first caller must still be able to find it by its name and metadata.
+ */
 async function keepingName(cid: CidString, options: PinOptions, { peer, signal }: Call): Promise<PinOptions> {
   try {
     const { pin } = await peer.pins.allocation(cid, 'default', { signal })
@@ -275,7 +292,11 @@ const addressesIn = ({ peerMap }: GlobalPinInfo): Addresses =>
 
 const bodyOf = ({ body }: FastifyRequest): string => (typeof body === 'string' ? body : '')
 
-/** @throws {ApiError} if it is not a CID, because then no pin has it */
+/**
+ * Returns the request ID in the path as a CID.
+ *
+ * @throws {ApiError} `pin-not-found` if it is not a CID, because no pin can have such a request ID
+ */
 function requestIdOf({ params }: FastifyRequest): CidString {
   const { requestid = '' } = params as { requestid?: string }
   try {

@@ -1,9 +1,15 @@
-/** Writes the JSON of `globalRepoGcCodec` while the collections run, because they may delete millions of blocks. */
+/**
+ * Streams the result of a garbage collection as JSON, in the format of `globalRepoGcCodec`. The result is written while
+ * the peers are still collecting, because it may list millions of deleted blocks.
+ */
 
 import { encodeJson } from '@quorate/client/api'
 import type { RepoGcResult } from '@quorate/ports'
 
-/** @param maxKeys - of all peers together. Further keys are only counted */
+/**
+ * @param maxKeys - the maximum number of deleted blocks to list, for all peers together. Further blocks are only
+ *   counted, in `omitted_keys`
+ */
 export async function* repoGcJson(
   parts: AsyncIterable<RepoGcResult>,
   maxKeys = Number.POSITIVE_INFINITY

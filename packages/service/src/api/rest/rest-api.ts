@@ -1,6 +1,7 @@
 /**
- * The REST API: registers its routes on an `HttpListener`. Before each route it redirects paths that end with a slash, as in IPFS Cluster, and rejects
- * requests that this peer cannot answer yet. Created by `agent/listeners/endpoints.ts`.
+ * Serves the REST API on an `HttpListener`. Before a request reaches its route, a path that ends with a slash is
+ * redirected, as in IPFS Cluster, and a request that this peer cannot answer yet is rejected. Created by
+ * `agent/listeners/endpoints.ts`.
  */
 
 import type { Logger } from '@quorate/base'
@@ -45,7 +46,10 @@ import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
 import { isUploadUrl, uploadUrlRoutes } from './routes/upload-urls.ts'
 
-/** The paths that need less than the pinset. Undefined: nothing. */
+/**
+ * The paths that can be served before the pinset is available, each with the startup phase that it needs. A value of
+ * undefined means that the path can be served at once.
+ */
 const NEEDS = new Map<string, StartPhase | undefined>([
   ['/version', undefined],
   ['/health', undefined],
@@ -75,26 +79,36 @@ export type AddRoutes = (server: RouteServer, parts: RestApiComponents) => void
 
 export interface RestApiComponents extends Gated, DeniedPathsComponents {
   readonly peer: ClusterPeer
-  /** Answers about the group of nodes. Without it, these routes are not served. */
+  /** Provides information about this node and the other nodes. If it is omitted, the `/agent` routes are not served. */
   readonly agent?: HttpAgent | undefined
-  /** Without them no access token is valid, and the routes `/tokens` are not served. */
+  /**
+   * The access tokens of the cluster. If they are omitted, no access token is valid and the `/tokens` routes are not
+   * served.
+   */
   readonly tokens?: AccessTokens | undefined
-  /** Add the routes of the features. @default none */
+  /** The functions that register the routes of the features. @default none */
   readonly featureRoutes?: readonly AddRoutes[]
   readonly denyList?: DenyListSource
   readonly events?: ClusterEvents | undefined
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
-  /** Why the peer cannot do its work now, although it may answer. @default notReady */
+  /**
+   * Returns why the peer is not healthy, even though it may still answer requests, or undefined if it is healthy. Used
+   * for `/health/ready`.
+   *
+   * @default `notReady`
+   */
   readonly healthProblem?: () => string | undefined
-  /** The URL of the gateway, for links on the web page. Undefined if there is none. */
+  /** Returns the URL of the gateway for links in the dashboard, or undefined if there is no gateway. */
   readonly gateway?: () => string | undefined
-  /** Takes the place of `gateway`, if the operator has set it. */
+  /**
+   * The public gateway that the operator has configured. If it is set, the dashboard links to it instead of `gateway`.
+   */
   readonly publicGateway?: PublicGateway | undefined
 }
 
-/** @param maxConnections - for each address that it listens on */
+/** @param maxConnections - the maximum number of connections on each listening address */
 export function createRestApi(parts: RestApiComponents, config: RestApiSection, maxConnections?: number): HttpListener {
   const endpoint = {
     name: 'the REST API',
@@ -117,7 +131,7 @@ function register(
 ): void {
   // Only some routes read the body. As in IPFS Cluster, the others ignore it.
   app.removeAllContentTypeParsers()
-  // These routes read the stream themselves.
+  // Bodies of these types are not parsed here, because their routes read the request stream themselves.
   for (const type of ['multipart/form-data', ndjsonType, blockFramesType])
     app.addContentTypeParser(type, (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
   app.addContentTypeParser('*', { parseAs: 'string' }, (request, body, done) => {
@@ -142,7 +156,8 @@ function register(
       if (needOf(path) !== 'pinset') return undefined
       const reason = parts.notReady()
       if (reason !== undefined) throw new ApiError('not-ready', reason, { reason: 'starting' })
-      // Content is never stale. The route for one pin of the pinset asks a majority, and sets the header itself.
+      // Two kinds of reads are not marked as stale here. Content under `/ipfs/` is never stale. `/allocations/<cid>`
+      // confirms its read with a majority, and sets the header itself.
       if (request.method === 'GET' && !path.startsWith('/ipfs/') && !path.startsWith('/allocations/'))
         markIfStale(reply, parts)
       return undefined
@@ -152,13 +167,15 @@ function register(
   const datacenters = parts.agent?.datacenters
   if (datacenters !== undefined)
     app.addHook('onRequest', (request, reply, done) => {
-      // Most requests have no query, and need no promise.
+      // A request without a query string cannot name another datacenter. This is the usual case, so it avoids the cost
+      // of a promise.
       if (!request.raw.url?.includes('?')) done()
       else askOther(datacenters, request, reply).then((answered) => answered === undefined && done(), done)
     })
 
   if (config.ui) dashboardRoutes(app, parts.gateway ?? (() => undefined), parts.publicGateway)
-  // The requests about the node, such as the stream of its log, outlast its role.
+  // Requests about the node itself, such as the stream of its log, use a separate `RouteServer`, so that they continue
+  // when the node's role as a server or client ends.
   const nodeServer = new RouteServer(app, stopping, report)
   if (parts.agent !== undefined) agentRoutes(nodeServer, parts.agent)
   nodeServer.refuseOtherMethods()
@@ -179,17 +196,21 @@ function register(
   server.refuseOtherMethods()
 }
 
-/** Answers a request with `?dc=NAME` by asking that datacenter. Without a route here, it is unknown which role the sender needs. */
+/**
+ * Forwards a request with `?dc=NAME` to that datacenter. A request that matches no local route is not forwarded,
+ * because the access role that it requires is unknown.
+ */
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   const name = request.is404 || isUploadUrl(request) ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
   const sender = senderOf(request.raw)
-  // The other datacenter would know only the role.
+  // Tokens for an owner or for some names are refused, because the other datacenter would learn only the token's role
+  // and not its limits.
   if (sender?.owner !== undefined || sender?.names !== undefined)
     throw new ApiError('forbidden', `${sender.name || 'an owner'} can use only this datacenter, and not ${name}`)
   const send = await askDatacenter(datacenters, name, request.raw, reply.raw)
   reply.hijack()
-  // The other datacenter says whether its answer is stale.
+  // Drop this peer's stale header, because the other datacenter sets its own.
   reply.removeHeader(staleHeader)
   await send(headersOf(reply))
   return reply

@@ -1,18 +1,22 @@
 /**
- * Reads the clocks of the servers for `cluster-clock.ts`. A server reports its clock in its consensus status, as earlier releases do too. Servers ask
- * each other, and a client asks one server for the status of all.
+ * Samples the clocks of the servers, from which `cluster-clock.ts` of `@quorate/ports` computes the cluster's time.
+ * Each server reports its clock in its consensus status, and so do servers of earlier releases. A server asks each of
+ * the other servers. A client asks one server for the status of all servers.
  */
 
 import { type AbortOptions, errorCode, Tasks, Wakeup } from '@quorate/base'
 import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
 import { type ClockReading, type ClusterClock, jumpSince } from '@quorate/ports'
 
-/** A later answer is dropped, because it says too little about the time. */
+/** Timeout for a clock request. A slower response would give too imprecise a reading. */
 const ANSWER_MS = 5_000
 const SERVER_INTERVAL_MS = 10_000
-/** A cluster may have thousands of clients, and each question makes a server ask all the others. */
+/**
+ * How often a client reads the clocks. The interval is long, because a cluster may have thousands of clients, and each
+ * request makes a server ask all other servers.
+ */
 const CLIENT_INTERVAL_MS = 5 * 60_000
-/** How often the watch checks whether a reading is due, which needs no call. */
+/** How often the watch checks whether a reading is due. The check itself sends no request. */
 const CHECK_MS = 2_000
 const CHECK_WHILE_MISSING_MS = 250
 
@@ -24,22 +28,31 @@ export interface ClockWatchComponents {
   /** All servers, including this peer if it is one. */
   readonly servers: () => readonly PeerIdString[]
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Such a server has a majority by itself, so it must not wait for the others. */
+  /**
+   * Whether this server is the only voter. It then forms a majority by itself, and must not wait for the clocks of
+   * other servers.
+   */
   readonly isOnlyVoter?: () => boolean
-  /** On a server: asks one other server. On a client: asks for all servers. */
+  /**
+   * Requests the consensus status. A server supplies `one`, which asks one other server. A client supplies `all`, which
+   * returns the status of all servers.
+   */
   readonly ask:
     | { readonly one: (server: PeerIdString, options: AbortOptions) => Promise<Status> }
     | { readonly all: (options: AbortOptions) => AsyncIterable<Status> }
 }
 
-/** The reading of a server that is down stays in use, because its clock goes on at the same rate. */
+/**
+ * Keeps the cluster's clock supplied with readings. The last reading of a server that is down stays in use, because
+ * that server's clock keeps running at the same rate.
+ */
 export class ClockWatch implements AsyncDisposable {
   readonly #parts: ClockWatchComponents
   readonly #readings = new Map<PeerIdString, ClockReading>()
   readonly #wakeup = new Wakeup()
   readonly #tasks = new Tasks()
 
-  /** The time of `clock` is unknown from now on, until enough servers have answered. */
+  /** Starts the watch. It resets `clock`, whose time is then unknown until enough servers have responded. */
   constructor(components: ClockWatchComponents) {
     this.#parts = components
     components.clock.forget()
@@ -53,7 +66,7 @@ export class ClockWatch implements AsyncDisposable {
     })
   }
 
-  /** Call it when the servers have changed. */
+  /** Checks at once whether a reading is due. Call this when the set of servers has changed. */
   wake(): void {
     this.#wakeup.wake()
   }
@@ -88,7 +101,8 @@ export class ClockWatch implements AsyncDisposable {
       try {
         for (const status of await Array.fromAsync(ask.all({ signal }))) this.#note(status, askedMs)
       } catch (error) {
-        // The cluster has admitted this client only to store. It sets no deadlines, and must not wait for the time.
+        // This client is a storing member, which may not request the status. It sets no deadlines and must not be
+        // blocked waiting for the cluster's time, so it uses its own clock.
         if (errorCode(error) === 'forbidden' && !clock.isKnown) clock.set([], true)
       }
     }
@@ -100,7 +114,7 @@ export class ClockWatch implements AsyncDisposable {
     const [systemMs, elapsedMs] = [Date.now(), performance.now()]
     const errorMs = (elapsedMs - askedMs) / 2
     const shownMs = olderPeers.clockOf(status)
-    // A server that does not report its clock gives no reason to doubt the system clock.
+    // If a server does not report its clock, assume that it agrees with the local system clock.
     this.#readings.set(status.id, {
       timeMs: shownMs === undefined ? systemMs : shownMs + errorMs,
       systemMs,
@@ -109,14 +123,20 @@ export class ClockWatch implements AsyncDisposable {
     })
   }
 
-  /** @param hasAskedAll - no further answer is on its way, so that two clocks must be enough */
+  /**
+   * Passes the readings to the cluster's clock, once there are enough of them.
+   *
+   * @param hasAskedAll - true if no response is outstanding. A single reading must then be enough, even if it is not
+   *   from a majority
+   */
   #publish(hasAskedAll: boolean): void {
     const { clock, id, ask, isOnlyVoter } = this.#parts
     const servers = this.#parts.servers()
     if (servers.length === 0) return
     for (const server of this.#readings.keys()) if (!servers.includes(server)) this.#readings.delete(server)
     const readings = [...this.#readings.values()]
-    // A client that has read only one of several servers cannot tell which of the two clocks is wrong.
+    // A server always includes its own clock. A client includes its own only while it has fewer than two readings from
+    // a cluster with several servers, because it then cannot tell which clock is wrong.
     const countsOwn = 'one' in ask || readings.length < Math.min(2, servers.length)
     const isAlone = (servers.length === 1 && servers[0] === id) || (hasAskedAll && isOnlyVoter?.() === true)
     const isEnough = readings.length > 0 && (hasAskedAll || readings.length + 1 > servers.length / 2)

@@ -1,8 +1,10 @@
 /**
- * Gives the state a digest again after a migration from data format 1. Called by `agent/server/replicated-state.ts`.
+ * Restarts the digest, the running checksum by which peers compare their states, after a migration from data format 1.
+ * Called by `agent/server/replicated-state.ts`.
  *
- * That release computed the digest from other commands, so a peer that applies the same log today gets another one. A state of that release therefore
- * has no digest, and is not compared. A leader without a digest proposes a command at which all peers begin a new one (decision 0020).
+ * The release that wrote format 1 computed the digest differently, so its value cannot be compared with the digest of a
+ * peer that applies the same log with this release. A migrated state therefore has no digest, and is not compared. A
+ * leader without a digest proposes a command at which all peers start a new digest (decision 0020).
  */
 
 import type { Logger } from '@quorate/base'
@@ -11,7 +13,7 @@ import type { Raft } from '@quorate/raft'
 import { DIGEST_RESET, encodeOperation, type OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
-/** @returns stops it */
+/** Proposes the reset whenever this peer is the leader and has no digest. @returns a function that stops this */
 export function resetMissingDigest(
   raft: Raft<OpResult>,
   state: Pick<PinsetState, 'digest'>,

@@ -1,8 +1,10 @@
-/** Tells `raft-consensus.ts` whether to try a failed write again. */
+/** Classifies the errors of a write, so that `raft-consensus.ts` can decide whether to retry it. */
 
 import type { PeerIdString } from '@quorate/client/api'
 
-/** There is a new leader, and the old one has not answered. Internal: the write is retried. */
+/**
+ * A new leader was elected before the old leader responded. This error is internal, and causes the write to be retried.
+ */
 export class LeaderReplacedError extends Error {
   static override readonly name = 'LeaderReplacedError'
   override readonly name = LeaderReplacedError.name
@@ -12,16 +14,25 @@ export class LeaderReplacedError extends Error {
   }
 }
 
-/** The session of a write has expired, and the write was not applied. Internal: the write is retried in a new session. */
+/**
+ * The session of a write has expired, and the write was not applied. This error is internal, and causes the write to be
+ * retried in a new session.
+ */
 export class SessionEndedError extends Error {
   static override readonly name = 'SessionEndedError'
   override readonly name = SessionEndedError.name
 }
 
-/** Whether to retry after a failure. After `outcome-unknown`, the write may have been applied. */
+/**
+ * How to handle a failure. After `try-again`, the write was not applied and is retried. After `outcome-unknown`, it is
+ * retried too, but may already have been applied. `final` is not retried.
+ */
 type FailureClass = 'try-again' | 'outcome-unknown' | 'final'
 
-/** Compares names and codes, because the error may come from another peer or from another copy of a package. */
+/**
+ * Classifies an error by its name and code. `instanceof` would not work, because the error may come from another peer
+ * or from another copy of a package.
+ */
 export function classifyFailure(error: unknown): FailureClass {
   if (!(error instanceof Error)) return 'final'
   const { code, remoteName, reason } = error as Error & { code?: unknown; remoteName?: unknown; reason?: unknown }
@@ -43,7 +54,7 @@ export function classifyFailure(error: unknown): FailureClass {
     case 'RpcTimeoutError':
     case 'OutcomeUnknownError':
     case 'LeaderReplacedError':
-    // Also thrown for a write that is committed but not applied here in time.
+    // This error is also thrown if a write was committed, but this peer did not apply it in time.
     case 'ReadUnavailableError':
       return 'outcome-unknown'
     default:

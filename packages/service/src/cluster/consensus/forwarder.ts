@@ -1,8 +1,11 @@
 /**
- * Sends the writes of this peer to the leader. Many writes share one call, because a call, and the batch that the leader makes of it, cost every
- * peer more than the writes in them. So writes are gathered until they are as many as those in progress: half of the callers wait for a commit
- * while the other half gathers, as at the leader itself (`proposals.ts` of `@quorate/raft`). A write never waits if at most one other is in
- * progress. Used by `raft-consensus.ts`.
+ * Forwards the writes of this peer to the leader in batches. Batching matters because the overhead of an RPC call, and
+ * of the log batch that the leader makes from it, is greater than the cost of the writes themselves. Used by
+ * `raft-consensus.ts`.
+ *
+ * Writes are queued until there are as many queued writes as writes in flight. For example, with 100 concurrent
+ * writers, about 50 wait for a commit while the next 50 collect in the queue. The leader batches its own proposals in
+ * the same way (`proposals.ts` of `@quorate/raft`). A write is sent at once if at most one other write is in flight.
  */
 
 import type { PeerIdString } from '@quorate/client/api'
@@ -13,7 +16,11 @@ import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/schemas.ts'
 /** The maximum size of one call, unless a single write is larger. */
 const MAX_CALL_BYTES = 1024 * 1024
 
-/** Sends operations to a leader. @returns the outcomes, in the order of the operations, once they are applied on this peer too */
+/**
+ * Sends operations to a leader.
+ *
+ * @returns one outcome for each operation, in the same order, after this peer has applied the operations too
+ */
 type CallLeader = (
   leader: PeerIdString,
   ops: readonly Uint8Array[],
@@ -26,21 +33,21 @@ interface Write {
   readonly op: Uint8Array
   readonly resolve: (committed: Committed) => void
   readonly reject: (error: unknown) => void
-  /** The caller has stopped waiting. */
+  /** True if the writer has stopped waiting for the result. */
   abandoned: boolean
-  /** Called if the caller stops waiting while the write is part of a call. */
+  /** Called if the writer stops waiting after the write was sent. */
   onAbandoned: (() => void) | undefined
 }
 
 interface Lane {
   queued: Write[]
-  /** The number of writes in calls that have not ended. */
+  /** The number of writes in flight to this leader. */
   sent: number
 }
 
 export class Forwarder {
   readonly #call: CallLeader
-  /** One lane for each leader to which writes are being sent. There is more than one only after a change of the leader. */
+  /** The queue of writes for each leader. There is more than one queue only just after the leader has changed. */
   readonly #lanes = new Map<PeerIdString, Lane>()
 
   constructor(call: CallLeader) {
@@ -48,9 +55,10 @@ export class Forwarder {
   }
 
   /**
-   * Resolves once the operation is applied by the leader and on this peer.
+   * Sends an operation to the leader. Resolves once both the leader and this peer have applied it.
    *
-   * @throws {RpcRemoteError} if the leader refused it; the errors of the call; the reason of the signal
+   * @throws {RpcRemoteError} if the leader refused the operation
+   * @throws any error of the RPC call, or the reason of `signal` if it aborts
    */
   async propose(leader: PeerIdString, op: Uint8Array, signal: AbortSignal): Promise<Committed> {
     signal.throwIfAborted()
@@ -105,7 +113,7 @@ export class Forwarder {
   }
 }
 
-/** Takes the writes of the next call from the queue, and drops abandoned ones. */
+/** Takes the writes for the next call from the queue. Writes that nobody waits for any more are dropped. */
 function takeWrites(lane: Lane): readonly Write[] {
   const writes: Write[] = []
   let [taken, bytes] = [0, 0]

@@ -1,7 +1,8 @@
 /**
- * The founding ID tells a rebuilt cluster from the one that was lost, although a fixed `init_peerset` gives both the same cluster ID (decision 0072).
- * The leader commits this random value once. It is stored as a peer record, so snapshots and `recover` keep it, and backups and exports do not have it.
- * Created by `agent/server/replicated-state.ts`.
+ * Records the founding ID, which distinguishes a rebuilt cluster from the cluster that was lost. The cluster ID cannot
+ * do that, because a fixed `init_peerset` gives both the same cluster ID (decision 0072). The leader commits this
+ * random value once. It is stored as a dummy peer record, so snapshots and `recover` preserve it, while backups and
+ * exports do not contain it. Used by `agent/server/replicated-state.ts`.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -12,13 +13,19 @@ import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import { encodeOperation, type OpResult } from '../../state/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 
-/** No peer has this ID. The name in the record is the founding ID, followed by `@` and the time if the cluster got it at its bootstrap. */
+/**
+ * The ID of the dummy peer record. No real peer has this ID. The `peername` of the record is the founding ID. If the
+ * cluster got the founding ID at its bootstrap, `@` and the time of the bootstrap are appended.
+ */
 const RECORD_ID = 'founding'
 const CHECK_INTERVAL_MS = 250
-/** After this time without the ID, the leader is taken to run an older release, which commits none. */
+/**
+ * How long to wait for the founding ID. After that, the leader is assumed to run an older release, which never commits
+ * one.
+ */
 const AWAIT_MS = 5_000
 
-/** @returns undefined if the state has no founding ID */
+/** Reads the founding ID from the peer records. @returns undefined if the state has no founding ID */
 export function foundingIn(records: Pick<PeerRecords, 'get'>): Founding | undefined {
   const [id, time] = records.get(RECORD_ID)?.peername.split('@') ?? []
   if (id === undefined) return undefined
@@ -29,22 +36,26 @@ export interface FoundingIdRecorderComponents {
   readonly raft: Pick<Raft<OpResult>, 'status' | 'readBarrier' | 'propose' | 'on'>
   readonly consensus: { readBarrier(options: AbortOptions): Promise<unknown> }
   readonly records: Pick<PeerRecords, 'get'>
-  /** Called once the state has the founding ID, and again after a failure. */
+  /** Called when the state has the founding ID. If the callback fails, it is called again. */
   readonly onKnown: (founding: Founding) => Promise<void>
   readonly logger: Logger
 }
 
+/** Commits the founding ID if this server leads a cluster that has none, and reports the ID once it is known. */
 export class FoundingIdRecorder {
   readonly #parts: FoundingIdRecorderComponents
   readonly #isFounder: boolean
-  /** The same for each attempt, because an attempt whose outcome is unknown may still be committed. */
+  /**
+   * The ID that this server proposes. All attempts use the same ID, because an attempt with an unknown outcome may
+   * still be committed.
+   */
   readonly #proposedId = randomBytes(16).toString('hex')
   readonly #startedAtMs = Date.now()
   readonly #committing = new Lock()
   readonly #tasks = new Tasks()
   #awaitedSinceMs: number | undefined
 
-  /** @param isFounder - this process has begun the log of the cluster */
+  /** @param isFounder - true if this process has bootstrapped the cluster by creating its log */
   constructor(components: FoundingIdRecorderComponents, isFounder: boolean) {
     this.#parts = components
     this.#isFounder = isFounder
@@ -64,7 +75,8 @@ export class FoundingIdRecorder {
       }
     }
     this.#tasks.run(async (signal) => {
-      // A new leader does not wait for the next check, so that the ID precedes the first pins.
+      // A new leader commits at once instead of waiting for the next periodic check, so that the ID is in the log
+      // before the first pins.
       const off = raft.on('role', () => void this.#commit(signal).catch(() => undefined))
       while (!(await attempt(signal)) && (await pause(CHECK_INTERVAL_MS, signal, { ref: false })));
       off()
@@ -75,16 +87,17 @@ export class FoundingIdRecorder {
     return this.#tasks.stop()
   }
 
-  /** According to the state of this server, which may lag behind. */
+  /** Returns the founding ID from this server's local state, which may lag behind the leader. */
   known(): Founding | undefined {
     return foundingIn(this.#parts.records)
   }
 
   /**
-   * Reads the founding ID after a leader has confirmed the state.
+   * Returns the founding ID, after confirming with the leader that the local state is up to date.
    *
-   * @returns undefined if the cluster gets none until all its servers are upgraded
-   * @throws {ApiError} `not-ready` if it is about to be committed, because a mirror would take its absence for a rebuild or for an older release
+   * @returns undefined if the cluster cannot get a founding ID until all its servers are upgraded
+   * @throws {ApiError} `not-ready` if the ID is about to be committed. Returning undefined would make a mirror conclude
+   *   that this cluster was rebuilt or runs an older release
    */
   async confirmed(options: AbortOptions = {}): Promise<Founding | undefined> {
     await this.#parts.consensus.readBarrier(options)
@@ -96,8 +109,9 @@ export class FoundingIdRecorder {
   }
 
   /**
-   * A server of an older release would report the ID as missing, so an existing cluster waits for the feature level. A new cluster must not wait for
-   * it, because the level rises only once every listed peer runs. Every release can apply the command.
+   * Whether the founding ID may be committed. An existing cluster waits for the feature level, because a server of an
+   * older release would report the ID as missing. A newly bootstrapped cluster must not wait, because the level rises
+   * only when every configured peer is running. Committing early is safe, because every release can apply the command.
    */
   #isDue(): boolean {
     const { level, peers } = this.#parts.raft.status()
@@ -106,7 +120,10 @@ export class FoundingIdRecorder {
     return this.#isFounder && peers.every(({ supportedLevel = needed }) => supportedLevel >= needed)
   }
 
-  /** A later record would replace the first one. Therefore only the leader proposes, and only in the term in which it has seen that there is none. */
+  /**
+   * Commits the founding ID if there is none. A second record would overwrite the first. So only the leader proposes
+   * it, and only in the same term in which it has confirmed that no record exists.
+   */
   #commit(signal: AbortSignal): Promise<void> {
     const { raft } = this.#parts
     const mustCommit = (): boolean => this.known() === undefined && raft.status().role === 'leader' && this.#isDue()

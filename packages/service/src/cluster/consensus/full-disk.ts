@@ -1,6 +1,6 @@
 /**
- * Decides what a leader with a full disk still appends: everything except pins, so that an operator can remove content and members can restart. Used by
- * `raft-consensus.ts`.
+ * Decides which commands a leader with a full disk still appends to its log. It accepts everything except new pins, so
+ * that an operator can remove content and members can restart. Used by `raft-consensus.ts`.
  */
 
 import { errorCode } from '@quorate/base'
@@ -9,13 +9,15 @@ import type { Committed, Raft } from '@quorate/raft'
 import type { OpResult } from '../../state/ops.ts'
 import { decodeOperation } from '../../state/read-op.ts'
 
-/** A peer that has not answered for so long cannot take over. */
+/** A voter that has not responded for this long is not considered able to take over as leader. */
 const SILENT_MS = 2000
 
 /**
- * Proposes an operation on this peer.
+ * Proposes an operation on this peer. If the disk is full, an operation that adds no pins is written into the reserved
+ * disk space.
  *
- * @throws {ApiError} `disk-full` if it adds pins, the disk is full, and no other server can lead instead
+ * @throws {ApiError} `disk-full` if the operation adds pins, the disk is full, and no other server can take over as
+ *   leader
  * @throws the errors of `Raft.propose`
  */
 export async function proposeHere(
@@ -32,7 +34,7 @@ export async function proposeHere(
     const hasSuccessor = peers.some(
       ({ voter, health, lastContactAgoMs }) => voter && health === 'good' && lastContactAgoMs < SILENT_MS
     )
-    // The caller tries again at the next leader.
+    // Another server can take over, so the original error is rethrown and the write is retried at the next leader.
     if (role !== 'leader' || hasSuccessor) throw error
     throw new ApiError(
       'disk-full',
@@ -44,7 +46,8 @@ export async function proposeHere(
 
 function addsPins(op: Uint8Array): boolean {
   const operation = decodeOperation(op)
-  // A root that is to be removed first gets its claims on shards that are pinned already.
+  // Claims of a sharded root are allowed, because a root claims its already pinned shards as the first step of its
+  // removal.
   if (operation.scope?.claimant.startsWith('root:') === true) return false
   if (operation.kind === 'batch') return operation.changes.some(({ kind }) => kind === 'pin')
   return operation.kind === 'pin' || operation.kind === 'owner-claim' || operation.kind === 'reallocate'

@@ -1,10 +1,12 @@
 /**
- * Proof that a peer was let into the cluster by a member: a chain of signed grants. A peer gets it in the answer to its join and shows it in its hello, so
- * that a member which was away meanwhile, and knows neither the peer nor any member that is up, still listens to it. When a grant counts is
- * decided by `admission.ts` of `@quorate/raft`.
+ * Issues and verifies proofs of membership. A *grant* is a member's signed statement that it has admitted a peer, and a
+ * proof is a chain of grants. A peer receives its proof in the response to its join, and presents it in the hello
+ * message of each Raft connection. A member that was offline during the join can then accept the new peer, even if it
+ * knows none of the members that are running. `admission.ts` of `@quorate/raft` decides whether a grant is accepted.
  *
- * The bytes of a proof are grants, the newest first: that of the peer itself, then that of its issuer, and so on back to a first member. Each has the
- * length of the issuer's public key (2 bytes, big endian) and the key, the index (6 bytes), the length of the signature (2 bytes) and the signature.
+ * An encoded proof is a sequence of grants, newest first: the grant for the peer itself, then the grant for its issuer,
+ * and so on back to one of the first members. Each grant consists of the length of the issuer's public key (2 bytes,
+ * big endian), the key, the log index (6 bytes), the length of the signature (2 bytes) and the signature.
  */
 
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
@@ -19,14 +21,14 @@ export class Grants {
   readonly #clusterId: string
   readonly #ownProof: Uint8Array
 
-  /** @param ownProof - what this peer was given when it joined; a first member has none */
+  /** @param ownProof - the proof that this peer received when it joined. The first members of a cluster have none */
   constructor(privateKey: PrivateKey, clusterId: string, ownProof: Uint8Array = new Uint8Array(0)) {
     this.#privateKey = privateKey
     this.#clusterId = clusterId
     this.#ownProof = ownProof
   }
 
-  /** The proof for a peer that is a member in the configuration which was committed at `index`. */
+  /** Issues the proof that `subject` is a member of the configuration that was committed at log index `index`. */
   async issue(subject: PeerIdString, index: number): Promise<Uint8Array> {
     const key = publicKeyToProtobuf(this.#privateKey.publicKey)
     const signature = await this.#privateKey.sign(signedText(this.#clusterId, subject, index))
@@ -36,7 +38,8 @@ export class Grants {
     at = grant.writeUIntBE(index, at + key.length, 6)
     at = grant.writeUInt16BE(signature.length, at)
     grant.set(signature, at)
-    // A full proof leaves out the oldest grants. With Ed25519 keys it holds 27: only a peer that was away since before the oldest needs more.
+    // If the proof would be too large, the oldest grants are dropped. With Ed25519 keys, 27 grants fit. Only a member
+    // that has been offline since before the oldest of them would need more.
     let bytes = grant.length
     const older = [...split(this.#ownProof)].filter((part) => {
       bytes += part.bytes.length
@@ -45,12 +48,13 @@ export class Grants {
     return Buffer.concat([grant, ...older.map((part) => part.bytes)])
   }
 
-  /** The grants that a peer shows, up to the first that is not sound. */
+  /** Verifies the proof that a peer presents, and yields its grants. Stops at the first invalid grant. */
   *read(peer: PeerIdString, proof: Uint8Array): Iterable<Grant> {
     let subject = peer
     for (const { key, index, signature } of split(proof)) {
       const issuerKey = orUndefined(() => publicKeyFromProtobuf(key))
-      // Keys of all types that a peer can have are checked at once; a promise would be no proof.
+      // Verification is synchronous for every key type that a peer can have. Comparing with `true` ensures that a
+      // promise is never taken for a valid signature.
       if (issuerKey?.verify(signedText(this.#clusterId, subject, index), signature) !== true) return
       const issuer = peerIdFromPublicKey(issuerKey).toString()
       yield { issuer, subject, index }
@@ -69,7 +73,7 @@ interface GrantBytes {
   readonly bytes: Uint8Array
 }
 
-/** The grants of a proof as they stand there, up to the first that is cut short. */
+/** Splits a proof into its grants without verifying them. Stops at the first truncated grant. */
 function* split(proof: Uint8Array): Iterable<GrantBytes> {
   const view = Buffer.from(proof.buffer, proof.byteOffset, proof.length)
   for (let from = 0; from + 10 <= view.length; ) {

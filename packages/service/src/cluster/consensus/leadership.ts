@@ -1,8 +1,9 @@
 /**
- * Shows the consensus status of each member, and transfers leadership when an operator asks for it (dissertation §3.10). Works on any peer: a
- * transfer is forwarded to the leader, and the status is collected from all members. Called by `api/operations/peers.ts`.
+ * Reports the consensus status of each server, and transfers leadership when an operator asks for it (Raft dissertation
+ * §3.10). It works on any server: a transfer is forwarded to the leader, and the status is collected from all servers.
+ * Called by `api/operations/peers.ts`.
  *
- * Operators use peer IDs, so this file translates them to and from the names of Raft nodes.
+ * Operators use peer IDs, so this file translates between peer IDs and the names of Raft nodes.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -24,11 +25,14 @@ import { peersOf } from './member-names.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
 /**
- * Under a heavy load of writes, a healthy successor needs longer than one attempt for the rest of the log. No writes are added during an attempt, so the next one
- * has less to do.
+ * Maximum number of attempts to transfer leadership. Under a heavy write load, even a healthy successor may need more
+ * than one attempt to catch up with the log. The leader accepts no writes during an attempt, so each attempt leaves
+ * less to catch up on.
  */
 const MAX_ATTEMPTS = 5
-/** After this time without an answer, a peer gets no further attempt. A busy one may take a second for an answer. */
+/**
+ * A transfer is not retried if its target has not responded for this long. A busy peer may take a second to respond.
+ */
 const SILENCE_MS = 3_000
 /** A peer that does not answer within this time is listed with an error. */
 const STATUS_TIMEOUT_MS = 3_000
@@ -46,7 +50,7 @@ export class Leadership implements Servers {
   readonly #parts: LeadershipComponents
   readonly #id: PeerIdString
 
-  /** @param id - of this peer */
+  /** @param id - the ID of this peer */
   constructor(components: LeadershipComponents, id: PeerIdString) {
     this.#parts = components
     this.#id = id
@@ -73,11 +77,12 @@ export class Leadership implements Servers {
   }
 
   /**
-   * Transfers leadership to a voter, or without `to` to the voter that can take over soonest.
+   * Transfers leadership to the voter `to`. If `to` is undefined, it chooses the voter that can take over soonest.
    *
    * @returns the new leader
-   * @throws {ApiError} `transfer-refused` when `to` leads already or does not vote; `transfer-failed` when it did not take over in time
-   * @throws {NoLeaderError} when there is no leader
+   * @throws {ApiError} `transfer-refused` if `to` is already the leader or is not a voter, and `transfer-failed` if it
+   *   did not take over in time
+   * @throws {NoLeaderError} if there is no leader
    */
   async transfer(to: PeerIdString | undefined, options: AbortOptions = {}): Promise<PeerIdString> {
     let asked: PeerIdString | undefined
@@ -91,12 +96,18 @@ export class Leadership implements Servers {
     })
   }
 
-  /** The status of every member as the member itself reports it, sorted by ID. `error` is set if a member does not answer. */
+  /**
+   * Yields the status that each server reports about itself, sorted by ID. `error` is set for a server that does not
+   * respond.
+   */
   async *status(options: AbortOptions = {}): AsyncIterable<RaftPeer> {
     yield* await Promise.all(this.#parts.consensus.peers().map((peer) => this.#statusOf(peer, options)))
   }
 
-  /** The time that the cluster's clock has certainly reached, in milliseconds since the Unix epoch. Waits until it is known. */
+  /**
+   * Returns a lower bound for the cluster's current time, in milliseconds since the Unix epoch. Waits until the
+   * cluster's time is known.
+   */
   async commonTime({ signal }: AbortOptions = {}): Promise<number> {
     await clusterClock.whenKnown(signal)
     return clusterClock.earliest()
@@ -128,7 +139,7 @@ export class Leadership implements Servers {
     return { ...describePeer(raft.status(), this.#id, peernameOf(this.#id)), commits: { count, totalMs: sum } }
   }
 
-  /** Runs on the leader. @throws {NotLeaderError} on any other peer */
+  /** Carries out a transfer on the leader. @throws {NotLeaderError} if this peer is not the leader */
   async #transferHere(to: PeerIdString | undefined, signal: AbortSignal): Promise<PeerIdString> {
     const { raft, consensus } = this.#parts
     const { role, config } = raft.status()
@@ -145,14 +156,17 @@ export class Leadership implements Servers {
         return confirmed(consensus.leader(), to)
       } catch (error) {
         const isLate = (error as { reason?: unknown }).reason === 'transfer-failed'
-        // The election is under way, and `transfer` waits for its result.
+        // This peer has stepped down, so an election is under way. The error makes `transfer` retry and wait for the
+        // result.
         if (isLate && raft.status().role !== 'leader') throw new NotLeaderError(raft.status().leader)
         if (!isLate || attempt === MAX_ATTEMPTS || !this.#answers(node)) throw translate(error, to)
       }
     }
   }
 
-  /** Whether this leader has heard a node just now, or any if none is given. */
+  /**
+   * Whether this leader has heard from `node` within `SILENCE_MS`. If `node` is undefined, any other node is enough.
+   */
   #answers(node: NodeId | undefined): boolean {
     const { peers } = this.#parts.raft.status()
     return peers.some(
@@ -170,7 +184,12 @@ const whyNot: Readonly<Record<Exclude<RaftVoice, 'voter'>, string>> = {
 const refused = (to: PeerIdString, why: string): ApiError =>
   new ApiError('transfer-refused', `cannot hand leadership to ${nameOfPeer(to)}: ${why}`)
 
-/** Checks the result of a transfer. @returns the leader. @throws {ApiError} when it is not the peer that should lead */
+/**
+ * Checks the result of a transfer.
+ *
+ * @returns the new leader
+ * @throws {ApiError} `transfer-failed` if there is no leader, or if the leader is not the requested peer
+ */
 function confirmed(leader: PeerIdString | undefined, to: PeerIdString | undefined): PeerIdString {
   if (leader !== undefined && (to === undefined || leader === to)) return leader
   const who = leader === undefined ? 'there is no leader at the moment' : `${nameOfPeer(leader)} leads now`
@@ -180,7 +199,10 @@ function confirmed(leader: PeerIdString | undefined, to: PeerIdString | undefine
   )
 }
 
-/** The API error for a failed transfer. Other errors are returned unchanged, and `withLeader` decides whether to retry. */
+/**
+ * Converts the error of a failed transfer to an API error. Other errors are returned unchanged, so that `withLeader`
+ * can decide whether to retry.
+ */
 function translate(error: unknown, to: PeerIdString | undefined): unknown {
   const { name, reason, message } = error as Error & { reason?: unknown }
   const whom = to === undefined ? 'another peer' : nameOfPeer(to)
@@ -192,7 +214,7 @@ function translate(error: unknown, to: PeerIdString | undefined): unknown {
   return new ApiError(code, `leadership was not handed to ${whom}: ${message}`, { cause: error })
 }
 
-/** The consensus state of a peer of which nothing is known. */
+/** The placeholder status of a peer whose consensus state is unknown. */
 export const unknownPeer: Omit<RaftPeer, 'id'> = {
   peername: '',
   error: '',
@@ -213,8 +235,10 @@ export const unknownPeer: Omit<RaftPeer, 'id'> = {
 }
 
 /**
- * @param isIt - matches the name of one node, or all names of a peer. A peer that rejoins has two names, and counts as a learner
- *   (`member-names.ts`)
+ * Returns whether a node is a voter, a learner or leaving in a configuration, or an empty string if it is not in it.
+ *
+ * @param isIt - matches the name of one node, or all names of a peer. A peer that is rejoining has two names
+ *   (`member-names.ts`), and is reported as a learner
  */
 function suffrageOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: NodeId) => boolean): RaftVoice {
   if (learners.some(isIt)) return 'learner'
@@ -222,7 +246,7 @@ function suffrageOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: 
   return outgoing.some(isIt) ? 'leaving' : ''
 }
 
-/** Answers from memory. The name of the peer is left empty. */
+/** Returns the consensus state of this peer without asking any other peer. `peername` is left empty. */
 export const ownRaftState = (status: CoreStatus): OwnRaftState => ({
   ...describePeer(status, peerOf(status.id), ''),
   lastTerm: status.lastTerm,
@@ -263,7 +287,9 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
   }
 }
 
-/** Further details for operators. Normal values are left out. */
+/**
+ * Returns additional details for operators. Health and priority are listed only if they differ from the normal values.
+ */
 function notesOf({ level, supportedLevel, health, priority }: CoreStatus): string[] {
   const notes = [`feature level: ${level}${supportedLevel === level ? '' : `; its version knows ${supportedLevel}`}`]
   if (health !== 'good') notes.push(`health: ${health}`)

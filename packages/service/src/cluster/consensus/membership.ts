@@ -1,11 +1,12 @@
 /**
- * Adds and removes members. Runs on every peer, but only the leader changes the configuration.
+ * Adds and removes members. It runs on every server, but only the leader changes the Raft configuration.
  *
- * A new peer joins as a learner, and the leader makes it a voter once it has caught up (dissertation §4.2.1). So a slow or unreachable peer
- * never costs the quorum.
+ * A new peer joins as a learner, and the leader makes it a voter once it has caught up (Raft dissertation §4.2.1). So a
+ * slow or unreachable new peer can never cause a loss of quorum.
  *
- * A peer that rejoins without its data gets a new name. It is a learner under that name until it has caught up, and then replaces its old name
- * in one joint configuration change. It never votes under the old name again, and the number of voters never drops.
+ * A peer that rejoins without its data gets a new node name. It is a learner under that name until it has caught up.
+ * The new name then replaces the old one in a single joint configuration change. The peer never votes under the old
+ * name again, and the number of voters never drops.
  *
  * `raft-consensus.ts` forwards requests to the leader. The joining peer runs `cluster/bootstrap/join.ts`.
  */
@@ -27,7 +28,10 @@ import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'
 
 /** How often the leader checks whether a learner has caught up. */
 const PROMOTION_INTERVAL_MS = 100
-/** How long a removal waits until enough other voters answer. A new leader has not heard from any of them yet. */
+/**
+ * How long a removal waits for enough of the other voters to respond. The wait is needed because a newly elected leader
+ * has not heard from any voter yet.
+ */
 const ANSWERS_TIMEOUT_MS = 2_000
 const ANSWERS_INTERVAL_MS = 50
 
@@ -40,7 +44,7 @@ export interface MembershipComponents {
   /** Asks a peer, which need not be a member, for the ID of its cluster. */
   readonly clusterOf: (peer: PeerIdString, options: AbortOptions) => Promise<string>
   readonly grants: Pick<Grants, 'issue'>
-  /** @default the secret admits */
+  /** Says which peers may not become servers. @default every peer that knows the cluster's secret may join */
   readonly trust?: Pick<Trust, 'limitOf'>
 }
 
@@ -50,11 +54,17 @@ export interface JoinRequest {
   readonly addresses: readonly MultiaddrString[]
   /** The session ID of the joining process (`cluster/network/sessions.ts`). */
   readonly session: string
-  /** Identifies the new data folder of the joining peer: random hex digits. */
+  /** Random hex digits that identify the joining peer's new set of consensus data. */
   readonly incarnation: string
-  /** The cluster of the joining peer's valid data, and its node name in that cluster. */
+  /**
+   * Set if the joining peer already has valid consensus data: the cluster to which the data belongs, and the peer's
+   * node name in that cluster.
+   */
   readonly current?: { readonly clusterId: string; readonly name: NodeId } | undefined
-  /** True if the peer was a member and rejoins automatically. The leader refuses this if the peer was removed in the meantime. */
+  /**
+   * True if the peer was a member and rejoins automatically. The leader refuses this if the peer was removed in the
+   * meantime.
+   */
   readonly returns?: boolean | undefined
 }
 
@@ -79,7 +89,7 @@ export class Membership {
   private timer: NodeJS.Timeout | undefined
   private promoting = false
   private readonly choice = new VoterChoice()
-  /** Changes run one at a time, because each is computed from the configuration that the previous one has produced. */
+  /** Serializes configuration changes, because each change is computed from the result of the previous one. */
   private readonly lock = new Lock()
 
   constructor(components: MembershipComponents, clusterId: string) {
@@ -97,10 +107,10 @@ export class Membership {
   }
 
   /**
-   * Leader only. Adds the calling peer as a learner, and resolves once this is committed.
+   * Adds the requesting peer as a learner, and resolves once the change is committed. Must be called on the leader.
    *
-   * @throws {ApiError} `bad-request` if the peer rejoins automatically but was removed
-   * @throws {IdentityInUseError} if another process uses its identity
+   * @throws {ApiError} `bad-request` if the peer tries to rejoin automatically but was removed
+   * @throws {IdentityInUseError} if another process uses the peer's identity
    */
   async join(request: JoinRequest, options: AbortOptions = {}): Promise<JoinAnswer> {
     await this.refuseDuplicateIdentity(request)
@@ -118,7 +128,7 @@ export class Membership {
       }
       const admitted = this.parts.records().find(({ peerId }) => peerId === peer)?.admitted
       await this.propose({ peerId: peer, peername, addresses, ...(admitted && { admitted }) }, options)
-      // The record of an earlier membership may still exist.
+      // A record from an earlier membership of this peer may still exist, so clear its `draining` flag.
       if (
         names.length === 0 &&
         this.parts.records().some(({ peerId, draining }) => peerId === peer && draining === true)
@@ -146,13 +156,14 @@ export class Membership {
     }
   }
 
-  /** According to the state of this server. */
+  /** Returns the founding ID from this server's local state. */
   founding(): Founding | undefined {
     return foundingIn({ get: (id) => this.parts.records().find(({ peerId }) => peerId === id) })
   }
 
   /**
-   * Refuses a joiner if another process uses the same identity.
+   * Refuses a joining peer if another process uses the same identity.
+   *
    * @throws {IdentityInUseError}
    */
   async refuseDuplicateIdentity({ peer, session }: Pick<JoinRequest, 'peer' | 'session'>): Promise<void> {
@@ -162,9 +173,11 @@ export class Membership {
   }
 
   /**
-   * Leader only. Adds a peer that did not ask to join. It is promoted later, like any other learner.
+   * Adds a peer as a learner at an operator's request, without the peer asking to join. It is promoted later, like any
+   * other learner. Must be called on the leader.
    *
-   * @throws {ApiError} if the peer could never catch up: `peer-unreachable`, or `bad-request` if it belongs to another cluster
+   * @throws {ApiError} if the peer could never catch up: `peer-unreachable` if it does not respond, and `bad-request`
+   *   if it belongs to another cluster
    */
   async addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     if (namesOf(this.parts.raft.status().config, peer).length > 0) return
@@ -192,10 +205,11 @@ export class Membership {
   }
 
   /**
-   * Leader only. Removes a server, a client or an admission. Does nothing if the peer is not a member.
+   * Removes a server or a client, or withdraws a peer's permission to join. Does nothing if the cluster does not know
+   * the peer. Must be called on the leader.
    *
-   * @throws {LastPeerError}
-   * @throws {ApiError} `peer-needed` if the other voters could not elect a leader, because too few of them answer
+   * @throws {LastPeerError} if the peer is the last voter
+   * @throws {ApiError} `peer-needed` if too few of the other voters respond to elect a leader
    */
   async removePeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     let known = false
@@ -223,7 +237,7 @@ export class Membership {
       })
   }
 
-  /** All members with their names and addresses. */
+  /** Returns all servers with their names and addresses. */
   members(): { id: string; peername: string; addresses: string[] }[] {
     const records = new Map(this.parts.records().map((record) => [record.peerId, record]))
     return peersOf(namesIn(this.parts.raft.status().config)).map((id) => {
@@ -232,7 +246,10 @@ export class Membership {
     })
   }
 
-  /** The removal itself needs a majority of the voters that stay, so without one, the cluster could not even take the peer back. */
+  /**
+   * Refuses a removal unless a majority of the remaining voters responds. Committing the removal needs that majority.
+   * Without it, the cluster would be stuck, and could not even add the peer back.
+   */
   private refuseLossOfQuorum(peer: PeerIdString, staying: readonly NodeId[]): void {
     const silent = this.parts.raft
       .status()
@@ -261,8 +278,8 @@ export class Membership {
   }
 
   /**
-   * Adds a learner. If the same peer has a learner under another name, this replaces it, because that learner never voted and its data is
-   * lost.
+   * Adds a learner. If the same peer is already a learner under another node name, the new name replaces it. That is
+   * safe, because the old learner never voted and its data is lost.
    */
   private async addLearner(peer: PeerIdString, name: NodeId, options: AbortOptions): Promise<void> {
     await this.change(options, ({ voters, learners }) =>
@@ -276,7 +293,10 @@ export class Membership {
     await this.parts.raft.propose(encodeOperation({ kind: 'peer-record', record }), { ...options, usesReserve: true })
   }
 
-  /** Changes the configuration once earlier changes are done. `next` returns undefined if nothing has to change. */
+  /**
+   * Changes the configuration after all earlier changes have finished. `next` computes the new configuration, or
+   * returns undefined if no change is needed.
+   */
   private change(
     options: AbortOptions,
     next: (config: MembershipChange) => MembershipChange | undefined
@@ -289,7 +309,10 @@ export class Membership {
     })
   }
 
-  /** Gives or takes a vote when it is time. If a learner already has a voter under an old name, the same change removes that one. */
+  /**
+   * Promotes a learner or demotes a voter, if `VoterChoice` says that a change is due. If a promoted peer is also a
+   * voter under an old node name, the same change removes the old name.
+   */
   private async promote(): Promise<void> {
     const next = this.choice.next(this.parts.raft.status(), performance.now())
     if (this.promoting || next === undefined) return

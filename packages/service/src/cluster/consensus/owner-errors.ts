@@ -1,13 +1,16 @@
-/** The errors of the API for what the log refuses of owners. */
+/** Converts the refusals of owners' log commands to API errors. */
 
 import { ApiError, type CidString, InvalidPinError } from '@quorate/client/api'
 import { clusterClock, type TrashEntry } from '@quorate/ports'
 import type { Refused } from '../../state/ops.ts'
 
-/** Whether an entry of the trash still keeps its content. */
+/** Whether the retention period of a trash entry is still running, so that its content is kept. */
 export const keepsContent = (entry: TrashEntry | undefined): boolean => !clusterClock.hasPassed(entry?.keptUntilMs ?? 0)
 
-/** The refusal of a removal that would delete content of an owner without pins. */
+/**
+ * Returns the error for removing an owner that has no pins, but still has content in its trash or an upload without a
+ * pin.
+ */
 export function keptContentError(owner: string, cid: CidString, place: 'trash' | 'upload'): ApiError {
   const what = place === 'trash' ? 'content that its trash keeps' : 'a recent upload without a pin'
   return new ApiError(
@@ -16,7 +19,11 @@ export function keptContentError(owner: string, cid: CidString, place: 'trash' |
   )
 }
 
-/** @returns undefined for the codes of other commands */
+/**
+ * Converts the refusal of an owner's command to an API error.
+ *
+ * @returns undefined if this function has no error for the code
+ */
 export function errorOfOwner({ code, message }: Refused): Error | undefined {
   if (code === 'OWNER_NOT_FOUND') return new ApiError('owner-not-found', message)
   if (code === 'OWNER_EXISTS') return new ApiError('owner-exists', message)

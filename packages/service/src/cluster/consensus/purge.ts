@@ -1,4 +1,4 @@
-/** Commits the deletion of entries of the trash, for the operators and for owners. */
+/** Commits the commands that purge entries from the trash of the operators or of an owner. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
@@ -7,7 +7,11 @@ import { batchLimits } from '../../state/ops.ts'
 import { cidToBytes } from '../../state/pin-codec.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
-/** An entry that was made again stays. @param owner - whose trash it is. @default that of the operators */
+/**
+ * Deletes the given trash entries. If a CID has been removed again in the meantime, its newer entry is kept.
+ *
+ * @param owner - the owner whose trash is purged. If omitted, the operators' trash is purged
+ */
 export async function purgeEntries(
   consensus: Pick<RaftConsensus, 'commit'>,
   purged: readonly TrashEntry[],

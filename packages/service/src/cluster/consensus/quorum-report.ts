@@ -1,5 +1,6 @@
 /**
- * Describes a quorum for errors and the log: how many voters are reachable, how many are needed, and which are missing.
+ * Describes the quorum for error messages and log lines: how many voters are reachable, how many are needed, and which
+ * are missing.
  */
 
 import type { ClusterConfig } from '@quorate/raft'
@@ -19,7 +20,7 @@ function describeSet(names: readonly string[], connected: ReadonlySet<string>, n
   )
 }
 
-/** @param connected - peers this one has a connection to, itself included */
+/** @param connected - the peers to which this peer is connected, including itself */
 export function describeQuorum(config: ClusterConfig, connected: ReadonlySet<string>): string {
   if (config.voters.length === 0) return 'This peer is not a member of a cluster yet.'
   const now = describeSet(config.voters, connected, 'voters')

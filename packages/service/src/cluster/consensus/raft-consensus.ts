@@ -1,10 +1,12 @@
 /**
- * Commits changes of the pinset through `@quorate/raft` (step 5 of `docs/design/architecture.md`). Works on any peer: it finds the leader, proposes
- * the operation there, and returns once the entry is committed and applied on this peer. So a caller that writes and reads at the same peer
- * sees its own write.
+ * Commits changes of the state through `@quorate/raft` (step 5 of "The life of a pin" in
+ * `docs/design/architecture.md`). It works on any server: it finds the leader, proposes the operation there, and
+ * returns once the entry is committed and applied on this peer. A caller that writes and then reads at the same peer
+ * therefore sees its own write.
  *
- * A write is retried until its deadline, also when the leader changes. All attempts have the same number in a session (`write-session.ts`), so
- * the write is applied once, and a later attempt returns the result of the first. `pins/requests/local-pins.ts` calls this.
+ * A write is retried until its deadline, even if the leader changes. All attempts carry the same sequence number of a
+ * session (`write-session.ts`). So the write is applied only once, and a later attempt returns the result of the first.
+ * The main user is `pins/requests/local-pins.ts`.
  */
 
 import { type AbortOptions, Backoff, CallGroups, Deadline, errorMessage, type Logger, pause } from '@quorate/base'
@@ -56,7 +58,10 @@ import { describeQuorum } from './quorum-report.ts'
 import { onClusterTime, removalNow } from './removal-time.ts'
 import { WriteSession } from './write-session.ts'
 
-/** The pause between attempts doubles from the first to the longest, while there is no leader or it does not answer. */
+/**
+ * The backoff between attempts while there is no leader or it does not respond. It starts at `RETRY_FIRST_MS` and
+ * doubles up to `RETRY_LONGEST_MS`.
+ */
 const RETRY_FIRST_MS = 10
 const RETRY_LONGEST_MS = 250
 
@@ -73,24 +78,38 @@ export interface RaftConsensusInit {
   readonly id: PeerIdString
   /** How long a write waits for a leader, from `raft.wait_for_leader_timeout`. */
   readonly waitForLeaderTimeoutMs: number
-  /** `cluster.keep_removed`. @default 0 */
+  /** How long the trash retains the content of removed pins, from `cluster.keep_removed`. @default 0 */
   readonly keepRemovedMs?: number
 }
 
 export interface WriteOptions extends AbortOptions {
-  /** The number of the write in the session of a client, which may repeat it at another server. @default a number in the session of this peer */
+  /**
+   * The session and sequence number that a client has given its write, so that it can safely retry the write at another
+   * server.
+   *
+   * @default the next number in this peer's own session
+   */
   readonly stamp?: SessionStamp
 }
 
-/** Below feature level 8 the scope is left out, and the write changes the whole pin. */
+/**
+ * The options of an unpin. Below feature level 8 there are no claims, so the fields of the scope are ignored and the
+ * write affects the whole pin.
+ */
 export type UnpinOptions = WriteOptions & RemovalOptions & Partial<ClaimScope>
 
 export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
-  /** The CIDs were not pinned when the caller looked. A pin that another caller has added since then stays as it is. */
+  /**
+   * Pin only the CIDs that are not pinned yet. If another caller has pinned one of them since they were checked, its
+   * pin is not overwritten.
+   */
   readonly onlyNew?: boolean
 }
 
-/** The session of a client has expired, and its write was not applied now. An attempt at another server may have been applied. */
+/**
+ * The session of a client has expired, so this attempt of its write was not applied. An earlier attempt at another
+ * server may have been applied.
+ */
 export class ClientSessionExpiredError extends Error {
   static override readonly name = 'ClientSessionExpiredError'
   override readonly name = ClientSessionExpiredError.name
@@ -100,12 +119,15 @@ export class ClientSessionExpiredError extends Error {
 export class RaftConsensus {
   readonly #components: RaftConsensusComponents
   readonly #init: RaftConsensusInit
-  /** The peers of the last configuration that was asked for. */
+  /** Caches the result of `peers` for the most recent configuration. */
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #session = new WriteSession()
   readonly #forwarder: Forwarder
   #hasWarnedOfTrash = false
-  /** Each command has a time limit, a number in a session, a log entry and a stored result, which together cost more than one pin. */
+  /**
+   * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
+   * result, which together cost more than a pin does.
+   */
   readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
     maxItems: batchLimits.changes,
     maxBytes: batchLimits.bytes,
@@ -128,25 +150,31 @@ export class RaftConsensus {
     })
   }
 
-  /** Resolves once the pin is committed and applied on this peer. @throws {ConsensusUnavailableError} if there is no quorum in time */
+  /**
+   * Commits a pin, and resolves once it is applied on this peer.
+   *
+   * @throws {ConsensusUnavailableError} if no quorum is reached in time
+   */
   async logPin(pin: Pin, options: WriteOptions = {}): Promise<void> {
     checkPin(pin)
     if (pin.protected === true) this.#requireProtection()
     const record = encodePin(pin)
-    // The write of a client has its own number in a session, so it cannot share a command.
+    // A client's write carries its own sequence number, so it cannot share a command with other writes.
     if (options.stamp === undefined) await this.#pinGroups.add(record, options.signal)
     else await this.#commitPins(() => [record], options)
   }
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
-    // Every pin of a caller is newer than 1970. A member of an older version would apply the condition differently.
+    // `untilMs: 0` skips every existing pin, because all pins are newer than 1970. The condition is used only if all
+    // servers support it, because an older release would apply it differently.
     const isConditional = options.onlyNew === true && this.#knows('conditionalBatches')
     const condition = isConditional ? { untilMs: 0 } : {}
     const { result } = await this.#commit(
       () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#scope(options), ...condition }),
       options
     )
-    // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
+    // `RESULT_GONE` means that an earlier attempt was applied, and only its result is lost. A pin does not need the
+    // result.
     if (result.ok || result.code === 'RESULT_GONE') return
     if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
     if (result.code === 'CONTENT_ERASED') throw new ApiError('content-denied', result.message)
@@ -159,17 +187,18 @@ export class RaftConsensus {
   /**
    * Commits many pins with as few commands as possible. Resolves once all are applied on this peer.
    *
-   * @param pins - encoded by `encodePin`, within the limits of `checkPin`
+   * @param pins - the pins as `encodePin` returns them. They must already have passed `checkPin`
    */
   async logPins(pins: readonly Uint8Array[], options: PinsWriteOptions = {}): Promise<void> {
     if (pins.some(isProtected)) this.#requireProtection()
     await Promise.all(
-      // Each command needs its own number in the session. The request of a client has only one number, and its pins fit into one command.
+      // A client's request is not split, because each command needs its own sequence number and the request has only
+      // one. Its pins always fit into one command.
       (options.stamp === undefined ? splitBatch(pins) : [pins]).map((some) => this.#commitPins(() => some, options))
     )
   }
 
-  /** @returns the removed pin. @throws {PinNotFoundError} */
+  /** Commits the removal of a pin. @returns the removed pin @throws {PinNotFoundError} if the CID is not pinned */
   async logUnpin(cid: CidString, options: UnpinOptions = {}): Promise<Pin> {
     const { result } = await this.#commit(() => ({ kind: 'unpin', cid, ...this.#ending(options) }), options)
     if (result.ok && result.kind === 'unpin') return result.pin
@@ -179,17 +208,20 @@ export class RaftConsensus {
     throw new Error(`Cannot unpin ${cid}: ${result.ok ? 'the result is that of another operation' : result.message}`)
   }
 
-  /** Ends the claims of one holder, with as few commands as possible. Those that are missing or cannot be removed are left out. */
+  /**
+   * Removes the claims of one claimant on many CIDs, with as few commands as possible. Claims that do not exist or
+   * cannot be removed are skipped.
+   */
   async logUnpins(cids: readonly CidString[], options: UnpinOptions): Promise<void> {
     for (const unpins of splitBatch(cids.map(cidToBytes)))
       await this.#commit(() => ({ kind: 'batch', pins: [], unpins, ...this.#ending(options) }), options)
   }
 
   /**
-   * Removes a claim that is not needed any more, unless it has changed. Without this condition, a caller's request to keep the pin would be lost if it is
-   * committed just before.
+   * Removes a claim that is not needed any more, but only if it still equals `pin`. Without this condition, the removal
+   * could undo a caller's request to keep the pin that was committed just before.
    *
-   * @returns whether it was removed
+   * @returns whether the claim was removed
    */
   async logUnpinUnchanged(pin: Pin, options: UnpinOptions = {}): Promise<boolean> {
     const { result } = await this.commit(
@@ -203,7 +235,7 @@ export class RaftConsensus {
     throw new Error(`Cannot unpin ${pin.cid}: ${result.message}`)
   }
 
-  /** Commits a part of an import. Pins that callers have changed since it was read stay as they are. */
+  /** Commits one batch of an import. Pins that callers have changed since the import was read are not touched. */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
     await this.commit(
@@ -215,9 +247,10 @@ export class RaftConsensus {
   }
 
   /**
-   * The pins that it removes go to the trash.
+   * Commits a change of a series (`state/series.ts`). Pins that the change removes are moved to the trash.
    *
-   * @throws {ApiError} `not-ready` while a member does not know series, and `over-quota`
+   * @throws {ApiError} `not-ready` while a server does not support series, and `over-quota` if the change exceeds an
+   *   owner's limits
    */
   async logSeries(
     write: SeriesWrite,
@@ -233,22 +266,28 @@ export class RaftConsensus {
     return result
   }
 
-  /** Whether all members know a feature. A member of an older version would apply its commands differently. */
+  /**
+   * Whether all servers support a feature. Until then its commands must not be proposed, because a server of an older
+   * release would apply them differently.
+   */
   #knows(feature: keyof typeof FEATURE_LEVELS): boolean {
     return this.#components.raft.status().level >= FEATURE_LEVELS[feature]
   }
 
-  /** False while a member does not know claims, because it would apply the log differently. */
+  /** Whether all servers support claims. A server without that support would apply their commands differently. */
   hasClaims(): boolean {
     return this.#knows('claims')
   }
 
-  /** False while a member does not know superseded claims. */
+  /** Whether all servers support superseded claims, which keep a replaced pin until its successor has its copies. */
   hasSuperseded(): boolean {
     return this.#knows('supersededClaims')
   }
 
-  /** @throws {ApiError} `not-ready` while a member does not know owners, because it would apply the log differently */
+  /**
+   * @throws {ApiError} `not-ready` while a server does not support owners, because it would apply their commands
+   *   differently
+   */
   requireOwners(): void {
     if (!this.#knows('owners')) throw new FeatureOffError(OWNERS_ARE_OFF)
   }
@@ -271,12 +310,15 @@ export class RaftConsensus {
     return { scope: this.#scope(options), removal: this.removal(options) }
   }
 
-  /** False while a member does not know the trash, because it would apply the log differently. */
+  /** Whether all servers support the trash. A server without that support would apply its commands differently. */
   hasTrash(): boolean {
     return this.#knows('trash')
   }
 
-  /** What the trash records of a removal that is proposed now. */
+  /**
+   * Returns what the trash must record for a removal that is proposed at this moment: the time, the end of the
+   * retention period, and who removes the pin. Returns undefined while a server does not support the trash.
+   */
   removal({ by = '' }: RemovalOptions): Removal | undefined {
     const { keepRemovedMs = 0 } = this.#init
     if (!this.hasTrash()) {
@@ -297,7 +339,10 @@ export class RaftConsensus {
     throw new Error(`Cannot protect ${cid}: ${result.message}`)
   }
 
-  /** @throws {ApiError} `not-ready` while a member does not know protected pins, because it would apply the log differently */
+  /**
+   * @throws {ApiError} `not-ready` while a server does not support protected pins, because it would apply their
+   *   commands differently
+   */
   #requireProtection(): void {
     if (this.#knows('protectedPins')) return
     throw new ApiError(
@@ -306,7 +351,11 @@ export class RaftConsensus {
     )
   }
 
-  /** Moves a pin if its allocations are still `from`. @returns whether it was moved */
+  /**
+   * Changes the allocations of a pin to `to`, but only if they still equal `from`.
+   *
+   * @returns whether they were changed
+   */
   async reallocate(
     cid: CidString,
     from: readonly PeerIdString[],
@@ -319,7 +368,10 @@ export class RaftConsensus {
     throw new Error(`Cannot move ${cid}: ${result.message}`)
   }
 
-  /** Adds a learner, which becomes a voter once it has caught up. Does nothing for a voter. */
+  /**
+   * Adds a peer as a learner, which becomes a voter once it has caught up. Does nothing if the peer is already a
+   * server.
+   */
   addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     return this.#changeMembers('add a peer', 'addPeer', peer, options)
   }
@@ -330,7 +382,7 @@ export class RaftConsensus {
     if (!result.ok && result.code !== 'RESULT_GONE') throw new ApiError('bad-request', result.message)
   }
 
-  /** Resolves once this peer can read the token. */
+  /** Commits a new token, and resolves once it is in this peer's state. */
   async createToken(record: StoredToken, options: AbortOptions = {}): Promise<void> {
     this.#checkLevelFor(record)
     const { result } = await this.commit({ kind: 'token-create', record }, options)
@@ -345,7 +397,11 @@ export class RaftConsensus {
     throw new FeatureOffError(`there are no ${what} yet: upgrade all servers, and start those that are down`)
   }
 
-  /** @returns whether this call has used up the upload URL */
+  /**
+   * Consumes an upload URL.
+   *
+   * @returns true if this call consumed it, and false if it was already used or is not valid
+   */
   async spendUpload(id: string, options: AbortOptions = {}): Promise<boolean> {
     return (await this.commit({ kind: 'upload-spend', id }, options)).result.ok
   }
@@ -354,7 +410,11 @@ export class RaftConsensus {
     await this.commit({ kind: 'token-revoke', id, isRemembered: this.#knows('revokedTokens') }, options)
   }
 
-  /** Creates a token of a backup, unless it exists or was revoked. @throws {ApiError} */
+  /**
+   * Restores a token from a backup, unless the token exists or was revoked.
+   *
+   * @throws {ApiError} if a server does not support this, or if the command is refused for another reason
+   */
   async restoreToken(
     record: StoredToken,
     options: AbortOptions = {}
@@ -370,7 +430,11 @@ export class RaftConsensus {
     throw new ApiError('bad-request', result.message)
   }
 
-  /** Does nothing if the peer is not a member. @throws {LastPeerError} */
+  /**
+   * Removes a member. Does nothing if the peer is not a member.
+   *
+   * @throws {LastPeerError} if the peer is the last voter
+   */
   removePeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     return this.#changeMembers('remove a peer', 'removePeer', peer, options)
   }
@@ -390,7 +454,10 @@ export class RaftConsensus {
     })
   }
 
-  /** All members, including learners, sorted. The same array until the configuration changes. */
+  /**
+   * Returns the sorted IDs of all servers, including learners. It returns the same array until the configuration
+   * changes.
+   */
   peers(): readonly PeerIdString[] {
     const { config } = this.#components.raft.status()
     if (this.#members?.config !== config) this.#members = { config, peers: peersOf(namesIn(config)) }
@@ -402,11 +469,17 @@ export class RaftConsensus {
     const { leader } = raft.status()
     if (leader === undefined) return undefined
     const peer = peerOf(leader)
-    // The leader is this peer under an old name, which it no longer uses. There is no leader to ask until the next election.
+    // The recorded leader may be this peer under an old node name. In that case there is no leader to ask until the
+    // next election.
     return peer === this.#init.id && leader !== raft.id ? undefined : peer
   }
 
-  /** Makes the reads that follow linearizable. @throws {ConsensusUnavailableError} if there is no quorum */
+  /**
+   * Waits until this peer has applied every write that was committed before the call, so that the following reads are
+   * linearizable.
+   *
+   * @throws {ConsensusUnavailableError} if there is no quorum
+   */
   async readBarrier(options: AbortOptions = {}): Promise<void> {
     try {
       await this.#components.raft.readBarrier(options)
@@ -421,19 +494,24 @@ export class RaftConsensus {
   }
 
   /**
-   * Proposes an operation to the leader and waits until it is applied on this peer. It is applied only once, even after several attempts.
+   * Proposes an operation to the leader and waits until it is applied on this peer. It is applied only once, even after
+   * several attempts.
    *
-   * @throws {ConsensusUnavailableError} if the outcome of an attempt is unknown and the session expired before the next attempt
+   * @throws {ConsensusUnavailableError} if the outcome of an attempt is unknown and the session expired before the next
+   *   attempt
    */
   commit(operation: Operation, options: WriteOptions = {}): Promise<{ index: number; result: OpResult }> {
     return this.#commit(() => operation, options)
   }
 
-  /** @param operation - is called for each attempt. It may leave out changes of an earlier attempt, but must not add any */
+  /**
+   * @param operation - builds the operation, and is called for each attempt. It may omit changes that an earlier
+   *   attempt had, but must not add any
+   */
   async #commit(operation: () => Operation, options: WriteOptions): Promise<{ index: number; result: OpResult }> {
     const { stamp: given } = options
     let command: SessionCommand | undefined = given && { stamp: () => given, end: () => undefined }
-    /** An earlier attempt with this number may be in a log. */
+    /** True if an earlier attempt with this sequence number may have reached a log. */
     let uncertain = false
     try {
       const answer = await this.withLeader('commit', options, async (leader, signal) => {
@@ -466,7 +544,11 @@ export class RaftConsensus {
     }
   }
 
-  /** Adds a client, or opens a new session for an existing one. @returns the session for its writes */
+  /**
+   * Adds a client, or opens a new session for an existing client.
+   *
+   * @returns the ID of the session for the client's writes
+   */
   async joinClient(record: PeerRecord, options: AbortOptions = {}): Promise<number> {
     const { index, result } = await this.withLeader('add a client', options, (leader, signal) =>
       this.#proposeAt(leader, encodeOperation({ kind: 'client-join', record }), signal)
@@ -492,7 +574,10 @@ export class RaftConsensus {
     return { index, result: result as OpResult }
   }
 
-  /** Proposes an operation that another peer has sent. A failure is returned, because it must not affect the other operations of the call. */
+  /**
+   * Proposes an operation that another peer has forwarded. A failure is returned instead of thrown, so that it does not
+   * affect the other operations in the same call.
+   */
   async #proposeForPeer(op: Uint8Array, signal: AbortSignal): Promise<ProposeOutcome> {
     try {
       const { removal } = checkCommand(op)
@@ -506,9 +591,10 @@ export class RaftConsensus {
   }
 
   /**
-   * Runs `action` with the leader. Retries until the deadline while there is no leader, it changes, or it does not answer.
+   * Runs `action` with the ID of the current leader. If there is no leader, or the leader changes or does not respond,
+   * it retries until the deadline.
    *
-   * @throws {NoLeaderError} at the deadline
+   * @throws {NoLeaderError} when the deadline has passed
    */
   async withLeader<T>(
     what: string,
@@ -528,7 +614,8 @@ export class RaftConsensus {
         } catch (error) {
           const failureClass = classifyFailure(error)
           if (failureClass === 'final' && !signal.aborted) throw error
-          // If the deadline ended the attempt, the error of the deadline below is thrown instead.
+          // An attempt that the deadline aborted also gets here. The loop then ends, and the timeout error below is
+          // thrown instead of this error.
           if (failureClass !== 'try-again') unknown = true
           cause = error
         }
@@ -545,8 +632,8 @@ export class RaftConsensus {
   }
 
   /**
-   * Calls the leader, and stops waiting when there is a new one. Otherwise a leader that hangs would block the call until the deadline. The
-   * new leader may have the operation in its log.
+   * Calls the leader, and aborts the call if another leader is elected. Otherwise a leader that hangs would block the
+   * call until the deadline. After such an abort, the new leader may or may not have the operation in its log.
    */
   async #askWhileItLeads<T>(
     leader: PeerIdString,
@@ -554,7 +641,8 @@ export class RaftConsensus {
     ask: (signal: AbortSignal) => Promise<T>
   ): Promise<T> {
     const current = this.leader()
-    // It was replaced while the operation waited to be sent, so no event will follow. Nothing was sent.
+    // The leader changed while the operation was queued, so the `role` event below would never fire. Nothing has been
+    // sent yet, so a retry is safe.
     if (current !== undefined && current !== leader) throw new NotLeaderError(current)
     const replaced = new AbortController()
     const off = this.#components.raft.on('role', ({ leader: now }) => {
@@ -568,7 +656,7 @@ export class RaftConsensus {
     }
   }
 
-  /** Waits for a pause, or until there is a new leader. */
+  /** Waits for `pauseMs`, or until there is a new leader, whichever comes first. */
   async #pauseOrNewLeader(pauseMs: number, signal: AbortSignal): Promise<void> {
     const before = this.leader()
     const woken = new AbortController()

@@ -1,22 +1,32 @@
 /**
- * Puts the removals that are about to be proposed on the cluster's clock. A removal may have been dated before this peer knew the time, or by a
- * server of an earlier release, which uses its system clock.
+ * Makes sure that the removal time in a command is on the cluster's clock before the command is proposed. The time may
+ * have been set before this peer knew the cluster's time, or by a server of an earlier release, which uses its system
+ * clock.
  */
 
 import { ByteWriter } from '@quorate/base'
 import { clusterClock, type Removal } from '@quorate/ports'
 import { writeRemoval } from '../../state/removed-pin.ts'
 
-/** Smaller differences come from the time that a command is on its way. */
+/** A removal time that is off by at most this much is left unchanged, because forwarding a command takes some time. */
 const MARGIN_MS = 5_000
 
-/** A removal that happens now. @param keepMs - how long its content is kept; 0: not at all */
+/**
+ * Returns the trash record for a removal at the cluster's current time.
+ *
+ * @param keepMs - the retention period of the content, or 0 if the content is not retained
+ */
 export function removalNow(by: string, keepMs: number): Removal {
   const removedAtMs = clusterClock.latest()
   return { removedAtMs, keptUntilMs: keepMs === 0 ? undefined : removedAtMs + keepMs, by }
 }
 
-/** Returns the encoded command, with a new time if its removal has a wrong one. @throws the reason of the signal */
+/**
+ * Returns the encoded command, with the removal time corrected if it is too far from the cluster's time. The length of
+ * the retention period stays the same.
+ *
+ * @throws the reason of `signal`, if it aborts before the cluster's time is known
+ */
 export async function onClusterTime(command: Uint8Array, removal: Removal, signal: AbortSignal): Promise<Uint8Array> {
   await clusterClock.whenKnown(signal)
   const { removedAtMs, keptUntilMs = removedAtMs, by } = removal

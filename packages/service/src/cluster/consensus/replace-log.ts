@@ -1,4 +1,7 @@
-/** Commits the replacement of one pin by another (decision 0071). Used by `local-pins.ts` for the operators, and by the mirrors. */
+/**
+ * Commits the replacement of one pin by another (decision 0071). Used by `pins/requests/local-pins.ts` for the
+ * operators, and by the mirrors.
+ */
 
 import { ApiError, type CidString, checkPin, InvalidPinError, type Pin, PinNotFoundError } from '@quorate/client/api'
 import { OPERATORS } from '../../state/claims.ts'
@@ -7,10 +10,12 @@ import type { RaftConsensus, UnpinOptions } from './raft-consensus.ts'
 export type ReplacingConsensus = Pick<RaftConsensus, 'commit' | 'removal'>
 
 /**
- * Supersedes the claims of a holder on `old`. The cluster must have feature level 10.
+ * Turns a claimant's claims on `old` into a superseded claim, which keeps the old content until the successor has its
+ * copies. Requires feature level 10. If this function throws, nothing was changed, unless the error says that the
+ * outcome is unknown.
  *
- * @param successor - the claim to add in the same command, or the CID of a pin that the holder has made before
- * @throws {PinNotFoundError} if the holder has no claim on `old`. No error leaves a change behind, unless it says that the outcome is unknown
+ * @param successor - the new claim to add in the same command, or the CID of a pin that the claimant has already made
+ * @throws {PinNotFoundError} if the claimant has no claim on `old`
  */
 export async function logReplace(
   consensus: ReplacingConsensus,

@@ -1,6 +1,7 @@
 /**
- * Numbers the writes of this process, so that a retried write is applied once (`SessionTable` of `@quorate/raft`). The first write opens the
- * session. After it has expired, the next write opens a new one. Used by `raft-consensus.ts`.
+ * Assigns sequence numbers to the writes of this process, so that a retried write is applied only once (`SessionTable`
+ * of `@quorate/raft`). The numbers belong to a session, which the first write opens. If the session expires, the next
+ * write opens a new one. Used by `raft-consensus.ts`.
  */
 
 import { untilAborted } from '@quorate/base'
@@ -8,9 +9,12 @@ import { SessionClient, type SessionCommand } from '@quorate/raft'
 
 export class WriteSession {
   readonly #client: SessionClient
-  /** A caller is opening a session now. */
+  /** True while a write is opening a session. */
   #opening = false
-  /** Writes that wait for the session, or because the session has too many writes in progress. In order of arrival. */
+  /**
+   * The waiting writes, in order of arrival. A write waits while the session is being opened, or while it has too many
+   * writes in progress.
+   */
   readonly #waiting = new Set<() => void>()
 
   constructor(client = new SessionClient()) {
@@ -18,8 +22,8 @@ export class WriteSession {
   }
 
   /**
-   * Returns the number for a write. The caller must call `end` once, also after a failure. If there is no session, one caller opens it with
-   * `open` and the others wait. If that fails, the next caller tries.
+   * Reserves a sequence number for a write. Call `end` on the result exactly once, even if the write fails. If there is
+   * no session, one write opens it with `open` while the others wait. If that fails, the next write tries to open it.
    */
   async begin(open: () => Promise<number>, signal: AbortSignal): Promise<SessionCommand> {
     for (;;) {
@@ -30,7 +34,7 @@ export class WriteSession {
     }
   }
 
-  /** Must be called when the replicated table does not know this session any more. */
+  /** Must be called when the state reports that this session has expired. */
   expired(session: number): void {
     this.#client.expired(session)
     this.#wake()
@@ -74,7 +78,7 @@ export class WriteSession {
       await untilAborted(promise, signal)
       signal.throwIfAborted()
     } catch (error) {
-      // If this write was woken already, another one takes its turn.
+      // If this aborted write had already been woken, wake another write in its place.
       if (!this.#waiting.delete(resolve)) this.#wake()
       throw error
     }

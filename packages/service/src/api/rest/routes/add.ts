@@ -1,9 +1,10 @@
 /**
- * `/add`: imports an upload while it arrives. With `stream-channels` the answer starts before the upload is complete, so a late error is sent in the
- * trailer. Without it the answer is one array, or an error with its status.
+ * `/add`: imports an upload while it arrives. With `stream-channels`, the response starts before the upload is
+ * complete, so a late error is sent in an HTTP trailer. Without it, the response is either one JSON array or an error
+ * with the proper HTTP status.
  *
- * IPFS Cluster closes the connection after each answer. This route keeps it open, because closing it while the client is still sending would reset the
- * connection, and the client would not see the error.
+ * IPFS Cluster closes the connection after each response. This route keeps it open, because closing it while the caller
+ * is still sending would reset the connection, and the caller would not see the error.
  */
 
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
@@ -35,11 +36,17 @@ import {
 } from '@quorate/http'
 import { type ClusterPeer, holdMemory } from '@quorate/ports'
 
-/** An error within this time is sent with its own status. After that the answer starts, because a client may wait for it. */
+/**
+ * How long a streamed response is delayed, so that an early error can still be sent with its own HTTP status. The delay
+ * is limited, because a caller may be waiting for the response to start.
+ */
 const STATUS_DELAY_MS = 1_000
-/** Limit of the total length of names in an answer that is one array, because it is kept in memory. */
+/** Maximum total length of the file names in a response that is not streamed. Such a response is built in memory. */
 const MAX_ARRAY_NAMES = 32 * 1024 * 1024
-/** The memory for an item of such an array, as an object and as text, besides its name. */
+/**
+ * Estimated memory for one item of a response that is not streamed, as an object and as JSON text, not counting its
+ * name.
+ */
 const OUTPUT_BYTES = 600
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
@@ -48,7 +55,7 @@ export function addRoute(server: RouteServer, peer: ClusterPeer): void {
   )
 }
 
-/** Serves a route that takes and answers what `/add` does. */
+/** Registers a route that has the same request and response formats as `/add`. */
 export function uploadRoute<Params>(
   server: RouteServer,
   route: Route<Params, AddOptions, undefined, AddAnswer>,
@@ -77,13 +84,13 @@ export function uploadRoute<Params>(
       if (mustHoldBack(request.raw)) await answerLines(response, headers, linesOfItems(codec, outputs), signal)
       else await answerEarly(response, headers, outputs, signal, (error) => server.report(request, error))
     } finally {
-      // Discards the rest of the body, because the client would otherwise block while it sends.
+      // Discard the rest of the body, because the caller would otherwise block while sending it.
       request.raw.resume()
     }
   })
 }
 
-/** Starts the answer while the upload still arrives. */
+/** Streams the response while the upload is still arriving. */
 async function answerEarly(
   response: ServerResponse,
   headers: OutgoingHttpHeaders,
@@ -123,7 +130,11 @@ async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal)
   return all
 }
 
-/** Waits a short time for the first item. @throws the error of the source if it fails by then */
+/**
+ * Waits for the first item, but for at most `STATUS_DELAY_MS`.
+ *
+ * @throws the error of `first`, if it rejects within that time
+ */
 async function withinDelay(first: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined
   const delay = new Promise((resolve) => {

@@ -1,4 +1,7 @@
-/** This node and the nodes around it: `/agent` and what is below. Served also while the node has no cluster yet. */
+/**
+ * The routes under `/agent`, which concern this node and the other nodes that it knows. They are served even before the
+ * node has joined a cluster.
+ */
 
 import { routes } from '@quorate/client/api'
 import { type RouteServer, whileAdmitted } from '@quorate/http'

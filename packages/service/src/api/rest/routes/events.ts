@@ -1,4 +1,4 @@
-/** Sends what happens in the cluster as server-sent events: `/events`. */
+/** `/events`: streams the events of the cluster as server-sent events. */
 
 import { once } from 'node:events'
 import { threadTurns } from '@quorate/base'
@@ -7,7 +7,7 @@ import { headersOf, type RouteServer, whileAdmitted } from '@quorate/http'
 import type { ClusterEvents, SentEvent } from '@quorate/ports'
 import type { FastifyRequest } from 'fastify'
 
-/** A client that reads nothing for this time is disconnected. */
+/** A caller that reads nothing for this long is disconnected. */
 const STUCK_MS = 30_000
 
 export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
@@ -25,7 +25,7 @@ export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
         ...headersOf(reply),
         'Content-Type': 'text/event-stream',
         'Cache-Control': 'no-store',
-        // Otherwise nginx collects the answer.
+        // Without this header, nginx would buffer the response.
         'X-Accel-Buffering': 'no'
       })
       while (step.done !== true) {
@@ -35,7 +35,8 @@ export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
       }
       response.end()
     } catch (error) {
-      // Neither a client that is gone nor one that does not read is an error of this peer.
+      // After the response has started, an error usually means that the caller has disconnected or stopped reading.
+      // That is not a failure of this peer, so the connection is just closed.
       if (!response.headersSent) throw error
       response.destroy()
     } finally {
@@ -44,7 +45,10 @@ export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
   })
 }
 
-/** A browser that connects again names the last event in a header. It is later than the one in the address. */
+/**
+ * Returns the ID in the `Last-Event-ID` header, which a browser sends when it reconnects. It takes precedence over the
+ * `after` parameter in the URL, because it is more recent.
+ */
 function lastSeen(request: FastifyRequest): number | undefined {
   const text = request.headers['last-event-id']
   return typeof text === 'string' && /^\d{1,15}$/.test(text) ? Number(text) : undefined

@@ -1,10 +1,13 @@
-/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`. */
+/**
+ * The routes for alerts, bandwidth, metrics and the graph of connections (`/health/…` and `/monitor/metrics`), and for
+ * the background workers (`/workers`).
+ */
 
 import { ApiError, routes } from '@quorate/client/api'
 import type { RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 
-/** @param healthProblem - why the peer is not ready; undefined if it is */
+/** @param healthProblem - returns why the peer is not ready, or undefined if it is ready */
 export function healthRoutes(server: RouteServer, peer: ClusterPeer, healthProblem: () => string | undefined): void {
   const { health } = peer
   server.object(routes.healthReady, async () => {

@@ -1,4 +1,7 @@
-/** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
+/**
+ * The routes for garbage collection on the IPFS nodes (`/ipfs/gc`), and for reading the content of files
+ * (`/ipfs/<cid>`).
+ */
 
 import { routes } from '@quorate/client/api'
 import { BlockLocator, INERT_HEADERS } from '@quorate/gateway'
@@ -41,9 +44,10 @@ export function ipfsRoutes(
       response.writeHead(200, {
         ...headersOf(reply),
         'Content-Type': 'application/octet-stream',
-        // The web page has the same origin, and its policy allows every script from there.
+        // These headers stop a browser from running the content as a script. The dashboard has the same origin, and its
+        // security policy allows every script from that origin.
         ...INERT_HEADERS,
-        // Escaped, because names may contain characters that are invalid in a header.
+        // The path is escaped, because file names may contain characters that are invalid in a header.
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
     }

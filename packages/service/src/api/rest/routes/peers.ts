@@ -1,4 +1,7 @@
-/** This peer and the members of the cluster: `/id`, `/version`, `/health`, `/peers`, `/peers/raft`. */
+/**
+ * The routes about this peer and the members of the cluster: `/id`, `/version`, `/health`, `/openapi.json` and
+ * `/peers/…`.
+ */
 
 import { encodeLine, routes } from '@quorate/client/api'
 import { headersOf, type RouteServer } from '@quorate/http'
@@ -8,7 +11,8 @@ export function peerRoutes(server: RouteServer, peer: ClusterPeer, agent: HttpAg
   server.object(routes.id, ({ signal }) => peer.peers.info({ signal }))
   server.object(routes.version, async () => ({ version: peer.version }))
   server.none(routes.health, async () => undefined)
-  // Made when it is first asked for, because hardly any client does. Anybody may ask, so all answers share its bytes.
+  // The OpenAPI document is built on the first request, because few callers need it. The route needs no credentials, so
+  // all responses share one buffer to limit memory.
   let document: Promise<Buffer> | undefined
   server.raw(routes.openapi, async (_call, _request, reply) => {
     document ??= import('@quorate/client/openapi').then(({ openApiDocument }) =>
@@ -31,7 +35,8 @@ export function peerRoutes(server: RouteServer, peer: ClusterPeer, agent: HttpAg
     const status = () => agent?.members().find(({ id }) => id === params.peer)?.status
     const before = status()
     await peer.peers.remove(params.peer, { signal })
-    // A member that runs leaves by itself, and is then listed as left.
+    // Drop the removed peer from the list of nodes, unless it was running and has left by itself. In that case it stays
+    // listed with the status `left`.
     if (before !== undefined && (before !== 'alive' || status() !== 'left')) agent?.forget?.(params.peer)
   })
 }

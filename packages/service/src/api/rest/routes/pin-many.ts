@@ -1,6 +1,7 @@
 /**
- * `POST /pins`: pins the CID of each line of the body, and answers each line. The answers start while the client still sends. A client that does not
- * read them is not read from either, so it should read while it sends.
+ * `POST /pins`: pins the CID in each line of the request body, and responds with one line for each. The response starts
+ * while the caller is still sending. If the caller does not read the response, this route stops reading the request, so
+ * a caller should read while it sends.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -19,7 +20,7 @@ import {
 import { answerLines, headersOf, peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
 import type { ClusterPeer, PinLine } from '@quorate/ports'
 
-/** More than a pin can have within `pinLimits`, in any usual spelling. */
+/** Maximum size of one line. It exceeds the size of any pin within `pinLimits`, in any usual JSON formatting. */
 const MAX_LINE_BYTES = 512 * 1024
 
 export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
@@ -31,7 +32,7 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
       )
     }
     try {
-      // The client may send lines for days.
+      // The request may last for days, so `whileAdmitted` keeps checking that the caller's token is still valid.
       const answers = peerFor(peer, sender).pins.pinMany(
         whileAdmitted(sender, readPinLines(request.raw, query.merge === true)),
         {
@@ -41,7 +42,7 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
       const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
       if (failed !== undefined) server.report(request, failed.error)
     } finally {
-      // Discards the rest of the body, because the client would otherwise block while it sends.
+      // Discard the rest of the body, because the caller would otherwise block while sending it.
       request.raw.resume()
     }
   })
@@ -69,7 +70,8 @@ function readPinLine(text: string, merge: boolean): PinLine['request'] {
     const json = parseJson(text, 'the line')
     const request = pinRequestCodec.decode(json)
     const stated = statedOptions(json as object)
-    // A line without options only asks that the CID is pinned.
+    // A line without options only asks for the CID to be pinned. It is treated as a merge, so that it does not reset
+    // the options of an existing pin.
     return merge || stated.length === 0 ? { ...request, stated } : request
   } catch (error) {
     return error instanceof Error ? error : new Error(String(error))

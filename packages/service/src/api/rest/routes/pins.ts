@@ -1,4 +1,7 @@
-/** The pinset and its status: `/allocations`, `/pins`, recover (step 2 of `docs/design/architecture.md`). */
+/**
+ * The routes for the pinset and its status: `/allocations`, and `/pins` including recovery
+ * (step 2 of "The life of a pin" in `docs/design/architecture.md`).
+ */
 
 import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
 import {
@@ -11,7 +14,10 @@ import {
 } from '@quorate/http'
 import { type ClusterPeer, type PinsApi, reserveMemory } from '@quorate/ports'
 
-/** How many CIDs of one request are looked up at a time. Concurrent calls to the IPFS node and to other peers share messages. */
+/**
+ * How many CIDs of one status request are queried concurrently. Concurrent calls to the IPFS node and to other peers
+ * are batched into shared messages.
+ */
 const CONCURRENT_CIDS = 16
 
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {

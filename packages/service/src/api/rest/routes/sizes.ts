@@ -1,4 +1,4 @@
-/** The sizes of pins: `/sizes`. */
+/** The routes that report the sizes of pins: `/sizes`. */
 
 import { routes } from '@quorate/client/api'
 import { peerFor, type RouteServer } from '@quorate/http'

@@ -1,10 +1,13 @@
-/** The access tokens of the cluster, `/tokens`, and the JSON Web Tokens of IPFS Cluster, `/token`. */
+/**
+ * The routes for the cluster's access tokens (`/tokens`), and for the JSON Web Tokens that IPFS Cluster issues
+ * (`/token`).
+ */
 
 import { accessTokenId, routes } from '@quorate/client/api'
 import { type RouteServer, userToken } from '@quorate/http'
 import { type AccessTokens, checkLabel, checkPlainLabel } from '@quorate/ports'
 
-/** @param passwords - by user */
+/** @param passwords - the passwords for basic authentication, by user name */
 export function userTokenRoute(server: RouteServer, passwords: Readonly<Record<string, string>> | undefined): void {
   server.object(routes.userToken, async ({ sender }) => userToken(sender?.user, passwords))
 }
@@ -19,7 +22,8 @@ export function tokenRoutes(server: RouteServer, tokens: AccessTokens): void {
   })
   server.none(routes.tokenRevoke, ({ params, sender, signal }) => {
     const id = accessTokenId(params.name)
-    // The signal of a token that revokes itself aborts before the answer.
+    // Revoking a token aborts all its requests. So a token that revokes itself must not pass its signal, or it would
+    // get no response.
     return tokens.revoke(id, id === sender?.tokenId ? {} : { signal })
   })
 }

@@ -1,4 +1,4 @@
-/** The removed pins: `/trash`. */
+/** The routes that list, restore and purge removed pins: `/trash`. */
 
 import { BadRequestError, routes, type TrashSelection } from '@quorate/client/api'
 import { peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
@@ -14,7 +14,11 @@ export function trashRoutes(server: RouteServer, peer: ClusterPeer): void {
   )
 }
 
-/** @throws {BadRequestError} if a change would apply to everything only because a parameter is missing */
+/**
+ * Requires an explicit selection, so that a forgotten parameter cannot restore or purge the whole trash.
+ *
+ * @throws {BadRequestError} if there is no filter and `all` is not set
+ */
 function stated(selection: TrashSelection): TrashSelection {
   const { cids, sinceMs, by, all } = selection
   if (all === true || cids.length > 0 || sinceMs !== undefined || by !== undefined) return selection

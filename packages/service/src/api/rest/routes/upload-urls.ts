@@ -1,6 +1,7 @@
 /**
- * Upload URLs: `/upload-urls` creates one, and a web page of any origin sends its files to `/upload/<secret>`. The secret is used up through the log before
- * the body is read, so it works once in the whole cluster, also if that upload fails.
+ * The routes for single-use upload URLs. `/upload-urls` creates a URL, and a web page of any origin can then send its
+ * files to `/upload/<secret>`. Before the body is read, a log command marks the secret as used. So a URL works only
+ * once in the whole cluster, even if that upload fails.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -39,17 +40,26 @@ import type { FastifyRequest } from 'fastify'
 const DEFAULT_BYTES = 100_000_000
 const DEFAULT_MS = 600_000
 const LONGEST_MS = 24 * 3_600_000
-/** The client has computed the time with its own clock. */
+/** Tolerance above the longest lifetime of a URL, because the caller computes the expiry with its own clock. */
 const CLOCK_MARGIN_MS = 60_000
-/** Empty files and folders take space too. */
+/**
+ * Maximum number of files and folders in one upload. The byte limit alone is not enough, because empty files and
+ * folders take space too.
+ */
 const MAX_PARTS = 1000
-/** Names, folders and the links between blocks may take as much again as the files, and this much more. */
+/**
+ * Allowance for names, folders and the links between blocks. An upload may store twice its byte limit plus this many
+ * bytes.
+ */
 const STRUCTURE_BYTES = 16_384
 
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
 const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
 
-/** @param publicUrl - of this API. Empty: the URLs have the address that the caller has used */
+/**
+ * @param publicUrl - the public URL of this API. If it is empty, an upload URL gets the address that the caller used to
+ *   request it
+ */
 export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens, publicUrl: string): void {
   server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
     const request = termsFor(sender!, body)
@@ -63,7 +73,8 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
   })
 
   server.app.addHook('onRequest', (request, _reply, done) => {
-    // With any other type, fastify would read a plain body into memory.
+    // Override the content type of a body that is not a form, so that Fastify passes it on as a stream instead of
+    // reading it into memory.
     if (isUploadUrl(request) && !isForm(request.raw)) request.raw.headers['content-type'] = blockFramesType
     done()
   })
@@ -73,7 +84,8 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
     const admit = ({ owner }: StoredToken): void =>
       requestBudget.begin(owner === undefined ? 'upload URLs' : `the owner ${owner}`, reply.raw)
     try {
-      // A busy peer refuses before the URL is used up, unless it has not heard of the URL yet.
+      // Check this peer's capacity first, so that a busy peer refuses the request without consuming the URL. That is
+      // possible only if the URL has already been replicated to this peer.
       const known = tokens.get(accessTokenId(params.name))
       if (known?.upload !== undefined) admit(known)
       const record = await tokens.spend(params.name, { signal })
@@ -95,17 +107,22 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
     } catch (error) {
       throw refusalOr(error, signal)
     } finally {
-      // A browser reads the answer only after it has sent its body.
+      // Discard the rest of the body, because a browser reads the response only after it has sent the whole body.
       raw.resume()
     }
   })
 }
 
-/** @throws {ApiError} if the sender may not have such a URL */
+/**
+ * Builds the token request for an upload URL, with defaults for the size and the expiry.
+ *
+ * @throws {ApiError} if the sender may not create such a URL
+ */
 function termsFor(sender: Sender, request: UploadUrlRequest): TokenRequest {
   const nowMs = clusterClock.now()
   const { owner = sender.owner, maxBytes = DEFAULT_BYTES, expireAtMs = nowMs + DEFAULT_MS } = request
-  // This cluster would not learn when the token of the caller ends.
+  // An upload URL must become invalid with the token that created it, but this cluster would not learn when a token of
+  // another datacenter is revoked.
   if (sender.datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create an upload URL')
   if (owner !== sender.owner) checkRole(sender, 'admin')
   if (maxBytes < 1) throw new BadRequestError(`the size of an upload must be at least 1 byte, not ${maxBytes}`)
@@ -120,7 +137,10 @@ function termsFor(sender: Sender, request: UploadUrlRequest): TokenRequest {
   }
 }
 
-/** The upload ends with the token that has issued its URL. */
+/**
+ * Returns the sender as which the upload runs. The upload is aborted if the token that issued the URL expires or is
+ * revoked.
+ */
 function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Sender {
   const sender = { name: `upload URL ${id}`, role: 'pin', owner } as const
   const issuer = upload?.issuer
@@ -152,7 +172,7 @@ async function* plainBody(
   await confirm()
 }
 
-/** Returns a function that counts the blocks of an upload, and throws before too many bytes are stored. */
+/** Returns a function that adds up the sizes of an upload's blocks, and throws before too many bytes are stored. */
 function limitStored(maxBytes: number): (blockBytes: number) => void {
   const most = 2 * maxBytes + STRUCTURE_BYTES
   let bytes = 0
@@ -166,7 +186,10 @@ function limitStored(maxBytes: number): (blockBytes: number) => void {
   }
 }
 
-/** Passes on the files of an upload while they are within its limits. The text fields of a form count, but are not stored. */
+/**
+ * Yields the files of an upload, and throws when they exceed the limits of its URL. The text fields of a form count
+ * towards the limits, but are not stored.
+ */
 async function* within(maxBytes: number, isWrapped: boolean, parts: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
   let [bytes, count] = [0, 0]
   let top: string | undefined
