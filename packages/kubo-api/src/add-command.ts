@@ -1,4 +1,4 @@
-/** Kubo's `add` as an upload to the cluster, with either connector. */
+/** Implements Kubo's `add` command as an upload to the cluster, whether the IPFS node is Kubo or the embedded node. */
 
 import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/api'
 import { readUpload, withRootWarning } from '@quorate/http'
@@ -6,7 +6,10 @@ import type { FileStat } from '@quorate/ipfs'
 import { ADD_OPTIONS, addOptionsOf } from './add-options.ts'
 import { type CommandParts, type Commands, command, FOR_PINNERS } from './commands.ts'
 
-/** Up to this many lines wait for the end of the upload. An error then has a status, which also the clients see that read no trailer. */
+/**
+ * Up to this many output lines are buffered until the upload has ended. An error can then be sent as an HTTP status,
+ * which even callers that ignore trailers notice.
+ */
 const HELD_LINES = 1_000
 
 export const addCommands = ({ peer }: CommandParts): Commands => ({
@@ -26,14 +29,15 @@ export const addCommands = ({ peer }: CommandParts): Commands => ({
         const line =
           cid === undefined
             ? { Name: name.toWellFormed(), Bytes: bytes }
-            : // Kubo names a file without a name by its CID, in the usual base.
+            : // For a file without a name, Kubo reports the CID as the name, regardless of `--cid-base`.
               { Name: name === '' && isFile ? cid : name.toWellFormed(), Hash: cidText(cid), Size: String(size) }
         const warning = shortfall ? describeShortfall(shortfall) : repinned
         if (cid === undefined || !(options.silent && isFile))
           held.push({ ...line, ...statFields(place?.topStat), ...(warning !== undefined && { Warning: warning }) })
         isStreaming ||= held.length > HELD_LINES
         if (isStreaming) yield* held.splice(0)
-        // A Kubo client has no other way to learn it, and takes success as proof that its content is safe.
+        // Fail if there are fewer copies than the minimum. A Kubo client has no other way to find out, and takes
+        // success as proof that its content is safe.
         if (shortfall?.minimum !== undefined) {
           throw new NotEnoughAllocationsError(
             `${cidText(cid!)} has fewer copies than the minimum of ${shortfall.minimum}. ${warning}. It stays pinned, and the peers go on trying`
@@ -45,7 +49,10 @@ export const addCommands = ({ peer }: CommandParts): Commands => ({
   })
 })
 
-/** Kubo repeats the mode and the time of the top entry in each line of its tree. */
+/**
+ * Formats the mode and modification time for an output line. Kubo repeats the values of a top-level entry in the lines
+ * of everything below that entry.
+ */
 const statFields = (stat: FileStat | undefined) =>
   stat && {
     Mode: stat.mode ? `0${stat.mode.toString(8)}` : undefined,

@@ -1,10 +1,16 @@
-/** The options of Kubo's `add`, and what they mean for an upload to the cluster. Called by `add-command.ts`. */
+/**
+ * Declares the options of Kubo's `add` command, and converts them into the options of a cluster upload. Used by
+ * `add-command.ts`.
+ */
 
 import { type AddOptions, BadRequestError, readAddOptions, usesRawLeaves } from '@quorate/client/api'
 import { readOnClusterTime } from '@quorate/http'
 import { flag, integer, noEffect, type Option, quoted, refused, text, type Values } from './options.ts'
 
-/** As in Go, a leading 0 means octal. `recursive` is the cluster's mode of a pin, and has no effect. */
+/**
+ * Parses `--mode`, the Unix file mode. As in Go, a leading 0 means octal. The cluster's API uses `mode=recursive` for
+ * the pin mode, so that value is accepted and ignored.
+ */
 const fileMode: Option<number> = (values, name) => {
   const given = text('0')(values, name)
   if (given === 'recursive') return 0
@@ -16,7 +22,7 @@ const fileMode: Option<number> = (values, name) => {
 }
 
 export const ADD_OPTIONS = {
-  // The client chooses the files, and prints the answer.
+  // These options are handled by the `ipfs` program, which selects the files and prints the output.
   'recursive|r': noEffect,
   'dereference-args': noEffect,
   'dereference-symlinks': noEffect,
@@ -51,21 +57,27 @@ export const ADD_OPTIONS = {
   mode: fileMode,
   mtime: integer(0),
   'mtime-nsecs': integer(0),
-  // The holders announce their copies.
+  // These options are ignored, because each holder announces its own copy.
   'fast-provide-root': noEffect,
   'fast-provide-wait': noEffect,
-  // `readAddOptions` reads it as the cluster's option. It is not Kubo's old name of `--offline`.
+  // In `add`, `local` is the cluster's option, which `readAddOptions` parses. It is not Kubo's old name for
+  // `--offline`.
   local: noEffect
 }
 
 const KUBO_NAMES = new Set(Object.keys(ADD_OPTIONS).flatMap((key) => (key === 'local' ? [] : key.split('|'))))
 
-/** @param query - has the cluster's own parameters too, such as `replication-min` @throws {BadRequestError} */
+/**
+ * Builds the upload options from Kubo's options and the cluster's own parameters.
+ *
+ * @param query - the whole query, which may contain cluster parameters such as `replication-min`
+ * @throws {BadRequestError} if an option is invalid
+ */
 export function addOptionsOf(given: Values<typeof ADD_OPTIONS>, query: URLSearchParams): AddOptions {
   const own = new URLSearchParams([...query].filter(([name]) => !KUBO_NAMES.has(name)))
   const hash = given.hash?.toLowerCase() ?? 'sha2-256'
   const version = given['cid-version']
-  // Programs look for the words of these two errors.
+  // These two messages are Kubo's, and programs match on their text.
   if (hash !== 'sha2-256' && version === 0) throw new BadRequestError('CIDv0 only supports sha2-256')
   if (!given.pin && given['pin-name'] !== undefined) throw new BadRequestError('pin-name option requires pin to be set')
   if (!Number.isSafeInteger(given.mtime)) throw new BadRequestError(`--mtime=${query.get('mtime')} is out of range`)

@@ -1,4 +1,4 @@
-/** The commands for single blocks on the embedded node. */
+/** Implements Kubo's `block/*` commands and `refs/local` for the embedded node. */
 
 import { BadRequestError } from '@quorate/client/api'
 import type { BlockRemoval } from '@quorate/ipfs'
@@ -13,7 +13,7 @@ import { blocksOf } from './reading.ts'
 import { BLOCK_LIMIT, BLOCK_PUT, cidOf, only, storeBlock } from './storing.ts'
 import { uploadedFiles } from './uploaded-files.ts'
 
-/** The values of `format` that are not the names of their codecs. */
+/** Maps values of the deprecated `--format` option to codec names, where the two differ. */
 const FORMATS = new Map([
   ['v0', 'dag-pb'],
   ['protobuf', 'dag-pb'],
@@ -68,7 +68,11 @@ export function blockCommands(parts: CommandParts): Commands {
   }
 }
 
-/** Removes blocks from this peer's node, whose deletion gate decides. The pinset is asked first, because it also knows the pins on other peers. */
+/**
+ * Implements `block/rm`, which removes blocks from this peer's IPFS node. The node itself refuses to delete a block
+ * that it still needs. The pinset is checked first, because it also contains pins that are allocated only to other
+ * peers.
+ */
 async function* removeBlocks(
   { peer, connector }: CommandParts,
   call: ProxyCall<Values<typeof RM_OPTIONS>>
@@ -87,7 +91,10 @@ async function* removeBlocks(
   }
 }
 
-/** In the words of Kubo, which its clients look for. */
+/**
+ * Returns the error for a block that was not removed, or undefined if there is no error. The messages follow Kubo's,
+ * because its clients match on their text.
+ */
 function refusalOf(cid: CID, { state, via }: BlockRemoval, isForced: boolean): string | undefined {
   if (via !== undefined) return `pinned via ${via}`
   if (state === 'kept') return 'pinned: an upload or a read is using the block'

@@ -1,4 +1,7 @@
-/** The commands that convert CIDs, and list their parts. They need no IPFS node. */
+/**
+ * Implements Kubo's `cid/*` commands, which reformat CIDs and list the known bases, codecs and hash functions. They
+ * need no IPFS node.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
@@ -16,7 +19,10 @@ type Base = ReturnType<typeof baseNamed>
 
 const FORMAT_OPTIONS = { f: text('%s'), v: text(), mc: text(), b: text() }
 const CODECS_OPTIONS = { 'numeric|n': noEffect, 'supported|s': flag(false) }
-/** Some bases take quadratic time, and each placeholder of a format may stand for a whole CID. */
+/**
+ * Maximum length of a format string in characters, and of a CID in bytes. Encoding takes quadratic time in some bases,
+ * and each placeholder in a format can expand to a whole CID.
+ */
 const MAX_CHARACTERS = 256
 
 const listOf = (entries: readonly (readonly [string, number])[]): JsonAnswer => ({
@@ -50,7 +56,7 @@ export const cidCommands: Commands = {
 const bare = (base: Base, bytes: Uint8Array): string => base.encode(bytes).slice(base.prefix.length)
 const hashName = ({ multihash: { code } }: CID): string => hashOf(code)?.name ?? `Code(${code})`
 
-/** By the letter after `%`. */
+/** The placeholders of `cid/format`, by the letter that follows `%`. */
 const PLACEHOLDERS: Readonly<Record<string, (cid: CID, base: Base) => string | number>> = {
   '%': () => '%',
   b: (_cid, base) => base.name,

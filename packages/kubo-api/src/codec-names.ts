@@ -1,10 +1,14 @@
-/** The codecs and hash functions that options name. @see https://github.com/multiformats/multicodec/blob/master/table.csv */
+/**
+ * Looks up the codecs and hash functions that are named in command options.
+ *
+ * @see https://github.com/multiformats/multicodec/blob/master/table.csv
+ */
 
 import { BadRequestError } from '@quorate/client/api'
 import { type HashFunction, hashFunctionNamed, hashFunctionOf, IDENTITY } from '@quorate/ipfs/dag'
 import { quoted } from './options.ts'
 
-/** Those of the table that are for IPLD. */
+/** The IPLD codecs in the multicodec table, by name. */
 export const CODECS: ReadonlyMap<string, number> = new Map(
   Object.entries({
     cbor: 0x51,
@@ -59,7 +63,12 @@ export const nameOfCodec = (code: number): string =>
 
 const numberIn = (name: string): number => (/^(?:\d{1,9}|0x[\da-f]{1,8})$/i.test(name) ? Number(name) : -1)
 
-/** @param name - may also be the number of a known codec, or one for private use @throws {BadRequestError} */
+/**
+ * Returns the code of a codec.
+ *
+ * @param name - the name or number of a known codec, or a number in the private-use range
+ * @throws {BadRequestError} if the codec is unknown
+ */
 export function codecNamed(name: string): number {
   const code = CODECS.get(name) ?? numberIn(name)
   if ((code >= 0x300000 && code < 0x400000) || CODECS.values().some((each) => each === code)) return code
@@ -71,7 +80,11 @@ export const identityHash: HashFunction = { name: 'identity', code: IDENTITY, di
 export const hashOf = (code: number): HashFunction | undefined =>
   code === IDENTITY ? identityHash : hashFunctionOf(code)
 
-/** @throws {BadRequestError} */
+/**
+ * Returns the hash function with this name or number.
+ *
+ * @throws {BadRequestError} if the hash function is unknown
+ */
 export function hashNamed(name: string): HashFunction {
   const hash =
     name === 'identity'

@@ -1,4 +1,7 @@
-/** How the commands of the IPFS proxy are declared, and what they get and return. `read-call.ts` reads a request by its declaration. */
+/**
+ * Defines how a command of the IPFS proxy is declared, what it receives and what it returns. `read-call.ts` parses a
+ * request according to the command's declaration.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import type { AccessRole, CidString } from '@quorate/client/api'
@@ -9,83 +12,112 @@ import type { ClusterPeer, OwnedPin } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { Options, Values } from './options.ts'
 
-/** A request before its command has read it. */
+/** A request whose arguments and options have not yet been checked against the command's declaration. */
 export interface RawCall {
-  /** The arguments `arg`, in their order. */
+  /** The values of the `arg` query parameters, in order. */
   readonly args: readonly string[]
   readonly query: URLSearchParams
   readonly request: IncomingMessage
-  /** Aborts when the client disconnects, the peer stops, or `--timeout` has passed. */
+  /** Aborts when the caller disconnects, the peer stops, or `--timeout` expires. */
   readonly signal: AbortSignal
-  /** Counts what the command reads from DAGs. @default no limit */
+  /** Charges the memory and work of reading DAGs to the read budget. @default no limit */
   readonly allowance?: Allowance
-  /** Refuses denied blocks. @default none is */
+  /** Refuses to read denied blocks. If it is omitted, nothing is denied. */
   readonly guard?: ReadGuard
 }
 
 export type CidWriter = (cid: CID | string) => string
 
+/** A parsed request, as the `run` function of a command receives it. */
 export interface ProxyCall<Given = unknown> extends RawCall {
   readonly options: Given
-  /** `--offline`: nothing may be fetched from outside of the cluster. */
+  /** Whether `--offline` was given. If so, nothing may be fetched from outside the cluster. */
   readonly isOffline: boolean
-  /** Writes a CID of the answer as `--cid-base` asks. */
+  /** Formats a CID for the response, in the base that `--cid-base` requests. */
   readonly cidText: CidWriter
-  /** The same for Kubo's commands of a low level, which leave version 0 as it is. */
+  /**
+   * Like `cidText`, but for Kubo's low-level commands, which do not convert a CIDv0 just because `--cid-base` is given.
+   */
   readonly blockCidText: CidWriter
 }
 
-/** Without a rule, a command refuses the tokens of owners and those for some names. `limited-parts.ts` has what it works with for them. */
+/**
+ * The declaration of a command. Unless it sets `ownerRole` or `forNames`, the command refuses the tokens of owners and
+ * tokens that are restricted to certain IPNS names. `limited-parts.ts` provides the restricted components that a
+ * command gets for such tokens.
+ */
 export interface Declared<Own extends Options = Options, Given = never> extends LimitRule {
   readonly role: AccessRole
-  /** Kubo's names. `?` follows one that may be left out, and `...` the last one if it may be repeated. */
+  /**
+   * The names of the arguments, as in Kubo. The suffix `?` marks an optional argument, and the suffix `...` marks a
+   * last argument that can be repeated.
+   */
   readonly args?: readonly string[]
-  /** Whether the last argument may come as the lines of the body. */
+  /**
+   * Whether values of the last argument may also be sent in the request body, one per line. This is how `ipfs` passes
+   * its standard input.
+   */
   readonly readsStdin?: boolean
-  /** Kubo's name for the files in the body, if they are required. */
+  /** Kubo's name for the file argument. If it is set, the request must have a multipart body. */
   readonly file?: string
-  /** All that Kubo has. One with the name of a global option replaces that. */
+  /**
+   * Every option that Kubo has for this command. An option with the same name as a global option overrides the global
+   * one.
+   */
   readonly options?: Own
-  /** Whether `--encoding` has no effect. */
+  /** Whether the command returns raw bytes instead of JSON. `--encoding` is then ignored. */
   readonly answersBytes?: boolean
   readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object>
 }
 
-/** The access rules of commands that every token with the role may call, whether it is an operator's or an owner's. */
+/**
+ * Access rules to spread into a declaration. They allow the command to any token with the given role, whether it
+ * belongs to an operator or an owner.
+ */
 export const FOR_READERS = { role: 'read', ownerRole: 'read' } as const
 export const FOR_PINNERS = { role: 'pin', ownerRole: 'pin' } as const
 
-/** Gives `run` the types of its options. */
+/** Declares a command. This function exists only so that TypeScript infers the option types for `run`. */
 export const command = <Own extends Options>(declared: Declared<Own, Values<Own>>): Declared => declared
 
 export interface CommandParts {
   readonly peer: ClusterPeer
   readonly connector: IpfsConnector
-  /** Only for an owner, whose `peer` shows no pins that are pending or have failed. This finds them too. */
+  /**
+   * Looks up one of the calling owner's pins, including pins that are pending or have failed, which `peer` hides. Set
+   * only if the caller is an owner.
+   */
   readonly owned?: (cid: CidString, signal: AbortSignal) => Promise<OwnedPin | undefined>
 }
 
-/** Bytes, such as the content of a file. */
+/** A response of raw bytes, such as the content of a file. */
 export interface BytesAnswer {
   readonly bytes: AsyncIterable<Uint8Array>
-  /** The number of bytes, if it is known. Without it, `ipfs` draws its progress over the content. */
+  /** The total number of bytes, if known. Without it, `ipfs` prints its progress bar over the content. */
   readonly length?: number
 }
 
-/** One JSON object as text, in parts, because the whole text may not fit into memory. */
+/** A response that is a single JSON object. Its text is streamed in parts, because all of it may not fit in memory. */
 export interface JsonAnswer {
   readonly json: AsyncIterable<string>
 }
 
-/** One JSON object, a line of JSON for each item, or bytes. */
+/**
+ * What a command can return: a JSON object (whole or in parts), a stream of objects that is sent as one JSON line each,
+ * or raw bytes.
+ */
 export type CommandAnswer = Readonly<Record<string, unknown>> | JsonAnswer | AsyncIterable<object> | BytesAnswer
 
-/** By their names in `/api/v0`, such as `pin/add`. */
+/** Commands by their path below `/api/v0/`, such as `pin/add`. */
 export type Commands = Readonly<Record<string, Declared>>
 
 const PART_CHARACTERS = 32 * 1024
 
-/** The text of a long JSON object, in parts. @param items - the elements of its list, as JSON, or the properties with their names */
+/**
+ * Yields the text of a large JSON object in parts: `before`, then the items separated by commas, then `after`.
+ *
+ * @param items - JSON fragments, which are either array elements or `"name":value` pairs
+ */
 export async function* jsonOfItems(
   before: string,
   items: AsyncIterable<string>,

@@ -1,4 +1,7 @@
-/** The commands of the IPFS proxy that read files from the embedded node: `cat`, `get`, `resolve`, and `files/stat` and `files/read` for paths below `/ipfs/`. */
+/**
+ * Implements the commands that read files from the embedded node: `cat`, `get`, `resolve`, `files/stat` and
+ * `files/read`. The `files` commands support only paths below `/ipfs/`.
+ */
 
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
@@ -21,7 +24,10 @@ const GET_OPTIONS = {
   'compression-level|l': integer(),
   'progress|p': noEffect
 }
-/** Kubo uses the last two only for a name that is not resolved recursively. */
+/**
+ * The two DHT options have no effect here. Kubo uses them only for non-recursive name resolution, which is not
+ * supported.
+ */
 const RESOLVE_OPTIONS = { 'recursive|r': flag(true), 'dht-record-count|dhtrc': noEffect, 'dht-timeout|dhtt': noEffect }
 const FILES_STAT_OPTIONS = {
   format: noEffect,
@@ -55,7 +61,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
           throw new BadRequestError(`compression level must be between 1 and 9, not ${level}`)
         const path = ipfsPath(call.args[0]!)
         const entry = await entryOf(connector, call, path)
-        // A single file needs no archive around it if it is compressed.
+        // With `--compress` but without `--archive`, a single file is sent as plain gzip, without a TAR archive.
         const isPlain = compress && !archive && entry.type !== 'directory' && entry.type !== 'object'
         const name = call.args[0]!.split('/').findLast((part) => part !== '')!
         const bytes = isPlain
@@ -91,7 +97,8 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
             if (size === undefined) locality.Local = undefined
             else locality.SizeLocal += size
           }
-        // The walk counts a repeated block only once. Without this line, `ipfs` would show complete content as less than 100 % local.
+        // The walk counts a repeated block only once, whereas the cumulative size counts every occurrence. Without this
+        // correction, `ipfs` would show complete content as less than 100 % local.
         if (locality.Local) locality.SizeLocal = Math.max(locality.SizeLocal, stat.cumulativeSize)
         const mode = goMode(stat) || (stat.type === 'symlink' ? GO_SYMLINK + 0o777 : 0)
         return {
@@ -123,7 +130,11 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
   }
 }
 
-/** @throws {ApiError} for a path in Kubo's mutable file system */
+/**
+ * Checks that a path of a `files` command is below `/ipfs/`, and returns it.
+ *
+ * @throws {ApiError} for any other path, because the embedded node has no mutable file system (MFS)
+ */
 export function immutablePath(path = '/'): string {
   if (path.startsWith('/ipfs/')) return path
   if (!path.startsWith('/')) throw new BadRequestError(`paths must start with a leading slash: ${quoted(path)}`)
@@ -133,14 +144,19 @@ export function immutablePath(path = '/'): string {
 
 const [GO_DIRECTORY, GO_SYMLINK] = [2 ** 31, 2 ** 27]
 
-/** The mode as Go's `os.FileMode`, which has the type in it, and other places for setuid, setgid and the sticky bit. */
+/**
+ * Converts a UnixFS mode to Go's `os.FileMode`. That format includes the file type, and uses different bits for setuid,
+ * setgid and the sticky bit.
+ */
 export function goMode({ type, mode }: UnixFsStat): number {
   if (mode === 0) return 0
   const kind = type === 'directory' ? GO_DIRECTORY : type === 'symlink' ? GO_SYMLINK : 0
   return kind + (((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777))
 }
 
-/** If a path begins with a CID of version 1, Kubo writes the result in the base of that. */
+/**
+ * Formats the resolved CID as Kubo does: if the path starts with a CIDv1, the result uses the same base as that CID.
+ */
 function inBaseOf(path: string, cid: CID): string {
   const prefix = path.replace(/^\/\w+\//, '')[0]
   const base = Object.values(bases).find((each) => each.prefix === prefix)
@@ -154,7 +170,10 @@ async function fileAt(connector: IpfsConnector, call: ProxyCall, path: string): 
   return entry
 }
 
-/** The offset and the limit count for all files together. */
+/**
+ * Returns the content of several files as one stream. `offset` and `limit` apply to the concatenated content, not to
+ * each file.
+ */
 async function concatenate(
   connector: IpfsConnector,
   call: ProxyCall,
@@ -164,7 +183,10 @@ async function concatenate(
 ): Promise<BytesAnswer> {
   if (offset < 0) throw new BadRequestError('cannot specify negative offset')
   if (limit < 0) throw new BadRequestError('cannot specify negative length')
-  /** Opens the file again when it is its turn, because the first blocks of many files would fill the memory. */
+  /**
+   * Reopens a file only when its content is needed. Keeping the first blocks of many files open would use too much
+   * memory.
+   */
   async function* later(cid: string, range: ContentRange): AsyncGenerator<Uint8Array> {
     yield* contentOf(await fileAt(connector, call, cid), range)
   }
@@ -189,7 +211,7 @@ async function* gzipped(
   signal: AbortSignal
 ): AsyncGenerator<Uint8Array> {
   const gzip = createGzip({ level })
-  // An error also ends the stream that is read below.
+  // The rejection can be ignored here, because the same error is thrown when `gzip` is read below.
   pipeline(bytes, gzip, { signal }).catch(() => undefined)
   yield* gzip
 }

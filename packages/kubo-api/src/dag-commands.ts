@@ -1,4 +1,7 @@
-/** The commands for documents and whole DAGs on the embedded node. */
+/**
+ * Implements Kubo's `dag/*` commands for the embedded node. They work on whole DAGs, or on *documents*, which are
+ * single blocks decoded as IPLD values.
+ */
 
 import { BadRequestError } from '@quorate/client/api'
 import { carFile } from '@quorate/gateway'
@@ -29,7 +32,7 @@ const DOCUMENT_LIMIT = {
   bytes: MAX_DOCUMENT_BYTES,
   refusal: () => new BadRequestError(`a document has at most ${MAX_DOCUMENT_BYTES} bytes`)
 }
-/** Each line of progress lists all roots. */
+/** Maximum number of roots for `dag/stat`. The limit is needed because every progress line lists all roots so far. */
 const MAX_STAT_ROOTS = 10_000
 
 export function dagCommands(parts: CommandParts): Commands {
@@ -105,7 +108,10 @@ function documentCodec<Name extends string>(option: Name, options: Readonly<Reco
   )
 }
 
-/** Kubo counts the two versions of a CID as two blocks, and `LinkStack` would not. The codec is one for private use. */
+/**
+ * Gives a CIDv0 a different key than its CIDv1 form, by using a private-use codec. Kubo counts the two versions as two
+ * blocks, whereas `LinkStack` would treat them as one.
+ */
 const withVersion = (cid: CID): CID => (cid.version === 0 ? CID.createV1(0x3fffff, cid.multihash) : cid)
 
 async function* dagStat(connector: IpfsConnector, call: ProxyCall<{ progress: boolean }>): AsyncGenerator<object> {
@@ -127,7 +133,7 @@ async function* dagStat(connector: IpfsConnector, call: ProxyCall<{ progress: bo
       }
       const block = await read(cid)
       next.pushPacked(packedLinksOf(cid, block))
-      // Kubo leaves out every number that is zero.
+      // Kubo omits fields whose value is zero.
       stat.Size = (stat.Size ?? 0) + block.length || undefined
       stat.NumBlocks++
       bytes += block.length
@@ -144,7 +150,7 @@ async function* dagStat(connector: IpfsConnector, call: ProxyCall<{ progress: bo
   }
 }
 
-/** With the fewest digits that give the same number of 32 bits, as Go prints it. */
+/** Rounds a number as Go prints a `float32`: to the fewest digits that still identify the same 32-bit value. */
 function shortFloat(value: number): number {
   const single = Math.fround(value)
   for (let digits = 1; ; digits++) {

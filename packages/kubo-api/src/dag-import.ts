@@ -1,4 +1,7 @@
-/** Kubo's `dag/import` as an upload to the cluster, which may be a part of a DAG. Used by `dag-commands.ts` and `kubo-commands.ts`. */
+/**
+ * Implements Kubo's `dag/import` as an upload of CAR files to the cluster. The upload may contain only part of a DAG.
+ * Used by `dag-commands.ts` and `kubo-commands.ts`.
+ */
 
 import { defaultAddOptions } from '@quorate/client/api'
 import { readUpload } from '@quorate/http'
@@ -30,7 +33,8 @@ export async function* importDag(
     stats.BlockCount++
     stats.BlockBytesCount += bytes
   }
-  // As in Kubo, the files of one request may be parts of the same DAG, and each root is reported once, when it is pinned.
+  // As in Kubo, the CAR files in one request may be parts of the same DAG. Each root is therefore reported only once,
+  // after it has been pinned.
   const roots = new Set<string | undefined>()
   for await (const { cid } of peer.content.add(readUpload(request, signal), options, { signal, onBlock }))
     roots.add(cid)

@@ -1,4 +1,7 @@
-/** Follows a path as Kubo's commands for blocks and DAGs do. It may end inside a block, and `/ipld/` shows the fields of DAG-PB instead of its entries. */
+/**
+ * Resolves paths in the way that Kubo's `block` and `dag` commands do. A path may end at a value inside a block. Under
+ * `/ipld/`, segments select the raw fields of a DAG-PB node (such as `Links/0/Hash`) instead of its directory entries.
+ */
 
 import { bytesOfName } from '@quorate/base/byte-names'
 import { parseContentPath } from '@quorate/client/api'
@@ -20,17 +23,21 @@ import type { ProxyCall } from './commands.ts'
 import { blocksOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
 
 export interface PathEnd {
-  /** The last block. */
+  /** The last block that the path reaches. */
   readonly cid: CID
-  /** The names that lead to a value inside it. */
+  /** The remaining path segments, which select a value inside that block. */
   readonly rest: readonly string[]
 }
 
-/** Kubo's clients look for these words. */
+/** Builds the error for a missing link. The message is Kubo's, because its clients match on the text. */
 const noLink = (name: string, cid: CID): Error =>
   new IpfsRequestError(`no link named ${JSON.stringify(name)} under ${cid}`, 'not-found')
 
-/** Follows names inside a block, up to its first link. @returns the value, and the names that are left */
+/**
+ * Follows path segments inside one block, and stops at the first link.
+ *
+ * @returns the value or link that was reached, and the segments that remain after it
+ */
 export function valueAt(root: IpldValue, { cid, rest }: PathEnd): { value: IpldValue; rest: readonly string[] } {
   let value = root
   for (const [at, name] of rest.entries()) {
@@ -42,12 +49,13 @@ export function valueAt(root: IpldValue, { cid, rest }: PathEnd): { value: IpldV
   return { value, rest: [] }
 }
 
-/** The data of UnixFS begins with its type. */
+/** Whether a node is a sharded directory. The UnixFS data starts with its type field, and type 5 is a HAMT shard. */
 const isSharded = ({ data }: PbNode): boolean => data?.[0] === 0x08 && data[1] === 5
 
+/** Resolves a path to its last block and the segments that remain inside that block. */
 export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: string): Promise<PathEnd> {
   const { namespace, root, segments } = parseContentPath(ipfsPath(path))
-  // A rule of a denylist allows this path through a denied folder.
+  // If a denylist rule explicitly allows this path, use `resolveWithRest`, which can pass through a denied directory.
   if (namespace === 'ipfs' && call.guard?.along({ namespace, root, segments }) !== call.guard)
     return await resolveWithRest(connector, call, path)
   const { read, allowance = unlimited } = blocksOf(connector, call)
@@ -65,7 +73,7 @@ export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: s
       if (!(found.value instanceof IpldLink)) break
       ;[cid, rest] = [unpackCid(found.value.packed), found.rest]
     } else {
-      // A node that is not UnixFS has names too.
+      // Match the link names directly, because a DAG-PB node can have named links without being UnixFS.
       const node = new PbNode(await read(cid))
       const name = rest[0]!
       const link = isSharded(node) ? '' : node.links().find((_link, at) => node.name(at) === name)

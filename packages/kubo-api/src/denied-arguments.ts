@@ -1,14 +1,23 @@
-/** Applies the rules for paths and names to the arguments of commands. Called by `ipfs-proxy.ts`, also for commands that Kubo answers. */
+/**
+ * Checks the arguments of a command against the denylist rules for paths and IPNS names. `ipfs-proxy.ts` also applies
+ * this check to commands that it forwards to Kubo.
+ */
 
 import { type DeniedPathsComponents, refuseWithTargets } from '@quorate/http'
 import type { ProxyCall } from './commands.ts'
 
-/** Those that read or pin. The first argument may follow the name. */
+/**
+ * Matches the commands that read or pin content. The command name may be followed by a slash and its first argument.
+ */
 const OF_CONTENT =
   /^(?:cat|get|ls|refs|resolve|block\/(?:get|stat)|dag\/(?:get|resolve|stat|export)|files\/(?:cp|ls|read|stat)|object|pin\/(?:add|update))(?:\/|$)/
 const OF_NAMES = /^(?:name\/resolve|routing\/get)(?:\/|$)/
 
-/** @throws {ApiError} `content-denied` */
+/**
+ * Throws if an argument of the command is a denied path or name.
+ *
+ * @throws {ApiError} `content-denied`
+ */
 export async function refuseArguments(
   parts: DeniedPathsComponents,
   command: string,
@@ -16,9 +25,10 @@ export async function refuseArguments(
 ): Promise<void> {
   const isOfNames = OF_NAMES.test(command)
   if (parts.denyList?.get().hasFileRules !== true || !(isOfNames || OF_CONTENT.test(command))) return
-  // These commands have time limits of their own for the lookup, and return no content.
+  // For `name/resolve` and `routing/get`, check only the name and do not resolve it. They have their own lookup
+  // timeouts, and return no content.
   const names = isOfNames ? undefined : parts.names
-  // A denied version may be replaced.
+  // Skip the first argument of `pin/update`, so that a denied version can still be replaced.
   for (const arg of command.startsWith('pin/update') ? args.slice(1) : args) {
     const path = arg.startsWith('/') ? arg : `/${isOfNames ? 'ipns' : 'ipfs'}/${arg}`
     await refuseWithTargets({ denyList: parts.denyList, names }, path, { signal, isLocal: isOffline })

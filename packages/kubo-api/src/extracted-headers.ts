@@ -1,6 +1,7 @@
 /**
- * Copies headers of Kubo to the answers that the IPFS proxy gives itself, so that clients see one server. As in IPFS Cluster, `extract_headers_extra` names
- * them, and they are read from `extract_headers_path` and kept for `extract_headers_ttl`.
+ * Copies selected response headers from Kubo into the responses that the IPFS proxy generates itself, so that both look
+ * like one server to callers. As in IPFS Cluster, `extract_headers_extra` lists the headers. They are fetched from Kubo
+ * at `extract_headers_path` and cached for `extract_headers_ttl`.
  */
 
 import type { IncomingHttpHeaders } from 'node:http'
@@ -20,7 +21,7 @@ export class ExtractedHeaders {
     this.#config = config
   }
 
-  /** Without a running Kubo there are none, and the next call asks again. */
+  /** Returns the headers to add. If Kubo cannot be reached, the result is empty and the next call tries again. */
   async read(): Promise<Readonly<Record<string, string | string[]>>> {
     const { extractHeadersExtra: names, extractHeadersPath: path, extractHeadersTtlMs: ttlMs } = this.#config
     if (names.length === 0) return {}

@@ -1,4 +1,4 @@
-/** Sends a request on to the RPC API of Kubo, and its answer back. Called by `ipfs-proxy.ts`. */
+/** Forwards a request to Kubo's RPC API and streams the response back. Used by `ipfs-proxy.ts`. */
 
 import {
   request as httpRequest,
@@ -15,7 +15,7 @@ import { ApiError } from '@quorate/client/api'
 import { senderOf, whileAdmitted } from '@quorate/http'
 import { authorizationOf, type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
 
-/** These belong to one connection, so they are not passed on (RFC 9110, section 7.6.1). */
+/** Hop-by-hop headers, which apply to a single connection and are not forwarded (RFC 9110, section 7.6.1). */
 const OWN_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']
 
 const HEADERS_TIMEOUT_MS = 2_000
@@ -24,9 +24,9 @@ const passedOn = (headers: NodeJS.Dict<string | string[]>): NodeJS.Dict<string |
   Object.fromEntries(Object.entries(headers).filter(([name]) => !OWN_HEADERS.includes(name)))
 
 export interface ForwardedSecret {
-  /** An `AuthSecret` of Kubo. Empty for none. */
+  /** The `AuthSecret` with which to authenticate to Kubo. Empty if Kubo needs none. */
   readonly secret: string
-  /** Whether a request is sent on with it. */
+  /** Whether the secret is added to this request when it is forwarded. */
   readonly isFor: (request: IncomingMessage) => boolean
 }
 
@@ -45,12 +45,19 @@ export class KuboForwarder {
     this.#address = address
   }
 
-  /** The headers with which Kubo answers an empty request. @throws {Error} if it does not answer in time */
+  /**
+   * Sends an empty request to Kubo and returns the response headers.
+   *
+   * @throws {Error} if Kubo does not respond in time
+   */
   async headersAt(path: string): Promise<IncomingHttpHeaders> {
     return (await this.#post(path, AbortSignal.timeout(HEADERS_TIMEOUT_MS))).resume().headers
   }
 
-  /** The JSON of a command that the proxy needs for itself. Undefined if Kubo refuses it, or cannot be reached. */
+  /**
+   * Runs a Kubo command on the proxy's own behalf and returns its JSON result. Returns undefined if Kubo refuses the
+   * command or cannot be reached.
+   */
   async read(path: string, signal: AbortSignal): Promise<unknown> {
     try {
       const answer = await this.#post(path, signal)
@@ -62,11 +69,16 @@ export class KuboForwarder {
     return undefined
   }
 
-  /** For a command that the proxy answers in place of Kubo. @throws {ApiError} if Kubo would not take it from this caller */
+  /**
+   * Checks that Kubo would accept a command from this caller. Use this before the proxy answers the command in Kubo's
+   * place.
+   *
+   * @throws {ApiError} `forbidden` if Kubo refuses the caller's credentials
+   */
   async checkAccess(request: IncomingMessage, command: string, signal: AbortSignal): Promise<void> {
     if (this.#credentials.authorization === undefined || this.#getsCredentials(request)) return
     const { authorization } = senderOf(request)?.name === '' ? request.headers : {}
-    // Without arguments, no such command changes anything.
+    // Probe Kubo by sending the command without arguments. In that form, none of these commands changes anything.
     const answer = await this.#post(`/api/v0/${command}`, signal, authorization === undefined ? {} : { authorization })
     if (answer.resume().statusCode === 403)
       throw new ApiError('forbidden', `Kubo does not allow ${command} with these credentials`)
@@ -80,11 +92,16 @@ export class KuboForwarder {
     )
   }
 
-  /** Sends a request on. @throws {IpfsUnavailableError} if Kubo does not answer */
+  /**
+   * Forwards a request and returns Kubo's response.
+   *
+   * @throws {IpfsUnavailableError} if Kubo cannot be reached
+   */
   async ask(request: IncomingMessage, signal: AbortSignal): Promise<IncomingMessage> {
     const { secure, ...target } = this.#endpoint
     const { host: _host, ...headers } = passedOn(request.headers)
-    // An access token is a secret of the cluster, and Kubo has its own credentials.
+    // Never pass a cluster access token to Kubo. Only an `Authorization` header that the cluster did not recognize is
+    // forwarded, because it may be a credential for Kubo.
     if (senderOf(request)?.name !== '') delete headers.authorization
     if (this.#getsCredentials(request)) Object.assign(headers, this.#credentials)
     const options: RequestOptions = { ...target, method: request.method, path: request.url, headers, signal }
@@ -97,7 +114,11 @@ export class KuboForwarder {
     })
   }
 
-  /** Sends a request on, and its answer back. @throws {IpfsUnavailableError} if Kubo does not answer */
+  /**
+   * Forwards a request and streams Kubo's response to the caller.
+   *
+   * @throws {IpfsUnavailableError} if Kubo cannot be reached
+   */
   async forward(request: IncomingMessage, response: ServerResponse, signal: AbortSignal): Promise<void> {
     const answer = await this.ask(request, signal)
     response.writeHead(answer.statusCode ?? 502, {
@@ -105,7 +126,7 @@ export class KuboForwarder {
       ...(answer.headers.trailer === undefined ? {} : { Trailer: answer.headers.trailer })
     })
     answer.on('end', () => response.addTrailers(answer.trailers as Record<string, string>))
-    // Some answers have no end, for example that of `log/tail`.
+    // Keep checking the caller's access token, because some responses never end, such as the response to `log/tail`.
     await pipeline(answer, (parts: IncomingMessage) => whileAdmitted(senderOf(request), parts), response, { signal })
   }
 }

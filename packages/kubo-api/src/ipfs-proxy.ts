@@ -1,9 +1,12 @@
 /**
- * The IPFS proxy: the RPC API of Kubo, where commands such as `pin/add` and `add` act on the whole cluster. So `ipfs --api` and `kubo-rpc-client` work with a
- * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones. Created by
- * `agent/listeners/endpoints.ts`.
+ * The IPFS proxy. It offers Kubo's RPC API, but commands such as `pin/add` and `add` act on the whole cluster. This
+ * lets `ipfs --api` and `kubo-rpc-client` work with a cluster. Created by `service/src/agent/listeners/endpoints.ts`.
  *
- * Nothing goes to Kubo for the token of an owner or of some names. Such a token gets the commands of the embedded node, with either connector.
+ * If the IPFS node is Kubo, all other commands are forwarded to it. With the embedded node, the proxy implements the
+ * most common commands itself.
+ *
+ * A request with a limited token (an owner's token, or one that is restricted to certain IPNS names) is never forwarded
+ * to Kubo. It always gets the proxy's own implementation of the commands.
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
@@ -66,20 +69,28 @@ const PREFIX = '/api/v0/'
 export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
   readonly denyList?: CurrentDenyList
-  /** Without it, `name/resolve` is refused. */
+  /** Resolves IPNS names and domains. If it is omitted, the proxy does not implement `name/resolve`. */
   readonly names?: Names
-  /** Without it, the commands for keys are refused, or all go to Kubo. */
+  /**
+   * The IPNS names whose keys the cluster stores. If it is omitted, the `key` commands are forwarded to Kubo, or
+   * refused if there is no Kubo.
+   */
   readonly ownNames?: OwnNames
   readonly logger: Logger
-  /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
+  /** Returns the reason why the peer cannot answer requests about pins yet, or undefined if it is ready. */
   readonly notReady: () => string | undefined
-  /** Whether Kubo answers the commands that are not for the cluster. */
+  /** Whether the IPFS node is a Kubo daemon, to which the commands that do not concern the cluster are forwarded. */
   readonly hasKubo: boolean
-  /** An `AuthSecret` of that Kubo. @default none */
+  /** The `AuthSecret` with which to authenticate to Kubo. @default none */
   readonly kuboSecret?: string
 }
 
-/** @param forwarder - undefined with the embedded node */
+/**
+ * Returns the commands that the proxy answers itself. With Kubo, `choose` decides for each `key` or `name` request
+ * whether the cluster or Kubo answers it.
+ *
+ * @param forwarder - undefined if nothing is forwarded to Kubo
+ */
 export function commandsOf(
   parts: IpfsProxyComponents,
   reportedVersion: string,
@@ -137,7 +148,8 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
         isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : unlimited()
       const needsPeer = (request: IncomingMessage): boolean =>
         isLimited(senderOf(request)) || findCommand(request, commands) !== undefined
-      // Content waits for the list of denials. Kubo answers the other commands, whatever this peer waits for.
+      // A forwarded command that may return content must wait until the deny list is known. Other forwarded commands do
+      // not wait for this peer to start.
       holdDuringStart(app, parts, (request) =>
         needsPeer(request) ? 'pinset' : isAboutContent(request) ? 'content' : undefined
       )
@@ -147,7 +159,10 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   return new HttpListener(endpoint, listenerSection(config), parts.logger)
 }
 
-/** Of the commands that go to Kubo, those that only read, and those that add and pin. All others need the role admin. */
+/**
+ * The roles for commands that are forwarded to Kubo. `READING` commands need the role `read`, `PINNING` commands need
+ * `pin`, and all others need `admin`.
+ */
 const READING =
   /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
@@ -161,17 +176,22 @@ const roleOf = (command: string): AccessRole =>
   READING.test(command) ? 'read' : PINNING.test(command) ? 'pin' : 'admin'
 
 /**
- * Kubo's secret is added only for callers with an access token, and only to commands that read or pin. Others, such as `config/show`, would reveal
- * it. Every caller may ask for the version, because `ipfs` does that before each command.
+ * Whether Kubo's secret is added to a forwarded request. It is added only if the caller has an access token and the
+ * command reads or pins. Other commands, such as `config/show`, could reveal the secret. `version` gets the secret for
+ * every caller, because `ipfs` sends that command before each other command.
  */
 function getsKuboSecret(request: IncomingMessage): boolean {
   const command = commandOf(request)
-  // A proxy in front of Kubo may resolve `pin/ls/../..` to another command.
+  // Accept only plain command names. A reverse proxy in front of Kubo could resolve a path such as `pin/ls/../..` to a
+  // different command.
   const isContent = /^[a-z/]+$/.test(command) && roleOf(command) !== 'admin'
   return command === 'version' || (isContent && senderOf(request)?.tokenId !== undefined)
 }
 
-/** The proxy has no settings for passwords and certificates, as in IPFS Cluster. */
+/**
+ * Converts the proxy's configuration into that of an HTTP listener. As in IPFS Cluster, the proxy has no settings for
+ * passwords or TLS certificates.
+ */
 const listenerSection = (config: IpfsProxySection): HttpApiSection => ({
   httpListenMultiaddress: config.listenMultiaddress,
   sslCertFile: undefined,
@@ -198,21 +218,21 @@ const listenerSection = (config: IpfsProxySection): HttpApiSection => ({
   corsAllowedOrigins: config.corsAllowedOrigins,
   corsAllowedMethods: ['POST'],
   corsAllowedHeaders: [],
-  // Those of Kubo.
+  // Kubo exposes the same headers.
   corsExposedHeaders: ['X-Stream-Output', 'X-Chunked-Output', 'X-Content-Length'],
   corsAllowCredentials: false,
   corsMaxAgeMs: 0
 })
 
-/** Errors in the format of Kubo. */
+/** Builds an error response in Kubo's format. */
 function errorResponse(error: unknown): ErrorResponse {
   const answer = restErrorResponse(error)
-  // After a 404, Kubo's clients say "command not found" instead of the message.
+  // Send 500 instead of 404, because on a 404 Kubo's clients print "command not found" instead of the message.
   const status = (answer.status < 500 && answer.status !== 404) || answer.code === 'not-ready' ? answer.status : 500
   return { ...answer, status, body: JSON.stringify({ Message: errorMessage(error), Code: 0, Type: 'error' }) }
 }
 
-/** What answers a sender. Without Kubo there are only the commands. */
+/** The handlers that apply to one sender's requests. If nothing is forwarded to Kubo, only `commands` is set. */
 interface Answering {
   readonly commands: Commands
   readonly forwarder?: KuboForwarder | undefined
@@ -226,10 +246,10 @@ function register(
   answering: (sender: Sender | undefined) => Answering,
   parts: IpfsProxyComponents
 ): void {
-  // The commands read the body themselves, because it can be an upload.
+  // Disable Fastify's body parsing. Each command reads the body itself, because it may be a large upload.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
-  // Go's client sends this header empty, which Fastify refuses.
+  // Remove an empty `Content-Type` header. The Go client sends one, and Fastify would refuse the request.
   app.addHook('onRequest', (request, _reply, done) => {
     if (request.raw.headers['content-type'] === '') delete request.raw.headers['content-type']
     done()
@@ -243,7 +263,7 @@ function register(
       const { commands, forwarder, extracted, choose } = answering(senderOf(request.raw))
       const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
       if (found !== undefined) {
-        // As in Kubo, so that a link in a web page cannot run a command.
+        // As in Kubo, GET is refused, so that a link on a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
           throw new ApiError('method-not-allowed', `commands need the method POST, not ${request.method}`)
         if (found.found.file !== undefined) closeInStages(request.raw, reply.raw)
@@ -259,7 +279,8 @@ function register(
         using watching = new DisposableStack()
         if (parts.denyList !== undefined && isAboutContent(request.raw)) {
           if (!parts.denyList.get().isEmpty) throw notForwarded(request.raw)
-          // The proxy cannot tell which blocks a running answer has.
+          // Abort the response as soon as anything is denied, because the proxy cannot tell which blocks a forwarded
+          // response contains.
           watching.defer(
             parts.denyList.watch(
               () => parts.denyList!.get().isEmpty || allowance.controller.abort(notForwarded(request.raw))
@@ -282,19 +303,19 @@ function register(
         reply.raw.writeHead(status, headers).end(body)
       }
     } finally {
-      // Discards the rest of the body, because the client would otherwise block while it sends.
+      // Discard the rest of the request body. Otherwise the caller would block while sending it.
       request.raw.resume()
     }
     return reply
   })
 }
 
-/** Timers cannot wait for more than 24 days. */
+/** Upper limit for `--timeout`. Timers cannot wait for more than 24 days. */
 const LONGEST_TIMEOUT_MS = 20 * 86_400_000
 
 async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts: IpfsProxyComponents): Promise<void> {
   const limitMs = Math.min(timeoutOf(raw.query), LONGEST_TIMEOUT_MS) || Number.POSITIVE_INFINITY
-  // Programs look for these words of Go.
+  // This is Go's message for a timeout, and programs match on its text.
   using deadline = new Deadline(limitMs, raw.signal, () => new ApiError('ipfs-timeout', 'context deadline exceeded'))
   const { signal } = deadline
   try {
@@ -306,7 +327,7 @@ async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts:
   }
 }
 
-/** What to use instead of some commands of Kubo, by the beginning of their names. */
+/** Hints that are added to the error for an unsupported Kubo command, by the prefix of the command name. */
 const INSTEAD: Readonly<Record<string, string>> = {
   'files/': 'There is no mutable file system: add a new version, and pin/update',
   'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
@@ -326,7 +347,10 @@ function refusalOf(path: string, commands: Commands): string {
   return `the embedded IPFS node does not support ${path}. ${instead ?? supported}`
 }
 
-/** The command of a path such as `/api/v0/pin/add` or `/api/v0/pin/add/<argument>`. */
+/**
+ * Finds the command for a request path such as `/api/v0/pin/add` or `/api/v0/pin/add/<argument>`. Returns undefined if
+ * it is not among `commands`.
+ */
 function findCommand(request: IncomingMessage, commands: Commands) {
   const path = pathOf(request)
   if (!path.startsWith(PREFIX)) return undefined

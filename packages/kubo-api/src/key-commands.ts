@@ -1,4 +1,7 @@
-/** Kubo's `key` commands, for the names of the cluster. With a Kubo daemon, `shared-names.ts` decides which calls come here. */
+/**
+ * Implements Kubo's `key/*` commands for the IPNS names whose keys the cluster stores. If the IPFS node is Kubo,
+ * `shared-names.ts` decides which requests are handled here.
+ */
 
 import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, keyFormatQuery, maxKeyFileBytes } from '@quorate/client/api'
@@ -11,7 +14,10 @@ import { flag, integer, noEffect, quoted, text } from './options.ts'
 import { baseNamed } from './read-call.ts'
 import { uploadedFile } from './uploaded-files.ts'
 
-/** How long a list waits for `self` to be created. It must also work without a quorum. */
+/**
+ * How long `key/ls` waits for the key `self` to be created. It then continues without that key, because listing must
+ * also work without a quorum.
+ */
 const CREATE_TIMEOUT_MS = 5_000
 
 export const LIST_OPTIONS = { ...IPNS_BASE, l: noEffect }
@@ -25,14 +31,14 @@ function notSelf(label: string, verb: string): string {
   return label
 }
 
-/** Adds Kubo's words for a label that is in use. */
+/** Creates a `catch` handler that rewords the error for a duplicate label to match Kubo's message. */
 const existing = (label: string) => (error: unknown) => {
   if (!(error instanceof ApiError) || error.code !== 'name-exists' || !error.message.includes('exists')) throw error
   throw new ApiError('name-exists', `key with name '${label}' already exists`)
 }
 
 export function keyCommands(names: OwnNames): Commands {
-  /** A key that is to be renamed or removed. */
+  /** Looks up a key that is about to be renamed or removed. Throws if the key does not exist or is `self`. */
   async function changeable(which: string, verb: string, signal: AbortSignal): Promise<OwnName> {
     const name = await names.get(notSelf(which, verb), { signal }).catch(unless('name-not-found'))
     if (name === undefined) throw new ApiError('name-not-found', `no key named ${which.slice(0, 200)} was found`)
@@ -71,7 +77,7 @@ export function keyCommands(names: OwnNames): Commands {
         const { type: keyType, size } = options
         if (keyType !== 'ed25519' && keyType !== 'rsa')
           throw new BadRequestError(`unrecognized key type: ${keyType.slice(0, 40)}`)
-        // Clients also send a size for Ed25519, which has only one.
+        // Callers also send a size for Ed25519 keys. It is ignored, because their size is fixed.
         const bits = keyType === 'rsa' && size !== -1 ? size : undefined
         return { ...kubosKey(await names.create(label, { keyType, bits, signal }).catch(existing(label)), options) }
       }
@@ -85,7 +91,7 @@ export function keyCommands(names: OwnNames): Commands {
       async run(call) {
         const { args, options, signal } = call
         const label = notSelf(args[0]!, 'import')
-        // The file itself shows its format.
+        // Only validate `--format`. The actual format is detected from the file.
         keyFormatQuery.read(new URLSearchParams({ format: options.format }))
         const file = await uploadedFile(call, 'key', maxKeyFileBytes)
         return { ...kubosKey(await names.importKey(label, file, { signal }).catch(existing(label)), options) }
@@ -98,7 +104,7 @@ export function keyCommands(names: OwnNames): Commands {
       readsStdin: true,
       options: LIST_OPTIONS,
       async run({ args, options, signal }) {
-        // A wrong argument removes nothing.
+        // Look up all keys first, so that nothing is removed if any argument is wrong.
         const found = new Map<string, OwnName>()
         for (const which of args) {
           const name = await changeable(which, 'remove', signal)
@@ -117,7 +123,8 @@ export function keyCommands(names: OwnNames): Commands {
         notSelf(was, 'rename')
         notSelf(to, 'overwrite')
         const { id } = await changeable(was, 'rename', signal)
-        // The first attempt shows that the cluster takes the change, before a key is deleted for it.
+        // Try the rename first. With `--force`, this shows that the cluster accepts the change before the existing key
+        // is deleted.
         const isInUse = (await names.rename(id, to, { signal }).catch(unless('name-exists'))) === undefined
         if (isInUse) {
           if (!options.force)
@@ -157,7 +164,10 @@ export function keyCommands(names: OwnNames): Commands {
   }
 }
 
-/** As in Kubo, a key that is given by its ID has no label. */
+/**
+ * Finds the public key for `key/verify`, given a label or an ID. As in Kubo, the returned label is empty if the key was
+ * given by its ID.
+ */
 async function verifierOf(names: OwnNames, which: string, signal: AbortSignal) {
   const given = idIn(which)
   const id = given ?? (await names.get(which, { signal }).catch(unless('name-not-found')))?.id

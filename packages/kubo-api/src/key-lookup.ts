@@ -1,8 +1,8 @@
 /**
- * How the proxy's commands find and write the keys of the cluster.
+ * Helps the proxy's commands to look up the cluster's IPNS keys and to format them for a response.
  *
- * In Kubo, `self` is the identity of the node. Here it is one name of the cluster, because a name that only one peer could sign would be lost with that
- * peer. It is created when an admin first needs it.
+ * In Kubo, the key `self` is the identity of the node. Here it is an ordinary name of the cluster, because a name that
+ * only one peer could sign would be lost with that peer. It is created when an admin first needs it.
  */
 
 import { errorCode } from '@quorate/base'
@@ -22,7 +22,10 @@ export interface KubosKey {
   readonly Id: string
 }
 
-/** An option such as `--ipns-base`. Its value is the function that writes a peer ID. */
+/**
+ * Declares an option such as `--ipns-base`, with `absent` as its default. The parsed value is a function that formats a
+ * peer ID in the chosen base.
+ */
 export const idBase =
   (absent: string): Option<(id: string) => string> =>
   (values, name) => {
@@ -40,7 +43,7 @@ export const kubosKey = (
   options: { readonly 'ipns-base': (id: string) => string }
 ): KubosKey => ({ Name: label, Id: options['ipns-base'](id) })
 
-/** Turns an error with this code into undefined. */
+/** Creates a `catch` handler that returns undefined for an error with this code, and rethrows any other error. */
 export const unless =
   (code: string) =>
   (error: unknown): undefined => {
@@ -52,7 +55,7 @@ export function isAdmin({ request }: Pick<RawCall, 'request'>): boolean {
   return sender?.role === 'admin' && !isLimited(sender)
 }
 
-/** The key with this label or ID. An admin who asks for `self` creates it. */
+/** Returns the key with this label or ID. If an admin asks for `self` and it does not exist, it is created. */
 export async function keyNamed(
   names: OwnNames,
   which: string,
@@ -69,6 +72,6 @@ export async function keyNamed(
     )
   if (!isAdmin(call))
     throw new ApiError('role-missing', 'the cluster has no key "self" yet. An admin creates it with "ipfs key ls"')
-  // Of concurrent requests, the log lets one create the label.
+  // If several requests create `self` concurrently, only one succeeds. The others then read the key that it created.
   return (await names.create(SELF, { signal }).catch(unless('name-exists'))) ?? (await names.get(SELF, { signal }))
 }

@@ -1,4 +1,7 @@
-/** The commands that store content in Kubo and pin it. Kubo stores it, and the cluster pins it, so that it gets as many copies as other pins. */
+/**
+ * Implements `block/put`, `dag/put` and `dag/import` for a peer whose IPFS node is Kubo. Kubo stores the content. If a
+ * pin is requested, the cluster then pins it, so that it is replicated like any other pin.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
@@ -9,7 +12,7 @@ import { DAG_IMPORT, importDag } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
-/** A line of an answer of Kubo. Each command names its CIDs in another way. */
+/** One line of Kubo's response. Each of the commands reports its CID in a different field. */
 interface StoredLine {
   readonly Key?: CidString
   readonly Cid?: { readonly '/': CidString }
@@ -36,7 +39,8 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
     'dag/put': command({ ...DAG_PUT, run: (call) => store(call, call.options.pin) }),
     'dag/import': command({
       ...DAG_IMPORT,
-      // Kubo would not keep the parts of a DAG. But only Kubo takes blocks that are too large for the network.
+      // Normally import as a cluster upload, because Kubo would not keep a partial DAG. Forward to Kubo if nothing is
+      // to be pinned, or for `--allow-big-block`, because only Kubo accepts blocks that are too large for the network.
       run: (call) =>
         !call.options['pin-roots'] || call.options['allow-big-block']
           ? store(call, call.options['pin-roots'])
@@ -45,7 +49,11 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
   }
 }
 
-/** Sends a request on. @throws {IpfsRequestError} with Kubo's message, if Kubo refuses it */
+/**
+ * Forwards a request to Kubo and returns the response if it has status 200.
+ *
+ * @throws {IpfsRequestError} with Kubo's error message otherwise
+ */
 export async function accepted(
   kubo: KuboForwarder,
   request: IncomingMessage,

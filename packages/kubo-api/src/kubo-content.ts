@@ -1,6 +1,7 @@
 /**
- * Kubo does not know what is denied. So while anything is, the proxy answers the commands that read or store content as it does for the embedded node,
- * from the blocks of Kubo. Called by `ipfs-proxy.ts`.
+ * Enforces the deny list when the IPFS node is Kubo, which does not know the list. While the list is not empty,
+ * commands that read or store content are not forwarded. The proxy runs its own implementation of them instead, on top
+ * of Kubo's blocks. Used by `ipfs-proxy.ts`.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -12,11 +13,14 @@ import { IpfsRequestError } from '@quorate/ipfs'
 import type { Commands, Declared } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'
 
-/** With the commands that only earlier versions of Kubo have. */
+/** Matches the commands that read or store content, including some that exist only in older versions of Kubo. */
 const CONTENT_COMMAND =
   /^(?:cat|get|ls|refs(?!\/local)|resolve|block\/(?:get|put|stat)|files\/(?:ls|read|stat)|file\/ls|(?:dag|object|tar)\/[^/]+)(?:\/|$)/
 
-/** Whether Kubo might answer with content, however the path is written. The port of its API can serve `/ipfs/` too. */
+/**
+ * Whether Kubo might respond to this request with content. The path is normalized first, so that no other spelling can
+ * bypass the check. `/ipfs/` and `/ipns/` paths are included, because Kubo's API port can serve them too.
+ */
 export function isAboutContent(request: IncomingMessage): boolean {
   const path = posix.normalize(unescapeName(pathOf(request)))
   return /^\/ip[fn]s\//.test(path) || (path.startsWith('/api/v0/') && CONTENT_COMMAND.test(path.slice(8)))
@@ -25,7 +29,12 @@ export function isAboutContent(request: IncomingMessage): boolean {
 export const notForwarded = (request: IncomingMessage): ApiError =>
   new ApiError('route-not-found', `${pathOf(request).slice(0, 200)} is not passed on to Kubo while content is denied`)
 
-/** @param embedded - the commands for the embedded node */
+/**
+ * Returns the proxy's own content commands, adapted for use with Kubo. Each of them first checks that Kubo would allow
+ * the command to the caller.
+ *
+ * @param embedded - the commands as they are implemented for the embedded node
+ */
 export function contentCommandsOver(kubo: KuboForwarder, embedded: Commands): Commands {
   const commands: Record<string, Declared> = {}
   for (const [name, given] of Object.entries(embedded)) {
@@ -42,7 +51,10 @@ export function contentCommandsOver(kubo: KuboForwarder, embedded: Commands): Co
   return commands
 }
 
-/** Reads a path of Kubo's mutable file system below the current root of that. */
+/**
+ * Adapts a `files` command to Kubo's mutable file system (MFS). An MFS path is rewritten to a path below
+ * `/ipfs/<CID of the current MFS root>`.
+ */
 const withMutableFiles = (kubo: KuboForwarder, declared: Declared): Declared => ({
   ...declared,
   async run(call) {
@@ -54,7 +66,7 @@ const withMutableFiles = (kubo: KuboForwarder, declared: Declared): Declared => 
       return await declared.run({ ...call, args: [`/ipfs/${root.Hash}${posix.normalize(path)}`] })
     } catch (cause) {
       if (codeOf(cause) !== 'content-not-found') throw cause
-      // Programs look for these words of Kubo.
+      // This message is Kubo's, and programs match on its text.
       throw new IpfsRequestError('file does not exist', 'not-found', { cause })
     }
   }

@@ -1,4 +1,7 @@
-/** What the commands of the IPFS proxy work with for the token of an owner, or for one that is limited to some names. Called by `ipfs-proxy.ts`. */
+/**
+ * Builds the restricted components that the proxy's commands use for a *limited token*, which is an owner's token or a
+ * token that is restricted to certain IPNS names. Used by `ipfs-proxy.ts`.
+ */
 
 import { type AbortOptions, Backoff } from '@quorate/base'
 import { type CidString, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
@@ -10,7 +13,7 @@ import { type ClusterPeer, forwardTo, type Names, type OwnerClaims, type OwnName
 import type { CommandParts } from './commands.ts'
 import { absentBlock } from './reading.ts'
 
-/** The pauses between two looks at a pending pin. */
+/** The first and the longest interval at which a pending pin is polled. */
 const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [10, 500]
 
 interface Parts extends CommandParts {
@@ -22,6 +25,7 @@ interface Parts extends CommandParts {
 export const isLimited = (sender: Sender | undefined): sender is Sender =>
   sender?.owner !== undefined || sender?.names !== undefined
 
+/** Returns a function that builds the restricted version of `parts` for a sender with a limited token. */
 export function limitedParts<All extends Parts>(parts: All, stopping: AbortSignal): (sender: Sender) => All {
   const { peer } = parts
   const connector = fromMembers(parts, new BlockLocator(peer.blocks, stopping), stopping)
@@ -36,7 +40,7 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
       ownNames: parts.ownNames && view.names,
       peer: forwardTo<ClusterPeer>(() => view, {
         pins: asInKubo(view.pins, peer.ownerClaims, owner),
-        // Whoever knows a CID can read it.
+        // Block reads are not restricted to the owner's pins. Anybody who knows a CID may read it.
         blocks: peer.blocks
       }),
       owned: (cid: CidString, signal: AbortSignal) => peer.ownerClaims.get(owner, cid, { signal })
@@ -44,7 +48,10 @@ export function limitedParts<All extends Parts>(parts: All, stopping: AbortSigna
   }
 }
 
-/** A node keeps each block that it fetches, and no quota would count it. So this reads only what the members have, and stores nothing. */
+/**
+ * Returns a connector whose `getBlock` reads only blocks that members already have, and stores nothing. An IPFS node
+ * keeps every block that it fetches, and no quota would cover those blocks.
+ */
 function fromMembers(
   { connector, names, hasKubo }: Parts,
   locator: BlockLocator,
@@ -67,11 +74,16 @@ function fromMembers(
     const along = { namespace: 'ipfs', root: start.root, segments: [...start.segments, ...segments] } as const
     return String(await resolvePath(whole, (cid) => getBlock(String(cid), { signal, along }), signal))
   }
-  // The embedded node may fetch the few blocks along a path. For an owner, they are counted.
+  // Replace `resolve` only for Kubo. The embedded node may fetch the few blocks along a path, and for an owner those
+  // blocks are charged to the quota.
   return forwardTo(() => connector, { getBlock, ...(hasKubo && { resolve }) })
 }
 
-/** Kubo's clients take a pin that is answered or listed as one that holds. So a call waits until its pin is measured, and lists have only such pins. */
+/**
+ * Adapts an owner's pin API to what Kubo's clients expect, which is that an acknowledged or listed pin is complete. An
+ * owner's pin is pending until its content has been fetched and measured. Pin calls therefore wait for that, and lists
+ * omit pins that are pending or have failed.
+ */
 function asInKubo(pins: PinsApi, claims: OwnerClaims, owner: string): PinsApi {
   async function measured({ cid }: Pin, call: AbortOptions = {}): Promise<Pin> {
     const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)

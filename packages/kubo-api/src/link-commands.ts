@@ -1,4 +1,7 @@
-/** The commands of the IPFS proxy that list links from the embedded node: `ls`, `refs`, and `files/ls` for paths below `/ipfs/`. */
+/**
+ * Implements the commands that list links for the embedded node: `ls`, `refs` and `files/ls`. `files/ls` supports only
+ * paths below `/ipfs/`.
+ */
 
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
@@ -23,14 +26,20 @@ import { goMode, immutablePath, joined } from './content-commands.ts'
 import { flag, integer, noEffect, text } from './options.ts'
 import { blocksOf, resolve } from './reading.ts'
 
-/** Numbers that Kubo's clients know for the types of directory entries. */
+/** The numbers that Kubo uses for the types of directory entries. */
 const ENTRY_TYPES = { directory: 1, file: 2, symlink: 4 }
-/** Limit of `format` of `refs`. Each placeholder in it can stand for a name as long as a block. */
+/**
+ * Maximum length of the `--format` string of `refs`. Each placeholder in it can expand to a link name that is as long
+ * as a whole block.
+ */
 const MAX_FORMAT_CHARACTERS = 100
-/** A directory with more entries is listed in the order of its blocks. */
+/** `ls` sorts at most this many entries. A larger directory is listed in the order in which it is stored. */
 const MAX_SORTED_LINKS = 50_000
 const LINKS_PER_TURN = 512
-/** The memory of a packed link with its place in a block or a map, and that of a node in a `NodeSet`. */
+/**
+ * Estimated memory of one packed link, including its slot in an array or map. `SEEN_BYTES` is the estimate for one
+ * entry in a `NodeSet`.
+ */
 const LINK_BYTES = 128
 const SEEN_BYTES = 32
 
@@ -53,7 +62,8 @@ const REFS_OPTIONS = {
 export function linkCommands({ connector }: CommandParts): Commands {
   const resolveAll = async (call: ProxyCall): Promise<CID[]> => {
     const cids: CID[] = []
-    // A `CID` object keeps its whole block in memory.
+    // Copy each CID by packing and unpacking it, because a `CID` object that was decoded from a block keeps the whole
+    // block in memory.
     for (const path of call.args) cids.push(unpackCid(packCid(await resolve(connector, call, path))))
     return cids
   }
@@ -68,7 +78,8 @@ export function linkCommands({ connector }: CommandParts): Commands {
         const blocks = blocksOf(connector, call)
         const paths = call.args.map((path) => path.toWellFormed())
         const roots = await resolveAll(call)
-        // So that a missing block gets an error, and not a broken list.
+        // Read the other roots before the response starts, so that a missing root causes a proper error instead of a
+        // truncated list.
         for (const root of roots.slice(1)) await blocks.read(root)
         async function* entries(root: CID): AsyncGenerator<object> {
           const links = linksOf(root, blocks, call.signal)
@@ -96,7 +107,8 @@ export function linkCommands({ connector }: CommandParts): Commands {
           const before = `${at === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(paths[at])},"Links":[`
           return jsonOfItems(before, asJson(entries(root)), at === roots.length - 1 ? ']}]}' : ']}')
         })
-        // Clients split the answer into lines, so only its end has a line feed.
+        // Remove the line feeds between the objects. Callers parse the response line by line, so the whole JSON
+        // document must be on one line.
         async function* oneLine(): AsyncGenerator<string> {
           for await (const part of joined(objects)) yield part.endsWith('\n') ? part.slice(0, -1) : part
           yield '\n'
@@ -162,7 +174,7 @@ async function* asJson(items: AsyncIterable<object>): AsyncGenerator<string> {
   for await (const item of items) yield JSON.stringify(item)
 }
 
-/** As Go writes a time. It has none outside of the years 0 to 9999. */
+/** Formats a time as Go does in JSON. A time that is missing or outside the years 0 to 9999 becomes Go's zero time. */
 function goTime(time: UnixFsStat['mtime']): string {
   const text = time === undefined ? null : (new Date(time.seconds * 1000).toJSON() as string | null)
   if (text?.length !== 24) return '0001-01-01T00:00:00Z'
@@ -171,12 +183,15 @@ function goTime(time: UnixFsStat['mtime']): string {
 
 interface Link {
   readonly name: string
-  /** As `packCid` makes it. */
+  /** The CID of the link's target, in the compact form that `packCid` returns. */
   readonly packed: string
   readonly size: number
 }
 
-/** A block with its links. Its memory counts for the request until `close`. */
+/**
+ * Reads a block and returns an iterator over its links. The block's memory is charged to the request until `close` is
+ * called.
+ */
 async function openBlock(cid: CID, { read, allowance = unlimited }: ReadableBlocks) {
   const bytes = await read(cid)
   const links = packedLinksOf(cid, bytes)
@@ -195,7 +210,7 @@ async function openBlock(cid: CID, { read, allowance = unlimited }: ReadableBloc
   }
 }
 
-/** The entries of a directory, or the links of any other block. */
+/** Yields the entries of a UnixFS directory, or the links of any other kind of block. */
 async function* linksOf(root: CID, blocks: ReadableBlocks, signal: AbortSignal): AsyncGenerator<Link> {
   const { exporter } = await loadUnixfs()
   if (root.code === DAG_PB && statOf(root, await blocks.read(root)).type === 'directory') {
@@ -210,7 +225,10 @@ async function* linksOf(root: CID, blocks: ReadableBlocks, signal: AbortSignal):
   block.close()
 }
 
-/** Sorts by name, unless the links are too many, memory is short, or some cannot be read. */
+/**
+ * Yields the links sorted by name. It gives up sorting and keeps the stored order if there are too many links, if
+ * memory is short, or if reading the links fails.
+ */
 async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: ReadableBlocks): AsyncGenerator<Link> {
   const first: (Link & { readonly key: string })[] = []
   let heldBytes = 0
@@ -221,7 +239,7 @@ async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: R
         first.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0))
         break
       }
-      // Go compares bytes.
+      // Sort by UTF-8 bytes, as Go does.
       const key = Buffer.from(step.value.name).toString('latin1')
       const bytes = 2 * LINK_BYTES + 3 * key.length
       first.push({ ...step.value, key })
@@ -238,17 +256,20 @@ async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: R
   yield* links
 }
 
-/** The depth-first walk of `refs`. */
+/** Traverses a DAG depth-first for the `refs` command. */
 class RefWalk {
   readonly #blocks: ReadableBlocks
   readonly #maxDepth: number
   readonly #isUnique: boolean
   readonly #readsLast: boolean
   readonly #seen = new NodeSet()
-  /** The least depth of each node. With a limit of the depth, a node that is met again nearer to the root leads further. */
+  /**
+   * The smallest depth at which each node has been seen. With a depth limit, a node that is found again closer to the
+   * root must be traversed again, because more of its descendants are then within the limit.
+   */
   readonly #depths = new Map<string, number>()
 
-  /** @param readsLast - whether the blocks at the greatest depth must exist */
+  /** @param readsLast - whether to also read the blocks at the maximum depth, to check that they exist */
   constructor(blocks: ReadableBlocks, maxDepth: number, isUnique: boolean, readsLast: boolean) {
     this.#blocks = blocks
     this.#maxDepth = maxDepth

@@ -1,4 +1,7 @@
-/** `name/publish` and `name/resolve` of the IPFS proxy. With a Kubo daemon, they answer only for the names of the cluster (`shared-names.ts`). */
+/**
+ * Implements `name/publish` and `name/resolve`. If the IPFS node is Kubo, these implementations handle only the
+ * cluster's own names (see `shared-names.ts`).
+ */
 
 import { Deadline, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type ContentPath, formatContentPath } from '@quorate/client/api'
@@ -11,9 +14,12 @@ import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
 import { ipfsPath } from './reading.ts'
 
-/** The embedded node would keep trying to fetch missing content until the caller gives up. */
+/**
+ * How long `name/publish` tries to verify that the published path exists. Without a timeout, the embedded node would
+ * keep trying to fetch missing content until the caller gave up.
+ */
 const RESOLVE_TIMEOUT_MS = 20_000
-/** No lookup takes so long, and timers cannot wait for more than 24 days. */
+/** Upper limit for `--dht-timeout`. No lookup takes this long, and timers cannot wait for more than 24 days. */
 const LONGEST_TIMEOUT_MS = 86_400_000
 
 const PUBLISH_OPTIONS = {
@@ -24,7 +30,8 @@ const PUBLISH_OPTIONS = {
   ttl: duration(),
   sequence: refused('the cluster chooses a number above all earlier ones', text()),
   v1compat: refused('each record has both signatures', flag(true)),
-  // The leader announces a record after the command has returned.
+  // These options make no difference, because the leader announces the record in the background, after the command has
+  // returned.
   'allow-offline': noEffect,
   'allow-delegated': noEffect,
   'quieter|Q': noEffect
@@ -38,7 +45,7 @@ const RESOLVE_OPTIONS = {
   'stream|s': noEffect
 }
 
-/** The name, and the segments of the path below it. */
+/** Splits `/ipns/<name>/a/b` into the name followed by the path segments. The `/ipns/` prefix is optional. */
 export const splitName = (path: string): readonly string[] => path.replace(/^\/ipns\//, '').split('/')
 
 export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnector): Commands {
@@ -61,7 +68,8 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
         const path = ipfsPath(args[0]!)
         const { id, label } = await keyNamed(own, await allowedName(own, sender, options.key, { signal }), call)
         if (options.resolve) await checkExists(connector, path, signal)
-        // The right of a token for some names ends when the name is renamed.
+        // For a token that is restricted to certain names, publish by label. The permission belongs to the label, and
+        // must end if the name is renamed in the meantime.
         const name = await own.publish(sender?.names ? label : id, path, { ...times, ...limit, signal })
         return { Name: options['ipns-base'](name.id), Value: name.published?.value }
       }

@@ -1,4 +1,7 @@
-/** The commands of the IPFS proxy that describe the embedded node and its connections. With a Kubo daemon, Kubo answers them. */
+/**
+ * Implements the commands that report on the embedded node and manage its connections. If the IPFS node is Kubo, these
+ * commands are forwarded instead.
+ */
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { Lock, orUndefined, pause } from '@quorate/base'
@@ -10,10 +13,10 @@ import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall 
 import { idBase } from './key-lookup.ts'
 import { duration, flag, noEffect, quoted, refused, text } from './options.ts'
 
-/** The time over which the first rates of `stats/bw` are measured, and the shortest interval. */
+/** The period over which `stats/bw` measures its first rates. It is also the shortest allowed `--interval`. */
 const RATE_MS = 250
 const LONGEST_INTERVAL_MS = 86_400_000
-/** The numbers of go-libp2p. */
+/** The numbers that go-libp2p uses for the direction of a connection. */
 const DIRECTIONS = { inbound: 1, outbound: 2 }
 
 const ID_OPTIONS = { 'format|f': noEffect, 'peerid-base': idBase('b58mh') }
@@ -37,7 +40,7 @@ export function networkOf({ embedded }: IpfsConnector): NetworkFeatures {
   return embedded.network
 }
 
-/** For a command that does nothing without the network. */
+/** Throws if `--offline` was given. Call this in commands that cannot work without the network. */
 export function refuseOffline({ isOffline }: ProxyCall): void {
   if (isOffline) throw new BadRequestError('this action must be run in online mode, and --offline was given')
 }
@@ -51,7 +54,7 @@ const kubosId = ({ id, publicKey, addresses, agentVersion, protocols }: NodeDesc
 })
 
 export function networkCommands({ peer, connector, owned }: CommandParts): Commands {
-  // Each count reads the whole index.
+  // Count blocks for only one request at a time, because each count reads the whole block index.
   const counting = new Lock()
   return {
     id: command({
@@ -130,14 +133,18 @@ function nodeAt(given: string): NodeAddresses {
   return { id, addresses: address.getComponents().length > 1 ? [withoutPeerId(address)] : [] }
 }
 
-/** @param intervalMs - undefined for a single answer */
+/**
+ * Yields the node's total traffic and its current rates.
+ *
+ * @param intervalMs - the time between two reports, or undefined for a single report
+ */
 async function* bandwidth(node: NetworkFeatures, intervalMs: number | undefined, signal: AbortSignal) {
   const sample = async () => ({ ...(await node.traffic({ signal })), atMs: performance.now() })
   let before = await sample()
   for (let ms: number | undefined = RATE_MS; ms !== undefined; ms = intervalMs) {
     await pause(ms, signal)
     const now = await sample()
-    // A node that has restarted counts from zero.
+    // The difference can be negative, because the counters start from zero when the node restarts.
     const rate = (bytes: number): number => (1000 * Math.max(0, bytes)) / (now.atMs - before.atMs)
     yield {
       TotalIn: now.receivedBytes,

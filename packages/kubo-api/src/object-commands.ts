@@ -1,4 +1,7 @@
-/** The commands that edit and compare nodes of DAG-PB on the embedded node. As in Kubo, they treat a sharded directory as any other node. */
+/**
+ * Implements `object/patch/*` and `object/diff`, which edit and compare DAG-PB nodes, for the embedded node. As in
+ * Kubo, a sharded directory gets no special treatment.
+ */
 
 import { bytesOfName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
@@ -36,11 +39,11 @@ import { cidOf, storeBlock } from './storing.ts'
 const PATCH_OPTIONS = { 'allow-big-block': flag(false) }
 const ADD_OPTIONS = { ...PATCH_OPTIONS, 'create|p': flag(false) }
 const EMPTY_DIRECTORY = Uint8Array.of(0x0a, 2, 0x08, 1)
-/** Both commands keep the nodes above the current one. */
+/** Maximum depth for patching and diffing. Both keep all ancestors of the current node in memory. */
 const MAX_DEPTH = 256
-/** Kubo's numbers for the kinds of changes. */
+/** The numbers that Kubo uses for the kinds of change in `object/diff`. */
 const [ADDED, REMOVED, MODIFIED] = [0, 1, 2]
-/** The memory of the name and the CID of a link, without their characters. */
+/** Estimated memory of one link's name and CID, not counting their characters. */
 const LINK_BYTES = 200
 
 interface Block {
@@ -57,7 +60,11 @@ export function objectCommands(parts: CommandParts): Commands {
     if (names.length > MAX_DEPTH) throw new BadRequestError(`the name has more than ${MAX_DEPTH} parts`)
     if (child !== undefined && names.at(-1) === '') throw new BadRequestError('cannot create link with no name')
     const { read, allowance = unlimited } = blocksOf(connector, call)
-    /** @param cid - undefined for a new directory */
+    /**
+     * Applies the patch at the given path below a node, and stores and returns the new version of that node.
+     *
+     * @param cid - the node to edit, or undefined to start from an empty directory
+     */
     async function edit(cid: CID | undefined, [name, ...rest]: readonly string[]): Promise<Block> {
       if (cid !== undefined && cid.code !== DAG_PB) throw new BadRequestError('expected protobuf dag node')
       using document = await decodeDocument(DAG_PB, cid === undefined ? EMPTY_DIRECTORY : await read(cid), allowance)
@@ -72,7 +79,7 @@ export function objectCommands(parts: CommandParts): Commands {
           : child && { cid: child, bytes: await read(child) }
       const links = linksIn(document).filter((link) => (link.get('Name') ?? '') !== name)
       if (below !== undefined) links.push(linkTo(below, name!))
-      // Kubo writes the name and the size of every link.
+      // Kubo writes a name and a size for every link, even if they are empty or zero.
       for (const link of links) link.set('Name', link.get('Name') ?? '').set('Tsize', link.get('Tsize') ?? 0n)
       const bytes = encodeDocument(DAG_PB, (document.value as IpldMap).set('Links', links))
       const made = cidOf(bytes, DAG_PB, hashNamed(String(cid?.multihash.code ?? 'sha2-256')))
@@ -133,7 +140,7 @@ function change(type: number, names: readonly string[], before?: CID, after?: CI
   })
 }
 
-/** Yields each change as JSON. Links are compared by their names. */
+/** Yields each difference between two DAGs as JSON. Links are matched by name. */
 async function* changes(
   blocks: ReadableBlocks,
   before: CID,
@@ -157,7 +164,7 @@ async function* changes(
   if (old === undefined || fresh === undefined || old.length + fresh.length === 0)
     yield change(MODIFIED, names, before, after)
   else {
-    // The first link of a name counts.
+    // If the new node has several links with the same name, the first one is used.
     const [inOld, inFresh] = [new Map(old), new Map(fresh.toReversed())]
     for (const [name, link] of old)
       if ((inFresh.get(name) ?? link) !== link)

@@ -1,5 +1,6 @@
 /**
- * The kinds of options of Kubo's commands. Each option of a command is obeyed, has no effect on the result, or is refused by its name.
+ * Parsers for the options of Kubo's commands. Every option of a command is declared in one of three ways: it is
+ * implemented, it has no effect on the result (`noEffect`), or it is rejected with an error that names it (`refused`).
  *
  * @see https://github.com/ipfs/go-ipfs-cmds/blob/master/option.go
  */
@@ -7,9 +8,14 @@
 import { orUndefined } from '@quorate/base'
 import { BadRequestError, parseDuration } from '@quorate/client/api'
 
-/** Reads the values of an option in a request, of which there may be none. @throws {BadRequestError} */
+/**
+ * Parses one option. `values` has every value that the request gives for the option, and is empty if the option is
+ * absent.
+ *
+ * @throws {BadRequestError} if a value is invalid
+ */
 export type Option<T> = (values: readonly string[], name: string) => T
-/** By their names. Other names of an option follow after `|`, as in `recursive|r`. */
+/** Option parsers by name. Aliases follow the name after `|`, as in `recursive|r`. */
 export type Options = Readonly<Record<string, Option<unknown>>>
 export type Values<Declared extends Options> = {
   readonly [Key in keyof Declared as Key extends `${infer Name}|${string}` ? Name : Key]: ReturnType<Declared[Key]>
@@ -17,7 +23,13 @@ export type Values<Declared extends Options> = {
 
 export const quoted = (text: string): string => JSON.stringify(text.slice(0, 80))
 
-/** @param parse - returns undefined for a wrong value. @param empty - the meaning of an empty value; without it, that is no value */
+/**
+ * Creates a type of option that takes a single value.
+ *
+ * @param parse - returns undefined for an invalid value
+ * @param empty - the value that an empty string stands for. If it is omitted, an empty string means that the option is
+ *   absent
+ */
 function single<T>(type: string, parse: (text: string) => T | undefined, empty?: T) {
   return <Default extends T | undefined = undefined>(
     absent?: Default
@@ -39,17 +51,27 @@ function single<T>(type: string, parse: (text: string) => T | undefined, empty?:
 const truthOf = (text: string): boolean | undefined =>
   /^(?:1|t|true)$/i.test(text) ? true : /^(?:0|f|false)$/i.test(text) ? false : undefined
 
-/** Each of these takes the default. As in Kubo, a flag without a value is on. */
+/**
+ * `flag`, `text`, `integer` and `duration` each take the option's default value and return its parser. As in Kubo, a
+ * flag that is given without a value is true.
+ */
 export const flag = single('bool', truthOf, true)
 export const text = single('string', (value) => value)
 export const integer = single('int', (value) => (/^[+-]?\d{1,19}$/.test(value) ? Number(value) : undefined))
-/** In milliseconds. */
+/** An option for a duration such as `5s`. The parsed value is in milliseconds. */
 export const duration = single('duration', (value) => orUndefined(() => parseDuration(value)))
 
-/** An option that changes no result, or that only the client reads. */
+/**
+ * An option that is accepted and ignored, because it does not affect the result or is used only by the calling program.
+ */
 export const noEffect: Option<undefined> = () => undefined
 
-/** @param option - reads the value. It is accepted if it is the default of that, or one of `harmless` */
+/**
+ * Declares an unsupported option. A request that sets it fails with `reason`, unless the value is the option's default
+ * or is listed in `harmless`.
+ *
+ * @param option - parses the value and supplies the default
+ */
 export function refused<T>(reason: string, option: Option<T>, ...harmless: readonly T[]): Option<undefined> {
   return (values, name) => {
     const value = option(values, name)
@@ -58,7 +80,7 @@ export function refused<T>(reason: string, option: Option<T>, ...harmless: reado
   }
 }
 
-/** Parameters that are not declared are ignored, as in Kubo. */
+/** Parses the declared options from a query. As in Kubo, undeclared parameters are ignored. */
 export function readOptions<Declared extends Options>(declared: Declared, query: URLSearchParams): Values<Declared> {
   const entries = Object.entries(declared).map(([key, option]) => {
     const names = key.split('|')

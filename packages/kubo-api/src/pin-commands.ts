@@ -1,4 +1,7 @@
-/** The commands of the IPFS proxy that change the pinset, as IPFS Cluster has them. Each checks all its arguments before it changes anything. */
+/**
+ * Implements `pin/add`, `pin/rm` and `pin/update`, which change the cluster's pinset, as they do in IPFS Cluster's
+ * proxy. Each command checks all its arguments before it changes anything.
+ */
 
 import { type CidString, defaultPinOptions, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
 import { nameOfSender } from '@quorate/http'
@@ -10,13 +13,16 @@ import { flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
-/** Other peers fetch the content, so there is no progress to report. */
+/** `--progress` is ignored. Other peers fetch the content, so this peer has no progress to report. */
 const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect }
 const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
 const PIN_UPDATE_OPTIONS = { unpin: flag(true) }
 
 export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
-  /** With `--offline`, the pin must not make the cluster fetch anything. */
+  /**
+   * Throws unless the members already have every block of these DAGs. With `--offline`, a pin must not make the cluster
+   * fetch anything.
+   */
   const requireHeld = async (cids: readonly CidString[], call: ProxyCall): Promise<void> => {
     for await (const { cid, size } of walkMembers(peer, cids.map(parseCid), call, { readsAll: true }))
       if (size === undefined) throw absentBlock(cid)
@@ -29,7 +35,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
       options: PIN_ADD_OPTIONS,
       async run(call) {
         const { options, signal } = call
-        // IPFS Cluster's proxy has `type`.
+        // `type=direct` is supported because IPFS Cluster's proxy supports it.
         const mode = options.recursive && call.query.get('type') !== 'direct' ? 'recursive' : 'direct'
         const cids = await cidsAt(connector, call)
         for (const cid of cids) call.guard?.check(parseCid(cid))
@@ -62,13 +68,14 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
         const [doubtful, others]: [CidString[], CidString[]] = [[], []]
         for (const cid of new Set(cids)) {
           const pin = owned ? (await owned(cid, signal))?.pin : await pinOf(peer, cid, signal)
-          // Programs look for these words of Kubo.
+          // This message is Kubo's, and programs match on its text.
           if (pin === undefined) throw new IpfsRequestError('not pinned or pinned indirectly', 'not-found')
           if (pin.mode === 'recursive' && !call.options.recursive)
             throw new IpfsRequestError(`${cid} is pinned recursively`, 'bad-request')
           ;(pin.protected === true || !isWhole(pin) ? doubtful : others).push(cid)
         }
-        // The cluster refuses to remove a protected pin or a shard, so these come first.
+        // Try protected pins and shards first. The cluster refuses to remove them, so the command then fails before it
+        // has removed anything else.
         for (const cid of [...doubtful, ...others])
           await peer.pins.unpinPath(`/ipfs/${cid}`, { signal, by: nameOfSender(call.request) })
         return { Pins: cids.map(call.cidText) }
@@ -97,10 +104,13 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
   }
 }
 
-/** The shards of large content are an inner matter of the cluster, but not its root. */
+/**
+ * Whether a pin is an ordinary pin or the root of sharded content. The shards themselves are internal to the cluster,
+ * and are not shown to Kubo's clients.
+ */
 export const isWhole = ({ type }: Pin): boolean => type === 'pin' || type === 'meta-pin'
 
-/** The CID at the end of each argument. */
+/** Resolves each argument, which is a CID or a path, to a CID. */
 export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise<CidString[]> {
   const cids: CidString[] = []
   try {
@@ -108,7 +118,8 @@ export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise
       const { namespace, root, segments } = parseContentPath(path)
       const isName = namespace === 'ipns'
       if (!isName && segments.length === 0) cids.push(root)
-      // Kubo's `resolve` would write a CID of version 0 in the version of the root, which is another pin.
+      // Resolve the path here instead of in Kubo. Kubo's `resolve` would convert a CIDv0 result to the CID version of
+      // the path's root, and that CID would be a different pin.
       else if (call.isOffline || (connector.kubo !== undefined && !isName))
         cids.push(String(await resolve(connector, call, path)))
       else cids.push(await connector.resolve(path, { signal: call.signal }))

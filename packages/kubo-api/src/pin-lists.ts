@@ -1,4 +1,7 @@
-/** `pin/ls` and `pin/verify` of the IPFS proxy. The pinset has only roots, so indirect pins are found by a walk through the blocks of the members. */
+/**
+ * Implements `pin/ls` and `pin/verify`. Kubo calls the blocks below a recursive pin *indirect pins*. The pinset
+ * contains only roots, so indirect pins are found by walking the DAGs in the members' blocks.
+ */
 
 import { Deadline, errorMessage } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin } from '@quorate/client/api'
@@ -22,16 +25,20 @@ import { SEEN_BYTES, walkMembers } from './walk-members.ts'
 
 const TYPES = ['direct', 'indirect', 'recursive', 'all']
 /**
- * Limits of the scan for indirect pins if a request asks for all types, because such requests must also work with millions of pins.
- * The blocks are fewer than a request may read without sending anything (`read-budget.ts`).
+ * Limits on the scan for indirect pins when a request asks for all pin types. Such a request must still work with
+ * millions of pins. The block limit is below the number of blocks that a request may read without sending anything (see
+ * `http/src/read-budget.ts`).
  */
 const MAX_SCANNED_BLOCKS = 30_000
 const MAX_SCAN_MS = 5_000
 const MAX_BAD_NODES = 1_000
-/** The memory of a CID as text in a list. */
+/** Estimated memory of one CID string in a list. */
 const LISTED_BYTES = 128
 
-/** What a scan of the pins needs. `onBlock` is called for each pin and each block, and may end the scan by an error. */
+/**
+ * The context of a scan over the pins. `onBlock` is called for each pin and each block, and can stop the scan by
+ * throwing.
+ */
 type Scan = Pick<RawCall, 'signal' | 'allowance' | 'guard'> & { readonly onBlock?: () => void }
 
 interface Listed {
@@ -40,7 +47,10 @@ interface Listed {
   readonly name?: string
 }
 
-/** Without `type` and `names`, the list is that of IPFS Cluster: only the roots, with their names. */
+/**
+ * If `type` and `names` are not given, the list is the same as in IPFS Cluster: it has only the roots, with their
+ * names.
+ */
 const PIN_LS_OPTIONS = {
   'type|t': text(),
   'quiet|q': noEffect,
@@ -80,7 +90,8 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
     }),
     'pin/verify': command({
       role: 'admin',
-      // Python's ipfshttpclient always sends a path. Kubo verifies all pins nevertheless.
+      // The argument is accepted because Python's ipfshttpclient always sends one. As in Kubo, it is ignored and all
+      // pins are verified.
       args: ['path?...'],
       options: PIN_VERIFY_OPTIONS,
       async *run(call) {
@@ -106,7 +117,11 @@ async function* recursiveRoots(peer: ClusterPeer, { signal, onBlock }: Scan): As
   }
 }
 
-/** @returns why the scan has ended early; undefined if it is complete */
+/**
+ * Runs a scan within `MAX_SCAN_MS` and `MAX_SCANNED_BLOCKS`.
+ *
+ * @returns the reason why the scan ended early, or undefined if it completed
+ */
 async function scanBriefly(call: ProxyCall, scan: (limited: Scan) => Promise<void>): Promise<string | undefined> {
   using deadline = new Deadline(MAX_SCAN_MS, call.signal)
   let count = 0
@@ -132,7 +147,7 @@ async function* listAll(
     for await (const pin of peer.pins.allocations('default', { signal: call.signal }))
       if (isWhole(pin) && (pin.mode === type || (type ?? 'all') === 'all') && pin.name.includes(part))
         yield listedOf(pin)
-  // Indirect pins have no names.
+  // Indirect pins have no names, so none of them can match a name filter.
   if (part !== '') return
   if (type === 'indirect') yield* indirectPins(peer, call)
   if (type !== 'all') return
@@ -146,7 +161,7 @@ async function* listAll(
   if (reason === undefined) yield* found
 }
 
-/** The blocks below the recursive pins that have no pin of their own. */
+/** Yields the blocks below the recursive pins, except for blocks that are pinned themselves. */
 async function* indirectPins(peer: ClusterPeer, scan: Scan): AsyncGenerator<Listed> {
   const { signal, allowance = unlimited, onBlock } = scan
   const pinned = new NodeSet()
@@ -161,7 +176,11 @@ async function* indirectPins(peer: ClusterPeer, scan: Scan): AsyncGenerator<List
   }
 }
 
-/** @throws {IpfsRequestError} unless all the CIDs have a pin of the type */
+/**
+ * Lists the pins for the CIDs that a request names.
+ *
+ * @throws {IpfsRequestError} if any of the CIDs has no pin of the requested type
+ */
 async function listNamed(
   peer: ClusterPeer,
   call: ProxyCall,
@@ -169,7 +188,7 @@ async function listNamed(
   type: string
 ): Promise<Listed[]> {
   const listed = new Map<CidString, Listed>()
-  // Programs look for the words "is not pinned".
+  // Programs match on the text "is not pinned".
   const missing = (cid: CidString, more = '') =>
     new IpfsRequestError(`path '${call.args[cids.indexOf(cid)]}' is not pinned${more}`, 'not-found')
   const wanted: CidString[] = []
@@ -189,7 +208,7 @@ async function listNamed(
   throw missing(absent, reason ? ` itself. Use type=indirect to search all pins for it, because ${reason}` : '')
 }
 
-/** Yields each CID that is below a recursive pin, with the root of that pin. */
+/** Yields each of the given CIDs that is contained in a recursive pin, together with the root of that pin. */
 async function* rootsAbove(
   peer: ClusterPeer,
   cids: readonly CidString[],
@@ -197,7 +216,8 @@ async function* rootsAbove(
 ): AsyncGenerator<[CidString, CID]> {
   const keyOf = (cid: CID): string => cid.toV1().toString()
   const open = Map.groupBy(cids, (cid) => keyOf(parseCid(cid)))
-  // Most programs ask this of new content. If no member has the block, the pins need not be scanned.
+  // First drop the CIDs whose block no member has, because no scan is needed for them. This is the common case, since
+  // most programs ask about new content.
   for await (const { cid, bytes } of peer.blocks.read('walk', cids.map(parseCid), scan.signal))
     if (bytes === undefined) open.delete(keyOf(cid))
   if (open.size === 0) return
@@ -209,10 +229,15 @@ async function* rootsAbove(
   }
 }
 
-/** Reads every block of a pin, and compares it with its hash. @returns the first of those that no member has intact */
+/**
+ * Reads every block of a pin and verifies it against its hash.
+ *
+ * @returns the blocks of which no member has an intact copy, at most `MAX_BAD_NODES`
+ */
 async function badNodesOf(peer: ClusterPeer, root: CID, call: ProxyCall): Promise<object[]> {
   const { signal, allowance: share = unlimited } = call
-  // Only the memory is limited, because an admin has asked for this work, and intact pins add nothing to the answer.
+  // Charge the read budget for memory but not for work. An admin has requested this work, and an intact pin produces no
+  // output, so the work limit would abort the request.
   const allowance: Allowance = {
     isShort: false,
     hold: (bytes) => share.hold(bytes),
@@ -225,7 +250,7 @@ async function badNodesOf(peer: ClusterPeer, root: CID, call: ProxyCall): Promis
       if (bad.length === MAX_BAD_NODES) break
     }
   } catch (error) {
-    // A block whose links cannot be read.
+    // The links of some block could not be decoded. Report that as a fault of this pin.
     if (!(error instanceof IpfsRequestError)) throw error
     bad.push({ Cid: call.cidText(root), Err: error.message })
   }

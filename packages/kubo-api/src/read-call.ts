@@ -1,5 +1,5 @@
 /**
- * Reads the arguments and options of a request by the declaration of its command, and runs it. Called by `ipfs-proxy.ts`.
+ * Parses the arguments and options of a request according to the declaration of its command. Called by `ipfs-proxy.ts`.
  *
  * @see https://github.com/ipfs/go-ipfs-cmds/blob/master/http/parse.go
  */
@@ -24,27 +24,37 @@ export const GLOBAL_OPTIONS = {
   'stream-channels': noEffect
 }
 
-/** Limit of the arguments in the body. It has room for 50,000 CIDs. */
+/** Maximum size of the arguments in a request body. It is enough for 50,000 CIDs. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024
 
 export function argumentsOf(request: IncomingMessage): Pick<RawCall, 'args' | 'query'> {
   const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
-  // `query` would replace the bytes of a name that are not UTF-8.
+  // Decode the arguments from the raw query string. `URLSearchParams` would corrupt file names that are not valid
+  // UTF-8.
   const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, value = '']) =>
     unescapeName(value.replaceAll('+', ' '))
   )
   return { args, query }
 }
 
-/** @returns 0 if the request has no time limit @throws {BadRequestError} */
+/**
+ * Returns the `--timeout` of a request in milliseconds, or 0 if it has none.
+ *
+ * @throws {BadRequestError} if the value is invalid
+ */
 export const timeoutOf = (query: URLSearchParams): number =>
   readOptions({ timeout: GLOBAL_OPTIONS.timeout }, query).timeout
 
-/** @throws {BadRequestError} before the command has done anything */
+/**
+ * Parses and validates a request before its command runs.
+ *
+ * @throws {BadRequestError} if an argument or option is invalid
+ */
 export async function readCall(declared: Declared, raw: RawCall): Promise<ProxyCall<never>> {
   const { query, request } = raw
   const options = readOptions(declared.options ?? {}, query)
-  // In `add`, `local` is an option of the cluster.
+  // A command's own option hides a global option of the same name. For example, in `add`, `local` is the cluster's
+  // option.
   const own = new Set(Object.keys(declared.options ?? {}).flatMap((key) => key.split('|')))
   const global = readOptions(GLOBAL_OPTIONS, new URLSearchParams([...query].filter(([name]) => !own.has(name))))
   if (global.encoding.toLowerCase() !== 'json' && declared.answersBytes !== true)
@@ -60,19 +70,19 @@ export async function readCall(declared: Declared, raw: RawCall): Promise<ProxyC
 }
 
 async function checkedArguments({ args: names = [], readsStdin }: Declared, raw: RawCall): Promise<readonly string[]> {
-  // `ipfs` sends the first line of its standard input as an argument, and the other lines in the body.
+  // `ipfs` sends the first line of its standard input as an argument, and the remaining lines in the body.
   const takesMore = raw.args.length < names.length || names.at(-1)?.endsWith('...') === true
   const isInBody = readsStdin === true && takesMore && isMultipart(raw.request)
   const args = isInBody ? [...raw.args, ...(await linesOfBody(raw))] : raw.args
   const missing = names.slice(args.length).find((name) => !name.includes('?'))
   if (missing !== undefined) throw new BadRequestError(`argument "${missing.replace('...', '')}" is required`)
-  // Some clients send an empty argument to commands that have none.
+  // Ignore extra arguments that are empty. Some callers send one to commands that take no arguments.
   if (names.at(-1)?.endsWith('...') !== true && args.slice(names.length).some((arg) => arg !== ''))
     throw new BadRequestError(`expected ${names.length} argument(s), got ${args.length}`)
   return args
 }
 
-/** `ipfs` sends its standard input as the first file. */
+/** Returns the non-empty lines of the first file in the body. That is where `ipfs` sends its standard input. */
 async function linesOfBody(call: RawCall): Promise<string[]> {
   const refusal = () => new ApiError('too-large', `the arguments in the body have more than ${MAX_BODY_BYTES} bytes`)
   for await (const file of uploadedFiles(call, { bytes: MAX_BODY_BYTES, refusal })) {
@@ -83,7 +93,12 @@ async function linesOfBody(call: RawCall): Promise<string[]> {
   return []
 }
 
-/** @param name - the name or the prefix of a base. @throws {BadRequestError} */
+/**
+ * Returns a multibase encoding.
+ *
+ * @param name - the name of the encoding, or its prefix character
+ * @throws {BadRequestError} if the encoding is unknown
+ */
 export function baseNamed(name: string): (typeof bases)[keyof typeof bases] {
   const base = Object.values(bases).find((each) => each.name === name || each.prefix === name)
   if (base === undefined) throw new BadRequestError(`unsupported multibase encoding: ${quoted(name)}`)
@@ -93,7 +108,7 @@ export function baseNamed(name: string): (typeof bases)[keyof typeof bases] {
 function cidWriter(name = 'base32', upgrades = false): CidWriter {
   const base = baseNamed(name)
   return (given) => {
-    // Lists have millions of CIDs, which are text already.
+    // Skip parsing if the text is already in the requested form. A list can contain millions of CIDs.
     if (typeof given === 'string' && base.name === 'base32' && !upgrades && /^[bQ]/.test(given)) return given
     const cid = typeof given === 'string' ? parseCid(given) : given
     return cid.version === 0 && !upgrades ? cidText(cid) : base.encode(cid.toV1().bytes)

@@ -1,4 +1,4 @@
-/** How the commands of the IPFS proxy find the blocks and entries that their arguments name. */
+/** Resolves the path arguments of the proxy's commands, and reads the blocks and UnixFS entries that they refer to. */
 
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
@@ -11,7 +11,11 @@ import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { timeoutOf } from './read-call.ts'
 
-/** @throws {BadRequestError} if the argument is neither a CID nor a path */
+/**
+ * Normalizes an argument to a full content path. An argument without a leading slash gets the prefix `/ipfs/`.
+ *
+ * @throws {BadRequestError} if the argument is neither a CID nor a path
+ */
 export function ipfsPath(path: string): string {
   try {
     return formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`))
@@ -20,19 +24,26 @@ export function ipfsPath(path: string): string {
   }
 }
 
-/** Kubo's Go client makes an `ipld.ErrNotFound` of these words. */
+/**
+ * Builds the error for a block that is not available. Kubo's Go client recognizes this exact text and converts it to
+ * `ipld.ErrNotFound`.
+ */
 export const absentBlock = (cid: CID | string): IpfsRequestError =>
   new IpfsRequestError(`block was not found locally (offline): ipld: could not find ${cid}`, 'not-found')
 
 /**
- * A block may still be on its way, for example from an upload or an origin. After each such interval, a private node
- * checks whether any node that it can reach has the block.
+ * Interval at which a read that is waiting for a block asks the embedded node whether the block is out of reach. A
+ * private node then checks whether any node that it can reach has the block. The read does not fail at once, because
+ * the block may still be arriving, for example from an upload or from a pin's origin.
  */
 const REACH_CHECK_MS = 1_000
 
 /**
- * With `--offline`, it reads only blocks that this node or another member has. Otherwise it waits for a block until `--timeout`, or without that, as
- * long as some node may supply it.
+ * Returns the block source for a command. How long it waits for a block depends on the request:
+ *
+ * - With `--offline`, it reads only blocks that this node or another member already has.
+ * - With `--timeout`, it waits until the timeout expires.
+ * - Otherwise, it waits as long as some node might still supply the block.
  */
 export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlocks {
   const { signal, allowance } = call
@@ -47,7 +58,7 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
     const ended = new AbortController()
     const onAbort = (): void => ended.abort(signal.reason)
     signal.throwIfAborted()
-    // `AbortSignal.any` would take longer than the reading of a block.
+    // Use a plain listener, because `AbortSignal.any` would take longer than reading a block.
     signal.addEventListener('abort', onAbort)
     const waiting = { signal: ended.signal }
     const timer = setInterval(() => {
@@ -67,7 +78,11 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
   return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance, call.guard)
 }
 
-/** @returns the last block of a path below `/ipfs/`, `/ipld/` or `/ipns/`, and the names that lead to a value inside it */
+/**
+ * Resolves a path below `/ipfs/`, `/ipld/` or `/ipns/`.
+ *
+ * @returns the last block on the path, and the remaining segments, which select a value inside that block
+ */
 export async function resolveWithRest(
   connector: IpfsConnector,
   call: ProxyCall,
@@ -91,7 +106,10 @@ export async function resolveWithRest(
   }
 }
 
-/** Kubo's message for a missing link has no preface. */
+/**
+ * Rewords an error about a missing link to match Kubo's message, which has no "cannot resolve" prefix. Other errors are
+ * returned unchanged.
+ */
 export function inKubosWords(cause: unknown): unknown {
   const [, words] = /^cannot resolve .*?: (no link named ".*)$/.exec(errorMessage(cause)) ?? []
   return words === undefined ? cause : new IpfsRequestError(words, 'not-found', { cause })

@@ -1,4 +1,4 @@
-/** The commands of the IPFS proxy for the repositories of all peers together. */
+/** Implements the `repo/*` commands. `repo/stat` and `repo/gc` act on the repositories of all peers together. */
 
 import { IpfsRequestError } from '@quorate/ipfs'
 import { type CommandParts, type Commands, command } from './commands.ts'
@@ -20,7 +20,8 @@ export function repoCommands({ peer }: CommandParts, hasKubo: boolean): Commands
       options: REPO_STAT_OPTIONS,
       async run({ signal }) {
         const { repoSizeBytes, storageMaxBytes } = await peer.content.repoStat({ signal })
-        // kubo-rpc-client fails without the other three, which a cluster does not have. Kubo sends the same with `size-only`.
+        // The last three fields have no meaning for a cluster, but kubo-rpc-client fails without them. Kubo sends the
+        // same empty values with `--size-only`.
         return { RepoSize: repoSizeBytes, StorageMax: storageMaxBytes, NumObjects: 0, RepoPath: '', Version: '' }
       }
     }),

@@ -1,4 +1,7 @@
-/** Kubo's `routing` commands on the embedded node. A private node announces nothing, and asks no DHT or router. */
+/**
+ * Implements Kubo's `routing/*` commands for the embedded node. If the node is private, it announces nothing and
+ * queries neither the DHT nor a delegated router.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, parsePeerId } from '@quorate/client/api'
@@ -10,7 +13,7 @@ import { networkOf, refuseOffline } from './network-commands.ts'
 import { flag, integer, quoted, refused } from './options.ts'
 import { uploadedFile } from './uploaded-files.ts'
 
-/** The types of the query events of go-libp2p. */
+/** The numbers that go-libp2p uses for the types of query event. */
 const PROVIDER = 4
 const VALUE = 5
 
@@ -38,13 +41,13 @@ export function routingCommands(names: Names, connector: IpfsConnector): Command
         refuseOffline(call)
         const count = options['num-providers']
         if (count < 1) throw new BadRequestError('number of providers must be greater than 0')
-        // Kubo too looks up only its first argument.
+        // Like Kubo, look up only the first argument.
         const cid = parseCid(args[0]!).toString()
         for (const { id, addresses } of await networkOf(connector).findProviders(cid, count, { signal }))
           yield event(PROVIDER, { Responses: [{ Addrs: addresses, ID: id }] })
       }
     }),
-    // A caller who may pin can have content announced anyway.
+    // The role `pin` is sufficient, because a caller with that role can already get content announced by pinning it.
     'routing/provide': command({
       role: 'pin',
       args: ['key...'],

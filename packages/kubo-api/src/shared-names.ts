@@ -1,6 +1,10 @@
 /**
- * With a Kubo daemon, the proxy offers the keys of Kubo and those of the cluster. A call that Kubo can answer goes to Kubo, also if the cluster has the same
- * label or is not ready: `self`, Kubo's own keys, `key gen` and `key import`. So a program that was written for Kubo is not affected by the cluster's names.
+ * Decides whether Kubo or the cluster handles a `key` or `name` command. If the IPFS node is Kubo, the proxy offers
+ * both Kubo's keys and the cluster's keys.
+ *
+ * Kubo gets every request that it can answer: requests for `self` or another key of its own, `key gen` and
+ * `key import`. This applies even if the cluster has a key with the same label, or is not ready. A program that was
+ * written for Kubo is therefore not affected by the cluster's names.
  */
 
 import { json } from 'node:stream/consumers'
@@ -15,13 +19,13 @@ import { accepted } from './kubo-commands.ts'
 import { splitName } from './name-commands.ts'
 import { readOptions } from './options.ts'
 
-/** After this time, Kubo answers alone. */
+/** How long to wait for the list of the cluster's names. After this timeout, the request is forwarded to Kubo. */
 const CLUSTER_TIMEOUT_MS = 3_000
 
-/** @returns undefined if Kubo answers the call */
+/** Returns the proxy's own command for a request, or undefined if the request should be forwarded to Kubo. */
 export type ChooseCommand = (name: string, call: RawCall) => Promise<Declared | undefined>
 
-/** @param commands - those for the names of the cluster */
+/** @param commands - the proxy's own `key` and `name` commands, which act on the cluster's names */
 export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, commands: Commands): ChooseCommand {
   async function clusterNames({ signal }: RawCall): Promise<readonly OwnName[]> {
     try {
@@ -41,7 +45,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     })
     if (known.length === 0) return undefined
     const kubos = (await kubo.read('/api/v0/key/list?l=true', call.signal)) as { Keys: readonly KubosKey[] } | undefined
-    // Kubo refuses to list its keys, so the label may be one of them.
+    // Kubo's keys could not be listed. The label might be one of them, so forward the request to Kubo.
     if (kubos === undefined) return undefined
     const ofCluster = known.filter(
       ({ key, found }) => !kubos.Keys.some(({ Name, Id }) => (key === found.label ? Name === key : Id === found.name))
@@ -55,7 +59,8 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
 
   async function forList(call: RawCall): Promise<Declared | undefined> {
     const own = await clusterNames(call)
-    // Kubo may know an `ipns-base` that the cluster does not.
+    // Also forward the request if its options cannot be parsed here, because Kubo may support an `ipns-base` that the
+    // proxy does not.
     if (own.length === 0 || orUndefined(() => readOptions(LIST_OPTIONS, call.query)) === undefined) return undefined
     return command({
       role: 'admin',

@@ -1,4 +1,7 @@
-/** What the commands that store single blocks share. With Kubo as the connector, `kubo-commands.ts` uses the same declarations. */
+/**
+ * The declarations and helpers for the commands that store single blocks, such as `block/put` and `dag/put`. If the
+ * IPFS node is Kubo, `kubo-commands.ts` uses the same declarations.
+ */
 
 import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
 import { type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
@@ -32,7 +35,9 @@ export const DAG_PUT = {
   }
 } as const
 
-/** IPFS nodes refuse a hash with fewer bytes, and a CID with more bytes of content. */
+/**
+ * IPFS nodes refuse a digest that is shorter than this, and a CID with more than `MAX_INLINE_BYTES` of inlined content.
+ */
 const MIN_DIGEST_BYTES = 20
 const MAX_INLINE_BYTES = 128
 
@@ -41,7 +46,12 @@ const BLOCK_TOO_LARGE =
 
 export const BLOCK_LIMIT = { bytes: MAX_BLOCK_BYTES, refusal: () => new BadRequestError(BLOCK_TOO_LARGE) }
 
-/** @param length - of the digest; negative for all of it @throws {BadRequestError} */
+/**
+ * Computes the CIDv1 of a block.
+ *
+ * @param length - the number of bytes to truncate the digest to, or a negative number for the whole digest
+ * @throws {BadRequestError} if the block is too large or the digest length is not allowed
+ */
 export function cidOf(bytes: Uint8Array, codec: number, hash: HashFunction, length = -1): CID {
   if (bytes.length > MAX_BLOCK_BYTES) throw BLOCK_LIMIT.refusal()
   const digest = hash.digest(bytes)
@@ -57,14 +67,17 @@ export function cidOf(bytes: Uint8Array, codec: number, hash: HashFunction, leng
   return CID.createV1(codec, Digest.create(hash.code, digest.subarray(0, length)))
 }
 
-/** Stores a block on this peer. With `isPinned`, the cluster pins it, and gets its copies from here. */
+/**
+ * Stores a block on this peer. If `isPinned` is true, the cluster also pins it, and the holders fetch it from this
+ * peer.
+ */
 export async function storeBlock(
   { peer, connector }: CommandParts,
   { cid, bytes }: { readonly cid: CID; readonly bytes: Uint8Array },
   isPinned: boolean,
   signal: AbortSignal
 ): Promise<void> {
-  // No peer could ever complete the pin of a block whose links cannot be read.
+  // Throw if the block's links cannot be decoded, because no peer could ever complete its pin.
   if (isPinned) linksOf(cid, bytes)
   const { owned } = peer.content
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })

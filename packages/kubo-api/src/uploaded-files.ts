@@ -8,8 +8,8 @@ import type { RawCall } from './commands.ts'
 /**
  * Yields the content of each file in the body.
  *
- * @param limit - the size of the largest file, and the error for a larger one
- * @param allowance - counts the memory of a file while it arrives
+ * @param limit - the maximum size of a file, and a function that creates the error for a larger file
+ * @param allowance - is charged for the memory of each file while that file is being received
  */
 export async function* uploadedFiles(
   { request, signal }: RawCall,
@@ -30,7 +30,12 @@ export async function* uploadedFiles(
   }
 }
 
-/** Returns the first file of the body. @param name - Kubo's name for the argument */
+/**
+ * Returns the content of the first file in the body.
+ *
+ * @param name - Kubo's name for the file argument, for error messages
+ * @param bytes - the maximum size of the file
+ */
 export async function uploadedFile(call: RawCall, name: string, bytes: number): Promise<Uint8Array> {
   const refusal = () => new BadRequestError(`file argument '${name}' may have at most ${bytes} bytes`)
   for await (const file of uploadedFiles(call, { bytes, refusal })) return file

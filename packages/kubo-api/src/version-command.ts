@@ -1,4 +1,7 @@
-/** `version` of the IPFS proxy. With a Kubo daemon, Kubo answers it unless the configuration has a `reported_version`. */
+/**
+ * Implements the `version` command. If the IPFS node is Kubo, the command is forwarded instead, unless
+ * `reported_version` is configured.
+ */
 
 import { type Commands, command, FOR_READERS } from './commands.ts'
 import { noEffect } from './options.ts'
@@ -6,7 +9,8 @@ import { noEffect } from './options.ts'
 export const versionCommand = (version: string): Commands => ({
   version: command({
     ...FOR_READERS,
-    // `ipfs` asks for it before each command.
+    // Tokens that are restricted to certain names need this command too, because `ipfs` sends it before every other
+    // command.
     forNames: true,
     options: { 'number|n': noEffect, commit: noEffect, repo: noEffect, all: noEffect },
     run: async () => ({ Version: version, Commit: '', Repo: '', System: 'quorate', Golang: '' })

@@ -1,4 +1,7 @@
-/** Walks DAGs through the blocks that the members have on their disks. It fetches nothing, so content that no member has cannot stall it. */
+/**
+ * Walks DAGs using only the blocks that members already store. Nothing is fetched from the IPFS network, so missing
+ * content cannot stall a walk.
+ */
 
 import {
   BLOCK_WORK,
@@ -17,17 +20,23 @@ import type { CID } from 'multiformats/cid'
 import type { RawCall } from './commands.ts'
 
 const BLOCKS_AT_ONCE = 32
-/** The memory of a link that waits, without its characters, and that of a node in a `NodeSet`. */
+/**
+ * Estimated memory of one queued link, not counting the characters of its CID. `SEEN_BYTES` is the estimate for one
+ * entry in a `NodeSet`.
+ */
 const LINK_BYTES = 128
 export const SEEN_BYTES = 32
-/** A chunk of a file in DAG-PB is at most so much larger than its content. A link would need more. */
+/**
+ * A DAG-PB leaf block of a file is at most this much larger than its content. A block with even one link has more
+ * overhead.
+ */
 const CHUNK_OVERHEAD_BYTES = 16
 
 export interface WalkedBlock {
   readonly cid: CID
-  /** The root below which it was found first; undefined for a root. */
+  /** The root under which the block was first found. Undefined if the block is one of the roots. */
   readonly root: CID | undefined
-  /** Undefined if no member has the block, or if it was not read. */
+  /** The size of the block in bytes. Undefined if no member has the block, or if the walk did not need to read it. */
   readonly size: number | undefined
 }
 
@@ -38,9 +47,10 @@ interface Waiting {
 }
 
 /**
- * Yields each root, and once each block below the roots, in any order. With a guard, it does not follow the links of a denied block.
+ * Yields every root, and every block below the roots once, in no particular order. If a `guard` is given, the links of
+ * denied blocks are not followed.
  *
- * @param readsAll - whether blocks without links are read too
+ * @param readsAll - whether to also read blocks that are known to have no links
  */
 export async function* walkMembers(
   peer: ClusterPeer,
@@ -73,7 +83,8 @@ export async function* walkMembers(
         else found.push({ cid, root, size: undefined })
       }
       let work = 64 * BLOCKS_AT_ONCE
-      // Nothing is yielded in this loop, because a peer serves only a few such requests at a time.
+      // Do not yield inside this loop. A slow consumer would keep the read open, and a peer allows only a few
+      // concurrent reads.
       for await (const { cid, bytes } of asked.size === 0 ? [] : peer.blocks.read('walk', [...asked.keys()], signal)) {
         const root = asked.get(cid)
         found.push({ cid, root, size: bytes?.length })
@@ -98,7 +109,10 @@ export async function* walkMembers(
   }
 }
 
-/** Tells for each link of a file whether its size leaves no room for further links. So a list of blocks need not read all content. */
+/**
+ * For each link of a UnixFS file node, returns whether the target must be a leaf, because its size leaves no room for
+ * links. This lets a walk list the blocks of a file without reading its content.
+ */
 function chunksOf(cid: CID, bytes: Uint8Array): readonly boolean[] {
   if (cid.code !== DAG_PB) return []
   try {

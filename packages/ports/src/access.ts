@@ -1,18 +1,20 @@
-/** The access tokens of the cluster. */
+/** Interfaces for the cluster's access tokens and for the secrets of upload URLs. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken } from '@quorate/client/api'
 
+/** The record that the cluster stores for a token. It contains a hash instead of the secret. */
 export interface StoredToken extends AccessToken {
-  /** SHA-256 of the whole token, and of its limits if it has any. */
+  /** The SHA-256 hash of the token's full text, combined with its restrictions if it has any. See `hashToken`. */
   readonly hash: Uint8Array
-  /** Set if this is the secret of an upload URL, which is no access token. */
+  /** Set if the record belongs to the secret of an upload URL. Such a secret cannot be used as an access token. */
   readonly upload?: UploadTerms
 }
 
+/** The conditions of an upload URL. */
 export interface UploadTerms {
   readonly maxBytes: number
-  /** The ID of the access token that has asked for the URL, if any. */
+  /** The ID of the access token that was used to create the upload URL, if any. */
   readonly issuer?: string | undefined
 }
 
@@ -20,17 +22,30 @@ export interface TokenRequest extends AccessTokenRequest {
   readonly upload?: UploadTerms
 }
 
-/** The access tokens of the cluster (`cluster/access/cluster-tokens.ts`). Reads answer from memory. */
+/**
+ * Manages the access tokens of the cluster. `get` and `list` read from memory. Implemented in
+ * `service/src/cluster/access/cluster-tokens.ts`.
+ */
 export interface AccessTokens {
   get(id: string): StoredToken | undefined
-  /** The oldest first. */
+  /** Returns all access tokens, oldest first. */
   list(): readonly AccessToken[]
   create(request: TokenRequest, options?: AbortOptions): Promise<CreatedAccessToken>
-  /** Uses up the secret of an upload URL. Of all calls in the cluster, at most one gets its record. */
+  /**
+   * Consumes the single-use secret of an upload URL. At most one call in the whole cluster gets the record for a
+   * secret. All other calls get undefined.
+   */
   spend(text: string, options?: AbortOptions): Promise<StoredToken | undefined>
   revoke(id: string, options?: AbortOptions): Promise<void>
-  /** @param listener - is called as soon as this peer knows that the token is revoked @returns stops the calls */
+  /**
+   * Calls `listener` as soon as this peer learns that the token has been revoked.
+   *
+   * @returns a function that removes the listener
+   */
   onRevoked(id: string, listener: () => void): () => void
-  /** Lets this peer learn whether another one has revoked the token. Without a quorum it learns nothing. */
+  /**
+   * Asks the cluster whether the token has been revoked through another peer, so that `get` is up to date afterwards.
+   * Without a quorum, nothing is updated.
+   */
   refresh(id: string, options?: AbortOptions): Promise<void>
 }

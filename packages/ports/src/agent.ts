@@ -1,4 +1,4 @@
-/** This node, the nodes around it, and the other datacenters. */
+/** Interfaces for information about this node, the other nodes in its datacenter, and other datacenters. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
@@ -16,47 +16,84 @@ import type {
 } from '@quorate/client/api'
 import type { AdmissionRequest } from './members.ts'
 
-/** The datacenters that know each other (`datacenters/`). Work in this one never waits for another. */
+/**
+ * Gives access to the datacenters that are connected with this one. Work in the local datacenter never waits for
+ * another datacenter. Implemented in `service/src/features/datacenters/`.
+ */
 export interface Datacenters {
-  /** The name of this one. */
+  /** The name of the local datacenter. */
   readonly local: string
-  /** Those that it knows: this one, then the others by their distance, then by name. Names of which no server answers are among them. */
+  /**
+   * Lists the known datacenters. The local one comes first, and the others are sorted by network distance and then by
+   * name. Datacenters in which no server responds are included.
+   */
   list(options?: AbortOptions): Promise<readonly DatacenterInfo[]>
   /**
-   * The API of another datacenter: its pins, their status, its peers. One of its servers answers, and changes what the policy there allows.
-   * Every method may reject with an {@link ApiError}: `unknown-datacenter`, `datacenter-unreachable`, `forbidden`.
+   * Returns an API client for another datacenter. A server of that datacenter answers the requests, and allows changes
+   * only as far as its own policy permits. Every method of the client may reject with the {@link ApiError}
+   * `unknown-datacenter`, `datacenter-unreachable` or `forbidden`.
    */
   client(name: string): QuorateClient
-  /** The servers of all datacenters, this one included. None on a client. */
+  /** Lists the servers of all datacenters, including the local one. The list is empty if this node is a client. */
   members(): readonly GroupMember[]
-  /** Asks each other server of all datacenters. @throws {ApiError} if this node is not in the wide-area pool */
+  /**
+   * Tests whether this node can reach every other server of every datacenter.
+   *
+   * @throws {ApiError} if this node is not in the wide-area pool, the gossip group that connects the datacenters
+   */
   reachability(options?: AbortOptions): Promise<readonly ServerReach[]>
-  /** Joins this datacenter with those of the servers at these addresses. @throws {ApiError} on a client */
+  /**
+   * Connects this datacenter with the datacenters of the servers at these addresses.
+   *
+   * @throws {ApiError} if this node is a client
+   */
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
-  /** Why the addresses of `retry_join` do not answer, while no other datacenter is known. Missing on a client. */
+  /**
+   * Returns the errors from trying to join the `retry_join` addresses, for as long as no other datacenter is known. A
+   * client does not have this method.
+   */
   joinErrors?(): JoinOutcome['errors']
 }
 
-/** This node and the nodes around it. Answers also while the node has no cluster yet (`agent/node/local-agent.ts`). */
+/**
+ * Reports on this node and manages its membership. It works even before the node has joined a cluster. Implemented in
+ * `service/src/agent/node/local-agent.ts`.
+ */
 export interface Agent {
   readonly datacenters: Datacenters
   info(): AgentInfo
-  /** Servers and clients, also those that left or failed. */
+  /** Lists the servers and clients that gossip knows, including those that have left or failed. */
   members(): readonly GroupMember[]
-  /** The same with the members that only store, which take no part in gossip. */
+  /** Like `members`, but also lists the storing members, which do not take part in gossip. */
   allMembers(): readonly GroupMember[]
-  /** @param addresses - host names, IP addresses or multiaddresses */
+  /**
+   * Joins the nodes at these addresses.
+   *
+   * @param addresses - host names, IP addresses or multiaddresses
+   */
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
-  /** Lets one new machine join the cluster without its secret. @param validMs - how long the invitation is valid */
+  /**
+   * Creates an invitation with which one new machine can join the cluster without knowing the cluster secret.
+   *
+   * @param validMs - how long the invitation is valid
+   */
   invite(validMs: number, storing: StoringCopies | undefined, call?: AbortOptions): Promise<Invitation>
-  /** Lets a peer join that has the secret already. See `Servers.admit`. */
+  /** Allows a peer that already has the cluster secret to join. See `Servers.admit`. */
   admit(request: AdmissionRequest, call?: AbortOptions): Promise<void>
-  /** Leaves the cluster permanently, and stops this process. @throws {LastPeerError} */
+  /**
+   * Leaves the cluster permanently and stops this process.
+   *
+   * @throws {LastPeerError} if the peer is the last voter
+   */
   leave(options?: AbortOptions): Promise<void>
-  /** Declares that a failed node has left permanently. A server loses its vote. @param options - `prune` also removes it from the list of members */
+  /**
+   * Declares that a failed node has left permanently. If it was a server, it loses its vote.
+   *
+   * @param options - with `prune`, the node is also removed from the list of members
+   */
   forceLeave(name: string, options: { readonly prune: boolean }, call?: AbortOptions): Promise<void>
-  /** The log of this process from now on. */
+  /** Streams the log lines that this process writes from now on. */
   log(level: LogQuery['level'], options: AbortOptions): AsyncIterable<LogLine>
-  /** Reads the configuration again, and uses what can change while the process runs. */
+  /** Rereads the configuration and applies the settings that can change without a restart. */
   reload(options?: AbortOptions): Promise<ReloadOutcome>
 }

@@ -1,10 +1,10 @@
-/** What backups read and restore. */
+/** Interfaces through which the state of a cluster is backed up and restored. */
 
 import type { BackupExtra, CidString, Pin, PinsetHead, RestoredPin, RestoreQuery } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 import type { StoredToken } from './access.ts'
 
-/** The pin of an owner in a backup, and its measured size. */
+/** An owner's pin in a backup, with the measured size of its content. */
 export interface SavedClaim {
   readonly owner: string
   readonly pin: Pin
@@ -13,61 +13,112 @@ export interface SavedClaim {
 
 export type RestoreResult = { readonly pin: Pin; readonly isNew: boolean } | Error
 
-/** The pinset at one index of the log. Its user must dispose of it. */
+/** A snapshot of the pinset at one log index. It must be disposed of after use. */
 export interface PinsetRecords extends PinsetHead, AsyncDisposable {
-  /** As `state/pin-codec.ts` stores them, many at a time. They have nothing of the claims of owners, which follow them. They can be read once. */
+  /**
+   * Yields the snapshot in batches, and can be iterated only once. The pins come first, encoded as in
+   * `service/src/state/pin-codec.ts` and without anything from owners' claims. The owners' claims follow as
+   * `SavedClaim` objects.
+   */
   records(): AsyncIterable<readonly (Uint8Array | SavedClaim)[]>
 }
 
-/** What a backup reads and restores of the replicated state (`features/backups/state/local-state.ts`). Reads have all changes that were committed before. */
+/**
+ * Reads and restores the replicated state for backups. Every read reflects all changes that were committed before it
+ * began. Implemented in `service/src/features/backups/local-state.ts`.
+ */
 export interface BackupState {
   pinset(signal: AbortSignal): Promise<PinsetRecords>
   pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]>
-  /** Allocates and commits the pins that are missing. @returns for each the pin that the cluster has, or why it was refused */
+  /**
+   * Allocates and commits those of the pins that the cluster does not have yet.
+   *
+   * @returns for each pin, the pin that the cluster has afterwards, or the error with which it was refused
+   */
   restorePins(pins: readonly Pin[], signal: AbortSignal): Promise<readonly RestoreResult[]>
-  /** As `pins`, for the CIDs that these owners have pinned. */
+  /** Like `pins`, but looks up each CID among the pins of the given owner. */
   claimed(
     asked: readonly { owner: string; cid: CidString }[],
     signal: AbortSignal
   ): Promise<readonly (Pin | undefined)[]>
-  /** As `restorePins`, whatever the limits of the owners are. */
+  /** Like `restorePins`, but for the pins of owners. The owners' limits are not enforced. */
   restoreClaims(claims: readonly SavedClaim[], signal: AbortSignal): Promise<readonly RestoreResult[]>
-  /** JSON for each owner, and for each pin that waits to be fetched. */
+  /** Yields one JSON text for each owner, and one for each of the owners' pins that is pending or has failed. */
   owners(signal: AbortSignal): AsyncIterable<string>
-  /** Adds those that are missing. @param json - an array of them. @returns sentences for the user */
+  /**
+   * Restores the owners and pending pins that the cluster does not have.
+   *
+   * @param json - a JSON array of items that `owners` has yielded
+   * @returns messages to show to the user
+   */
   restoreOwners(json: string, signal: AbortSignal): Promise<readonly string[]>
   tokens(signal: AbortSignal): Promise<readonly StoredToken[]>
   restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked' | 'no-owner'>
-  /** JSON for each list of versions and each follow, and lines with the denied CIDs. */
+  /**
+   * Yields one JSON text for the version list of each name and for each followed path. Further items list the denied
+   * CIDs.
+   */
   series(signal: AbortSignal): AsyncIterable<string>
-  /** Lists its restored pins again. @param isPartial - only some pins were restored. @returns a sentence for each thing that was left out */
+  /**
+   * Restores one item that `series` has yielded. For a version list, this registers the already restored pins as the
+   * versions of the name.
+   *
+   * @param isPartial - whether only some of the backup's pins were restored
+   * @returns a message for each thing that was skipped
+   */
   restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }
 
-/** What clients have registered on this node, in the JSON of Consul (`discovery/src/catalog/saved-services.ts`). */
+/**
+ * Saves and restores the services and health checks that callers have registered on this node, in Consul's JSON format.
+ * Implemented in `discovery/src/catalog/saved-services.ts`.
+ */
 export interface SavedServices {
   save(): { readonly services: readonly unknown[]; readonly checks: readonly unknown[] }
-  /** Registers those whose IDs are unknown here. @returns why each of the others was left out */
+  /**
+   * Registers the saved services and checks, except for those whose IDs already exist on this node.
+   *
+   * @returns the error message for each one that could not be registered
+   */
   restore(saved: ReturnType<SavedServices['save']>): Promise<readonly string[]>
 }
 
-/** Reads and restores the whole cluster (`features/backups/operations.ts`). A backup reads the blocks through `BlockReader`. */
+/**
+ * The operations with which the API backs up and restores a whole cluster. Blocks are not read here but through
+ * `BlockReader`. Implemented in `service/src/features/backups/operations.ts`.
+ */
 export interface BackupApi extends Pick<BackupState, 'series' | 'restoreSeries' | 'owners' | 'restoreOwners'> {
-  /** `lines` are those of `state export`, without line feeds. */
+  /**
+   * Takes a snapshot of the pinset. `lines` yields its pins in batches, in the format of `state export` and without
+   * line feeds.
+   */
   pinset(signal: AbortSignal): Promise<PinsetHead & AsyncDisposable & { lines(): AsyncIterable<readonly string[]> }>
   extra(kind: BackupExtra, signal: AbortSignal): Promise<unknown>
-  /** For each CID, whether it is pinned and a peer has all of its content. @param owners - who must have pinned each, in place of the operators */
+  /**
+   * Returns for each CID whether it is pinned and some peer has all of its content.
+   *
+   * @param owners - for each CID, the owner whose pin to check. Undefined means the operators' pin
+   */
   stored(
     cids: readonly CidString[],
     signal: AbortSignal,
     owners?: readonly (string | undefined)[]
   ): Promise<readonly boolean[]>
-  /** Resolves when the pins have their copies. The bytes of the blocks may be moved to another thread. @throws {ApiError} `too-many-streams` */
+  /**
+   * Restores a batch of pins with their blocks, and resolves when the pins have their copies. The buffers of the blocks
+   * may be transferred to another thread, so they must not be used afterwards.
+   *
+   * @throws {ApiError} `too-many-streams` if too many restores are running
+   */
   restore(
     read: () => Promise<{ lines: readonly string[]; blocks: AsyncIterable<{ cid: CID; bytes: Uint8Array }> }>,
     query: RestoreQuery,
     signal: AbortSignal
   ): Promise<readonly RestoredPin[]>
-  /** @returns a sentence for each thing that was left out, or that needs attention */
+  /**
+   * Restores the services or the tokens from a backup.
+   *
+   * @returns a message for each thing that was skipped or needs attention
+   */
   restoreExtra(kind: BackupExtra, value: unknown, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -1,33 +1,45 @@
 /**
- * The time of the cluster: the median of the servers' clocks. Every deadline in the replicated state is written and judged with it, so that one wrong
- * clock releases no content early. A process belongs to one cluster, so it has one such clock. `cluster/consensus/clock-watch.ts` supplies the readings.
- * Without readings, for example in an offline command, it is the system clock. See `docs/decisions/0073-one-clock-for-deadlines.md`.
+ * The cluster clock, whose time is the median of the servers' clocks. Every deadline in the replicated state is set and
+ * checked with this clock, so that one wrong system clock cannot cause content to be released early.
  *
- * If two servers disagree and there is no third, the time is only known to lie between their clocks. A deadline that keeps content is then counted from
- * the later clock (`after`), and has passed only by the earlier clock (`hasPassed`).
+ * There is one instance per process, because a process belongs to one cluster.
+ * `service/src/cluster/consensus/clock-watch.ts` supplies it with readings of the servers' clocks. Without readings,
+ * for example in an offline command, it uses the system clock.
+ *
+ * If two servers disagree and there is no third, the time is only known to lie between their clocks. A deadline until
+ * which content must be kept is then computed from the later clock (`after`), and expires only according to the earlier
+ * clock (`hasPassed`).
+ *
+ * @see docs/decisions/0073-one-clock-for-deadlines.md
  */
 
 import { untilAborted } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 
-/** Clocks that differ by less than this, plus the error of the reading, count as equal. A healthy cluster thus uses its system clocks unchanged. */
+/**
+ * Two clocks are treated as equal if they differ by at most this much plus the measurement error. In a healthy cluster,
+ * each peer therefore uses its system clock unchanged.
+ */
 const TOLERANCE_MS = 1_000
 
-/** What the clock of a server showed, and what the two clocks of this process showed at that moment. */
+/** One reading of a server's clock (`timeMs`), together with this process's own two clocks at the same moment. */
 export interface ClockReading {
   readonly timeMs: number
-  /** By `Date.now()`, which jumps when the system clock is set. */
+  /** The value of `Date.now()`, which jumps when the system clock is set. */
   readonly systemMs: number
-  /** By `performance.now()`, which stands still while the machine is suspended. */
+  /** The value of `performance.now()`, which does not advance while the machine is suspended. */
   readonly elapsedMs: number
-  /** Half of the time that the answer took. */
+  /** The maximum measurement error, which is half of the round-trip time. */
   readonly errorMs: number
 }
 
 export class ClusterClock {
   #readings: readonly ClockReading[] = []
   #countsOwn = true
-  /** Set from the start of a node until enough servers have answered. */
+  /**
+   * Set while the time is unknown, which is from the start of the node until enough servers have responded. It resolves
+   * when the time becomes known.
+   */
   #unknown: PromiseWithResolvers<void> | undefined
 
   /** Forgets all readings. The time is unknown until `set` is called. */
@@ -37,7 +49,12 @@ export class ClusterClock {
     this.#unknown ??= Promise.withResolvers()
   }
 
-  /** @param countsOwn - whether the system clock is one of the clocks. It must be if there are no readings */
+  /**
+   * Replaces the readings and marks the time as known.
+   *
+   * @param countsOwn - whether this machine's system clock is included in the median. It must be true if there are no
+   *   readings
+   */
   set(readings: readonly ClockReading[], countsOwn: boolean): void {
     this.#readings = readings
     this.#countsOwn = countsOwn
@@ -49,38 +66,50 @@ export class ClusterClock {
     return this.#unknown === undefined
   }
 
-  /** @throws the reason of the signal */
+  /**
+   * Waits until the time is known.
+   *
+   * @throws the abort reason if the signal aborts first
+   */
   async whenKnown(signal: AbortSignal | undefined): Promise<void> {
     if (this.#unknown !== undefined) await untilAborted(this.#unknown.promise, signal)
   }
 
-  /** For timestamps, and for deadlines that keep no content. In doubt, it is the possible time that is nearest to the system clock. */
+  /**
+   * Returns the current time, for timestamps and for deadlines that do not protect content. If the time is only known
+   * to lie in a range, this is the point in that range that is closest to the system clock.
+   */
   now(): number {
     return Date.now() + this.offsetMs()
   }
 
-  /** How far `now` is ahead of the system clock. */
+  /** Returns how far `now()` is ahead of the system clock. */
   offsetMs(): number {
     const { earliestMs, latestMs } = this.#offsets()
     return Math.min(Math.max(0, earliestMs), latestMs)
   }
 
-  /** The time has certainly reached this value. It is 0 while the time is unknown. */
+  /** Returns a lower bound for the current time, or 0 while the time is unknown. */
   earliest(): number {
     return this.isKnown ? Date.now() + this.#offsets().earliestMs : 0
   }
 
-  /** The time is certainly not beyond this value, provided that it is known. */
+  /** Returns an upper bound for the current time. It is reliable only while the time is known. */
   latest(): number {
     return Date.now() + this.#offsets().latestMs
   }
 
-  /** Whether a deadline that keeps content has certainly passed. */
+  /** Whether a deadline has certainly passed. Use this for deadlines until which content must be kept. */
   hasPassed(deadlineMs: number): boolean {
     return deadlineMs <= this.earliest()
   }
 
-  /** The deadline that keeps content for at least `durationMs`. @throws {ApiError} `not-ready` while the time is unknown */
+  /**
+   * Returns a deadline that is certainly at least `durationMs` in the future. Use this for deadlines until which
+   * content must be kept.
+   *
+   * @throws {ApiError} `not-ready` while the time is unknown
+   */
   after(durationMs: number): number {
     this.requireKnown()
     return this.latest() + durationMs
@@ -95,7 +124,7 @@ export class ClusterClock {
     )
   }
 
-  /** The lower and the upper median of the clocks, as distances from the system clock. */
+  /** Returns the lower and the upper median of the clocks, as offsets from the system clock. */
   #offsets(): { readonly earliestMs: number; readonly latestMs: number } {
     if (this.#readings.length === 0) return { earliestMs: 0, latestMs: 0 }
     const lows = this.#countsOwn ? [0] : []
@@ -103,7 +132,8 @@ export class ClusterClock {
     for (const reading of this.#readings) {
       const exact = (ms: number): number => (Math.abs(ms) <= TOLERANCE_MS + reading.errorMs ? 0 : Math.round(ms))
       const offsetMs = reading.timeMs - reading.systemMs
-      // After a jump, the offset is still right if the machine was suspended, and wrong by the jump if its clock was set.
+      // If the system clock has jumped since the reading, the cause is unknown. After a suspend, the old offset is
+      // still correct. After the clock was set, it is off by the jump. Allow for both cases.
       const both = [exact(offsetMs), exact(offsetMs - jumpSince(reading))]
       lows.push(Math.min(...both))
       highs.push(Math.max(...both))
@@ -116,7 +146,10 @@ export class ClusterClock {
   }
 }
 
-/** By how much the system clock has jumped since a reading, or 0 if that is within the tolerance. */
+/**
+ * Returns how far the system clock has jumped relative to `performance.now()` since a reading. Returns 0 if the jump is
+ * within `TOLERANCE_MS`.
+ */
 export function jumpSince({ systemMs, elapsedMs }: Pick<ClockReading, 'systemMs' | 'elapsedMs'>): number {
   const jumpMs = Date.now() - systemMs - (performance.now() - elapsedMs)
   return Math.abs(jumpMs) <= TOLERANCE_MS ? 0 : jumpMs

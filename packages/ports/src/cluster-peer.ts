@@ -1,4 +1,4 @@
-/** The parts of a peer, as the endpoints see them. */
+/** `ClusterPeer`, the interface through which the HTTP endpoints use all the operations of a peer. */
 
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
@@ -15,14 +15,26 @@ import type { DenialsApi, TakedownApi } from './takedown.ts'
 import type { TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
 
+/** Operations for mirroring, in which one datacenter copies the pins of another. */
 export interface MirrorsApi {
-  /** What the mirrors of other datacenters recognize this cluster by. @throws if no majority confirms it */
+  /**
+   * Returns the identity by which other datacenters recognize this cluster when they mirror it.
+   *
+   * @throws if no majority of the servers confirms the identity
+   */
   identity(options?: AbortOptions): Promise<ClusterIdentity>
-  /** Decides about the orphaned copies of the datacenter `from`. @throws {BadRequestError} if there are none */
+  /**
+   * Keeps or releases *orphaned copies*. These are pins that were mirrored from the datacenter `from`, and that it lost
+   * when it was rebuilt.
+   *
+   * @throws {BadRequestError} if there are no orphaned copies
+   */
   decide(from: string, decision: MirrorDecision, options?: AbortOptions): Promise<void>
 }
 
-/** What the endpoints call (`api/operations/cluster-peer.ts`). */
+/**
+ * The operations of a peer that the HTTP endpoints call. Implemented in `service/src/api/operations/cluster-peer.ts`.
+ */
 export interface ClusterPeer {
   readonly id: PeerIdString
   readonly version: string
@@ -42,10 +54,16 @@ export interface ClusterPeer {
   readonly denials: DenialsApi
   readonly takedown: TakedownApi
   readonly mirrors: MirrorsApi
-  /** Whether a pin, or each of its shards, has its minimum number of copies. For an owner, that is the number it has asked for. */
+  /**
+   * Checks whether a pin has its minimum number of copies. For sharded content, every shard is checked. In an owner's
+   * view, the minimum is the number that the owner requested.
+   */
   readonly copiesOf: (cid: CidString, options: AbortOptions) => Promise<Verdict>
-  /** The same peer as one owner sees it (`features/owners/view/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
+  /**
+   * Returns a view of this peer that is restricted to one owner. Operations that owners may not use throw the
+   * `ApiError` `forbidden`. Implemented in `service/src/features/owners/view/owner-view.ts`.
+   */
   ofOwner(owner: string): ClusterPeer
-  /** The background work of this peer and of its embedded IPFS node. */
+  /** Returns the status of the background workers of this peer and of its embedded IPFS node. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }

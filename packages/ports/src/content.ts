@@ -1,4 +1,4 @@
-/** Uploads, downloads and the IPFS nodes that hold the content. */
+/** Interfaces for uploads, downloads and the IPFS nodes that store the content. */
 
 import type { AbortOptions } from '@quorate/base'
 import type {
@@ -15,93 +15,133 @@ import type { AddEntry, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quor
 import type { Allowance } from '@quorate/ipfs/dag'
 import type { WarnOptions } from './pins.ts'
 
-/** The IPFS node of a member, as `/routing/v1` tells it to anybody. */
+/** What the gateway's `/routing/v1` API publishes about a member's IPFS node. */
 export interface PublicNode {
   readonly member: PeerIdString
-  /** Whether the member is this peer. */
+  /** Whether this IPFS node belongs to the local peer. */
   readonly isOwn: boolean
   readonly id: PeerIdString
   readonly addresses: readonly MultiaddrString[]
 }
 
 export interface AddCall extends WarnOptions {
-  /** Called with the size of each block of an upload that is not sharded. */
+  /** Called with the size of each uploaded block. It is not called for a sharded upload. */
   readonly onBlock?: (bytes: number) => void
-  /** Pins the root in another way. The upload must have exactly one. `bytes`: its measured size, in the view of an owner. */
+  /**
+   * Replaces the default way of pinning the upload's root. The upload must then have exactly one root. `bytes` is the
+   * measured size of the upload, and is given only for an owner's upload.
+   */
   readonly pinRoot?: (root: CidString, options: PinOptions, bytes?: number) => Promise<Pin>
-  /** Set by the view of an owner. */
+  /** Takes control of an owner's upload. The owner's view of the peer sets it. */
   readonly handler?: UploadHandler
 }
 
-/** Decides about the blocks of an upload, and pins it in place of the operators' claim. */
+/**
+ * Hooks for an owner's upload. They accept or refuse each block, and claim the result for the owner instead of for the
+ * operators.
+ */
 export interface UploadHandler {
-  /** 0: no limit. */
+  /** Maximum number of copies of the upload. 0 means no limit. */
   readonly maxCopies: number
-  /** Is awaited before each block is stored. A rejection ends the upload. */
+  /** Called and awaited before each block is stored. If it rejects, the upload fails. */
   admit(block: IpfsBlock): Promise<void>
-  /** Is called also with `noPin`. @param options - their `userAllocations` are the peers that got the blocks */
+  /**
+   * Claims the roots of the finished upload. It is called even if the upload has the option `noPin`.
+   *
+   * @param options - the pin options, in which `userAllocations` lists the peers that received the blocks
+   */
   keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined>
 }
 
 export interface MeasureCall extends AbortOptions {
-  /** They count as a stranger's addresses. */
+  /** Addresses from which the content may be fetched. They are treated as untrusted, because an owner supplies them. */
   readonly origins?: readonly MultiaddrString[]
-  /** How long no block may arrive. @default 30000 */
+  /** The measurement fails if no block arrives for this long. @default 30000 */
   readonly stallMs?: number
-  /** Share it between the attempts for one DAG, so that the blocks which they leave count once. */
+  /**
+   * Counts the bytes fetched so far. Pass the same object to every attempt for one DAG, so that blocks left over from
+   * earlier attempts are counted only once.
+   */
   readonly progress?: { bytes: number }
-  /** The owner's pin that the DAG replaces. */
+  /** The owner's existing pin that this DAG replaces. */
   readonly replaces?: CidString | undefined
 }
 
-/** Content within the quota of one owner. Calls reject with `over-quota` as soon as it does not fit. */
+/**
+ * Stores and fetches content within the quota of one owner. A call rejects with `over-quota` as soon as the content
+ * exceeds the quota.
+ */
 export interface OwnedContent {
-  /** Stores a block, and claims it: with `isPinned` its whole DAG, otherwise the block alone, for an hour. */
+  /**
+   * Stores a block and claims it for the owner. With `isPinned`, the whole DAG below the block is pinned. Otherwise
+   * only the block itself is kept, for one hour.
+   */
   putBlock(block: IpfsBlock, isPinned: boolean, call?: AbortOptions): Promise<void>
   /**
-   * Fetches and measures a DAG, and then calls `claim`, which commits a claim with that size. `sharedBytes` is the part of it that the replaced pin has too.
+   * Fetches a DAG and measures its size. It then calls `claim`, which must commit a claim with that size. `sharedBytes`
+   * is the part of the size that the DAG shares with the pin that it replaces.
    *
-   * @returns its result. This peer keeps the blocks until it is disposed of, which should be when a holder has them
+   * @returns an object whose `value` is the result of `claim`. This peer keeps the fetched blocks until the object is
+   *   disposed of, which should happen once a holder has them
    */
   measure<T>(
     root: PinRoot,
     claim: (bytes: number, sharedBytes: number) => Promise<T>,
     call?: MeasureCall
   ): Promise<Disposable & { readonly value: T }>
-  /** Like `IpfsConnector.resolve`, but counts the folders that this peer has to fetch. */
+  /**
+   * Like `IpfsConnector.resolve`, but charges the owner's quota for the directory blocks that this peer has to fetch.
+   */
   resolve(path: string, call?: AbortOptions): Promise<CidString>
-  /** Waits a while for the copies of the owner's pin. Resolves if a holder has one, or if there is no such pin. */
+  /**
+   * Waits for a limited time for the copies of the owner's pin. Resolves if at least one holder has a copy, or if the
+   * owner has no such pin.
+   */
   awaitCopy(cid: CidString, call?: AbortOptions): Promise<void>
 }
 
 export interface CatCall extends AbortOptions {
   readonly allowance?: Allowance
-  /** Reads a block that this node lacks. With it, the node fetches and stores nothing. */
+  /**
+   * Supplies the blocks that this peer's IPFS node lacks. If it is set, the node does not fetch or store any block
+   * itself.
+   */
   readonly elsewhere?: (cid: CidString, signal: AbortSignal) => Promise<Uint8Array | undefined>
 }
 
-/** Uploads, downloads and the repositories of the IPFS nodes (`content/operations.ts`). */
+/**
+ * Uploads and downloads content, and manages the repositories of the IPFS nodes. Implemented in
+ * `service/src/content/operations.ts`.
+ */
 export interface ContentApi {
-  /** Defined in the view of an owner. */
+  /** Operations within an owner's quota. Set only in an owner's view of the peer. */
   readonly owned?: OwnedContent
-  /** Imports files and pins them. Yields each entry, the root last. */
+  /** Imports files and pins them. Yields a result for each entry, with the root last. */
   add(
     files: AsyncIterable<AddEntry>,
     options: AddOptions,
     call?: AddCall
   ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
-  /** @param options - `collectUnknown`: see `RepoGcOptions`. It needs `local` */
+  /**
+   * Runs garbage collection on all peers, or with `local` only on this peer.
+   *
+   * @param options - `collectUnknown` also allows deleting blocks of unknown origin (see `RepoGcOptions`). It requires
+   *   `local`
+   */
   repoGc(
     options: { local: boolean; collectUnknown?: boolean | undefined },
     call?: AbortOptions
   ): AsyncIterable<RepoGcResult>
-  /** The sizes of all repositories together. Peers that do not answer do not count. */
+  /** Returns the total size of the repositories of all peers. Peers that do not respond are left out. */
   repoStat(call?: AbortOptions): Promise<RepoStat>
-  /** The bytes of a UnixFS file, from this peer's IPFS node. */
+  /** Reads the content of a UnixFS file through this peer's IPFS node. */
   cat(path: string, call?: CatCall): AsyncIterable<Uint8Array>
 }
 
-/** A part of the result of garbage collection on one peer. Its parts follow each other, and only the last can have an error. */
+/**
+ * One part of the result of garbage collection on one peer. The parts from a peer are yielded consecutively, and only
+ * the last of them can have an error.
+ */
 export interface RepoGcResult {
   readonly peer: PeerIdString
   readonly peername: string

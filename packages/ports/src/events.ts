@@ -1,29 +1,32 @@
-/** The events that callers follow. */
+/** Interfaces for the stream of cluster events that callers can subscribe to. */
 
 import type { EventsQuery, EventType } from '@quorate/client/api'
 
 /** An event as it is sent to a caller. */
 export interface SentEvent {
   readonly type: EventType
-  /** The JSON of a `ClusterEvent`. */
+  /** The `ClusterEvent`, encoded as JSON. */
   readonly data: string
-  /** Whoever has seen the event can continue after this log index. */
+  /** The log index from which a caller that has received this event can resume the stream. */
   readonly index: number | undefined
 }
 
 export interface FollowedEvents extends EventsQuery {
-  /** For mirrors: a replaced pin is not reported as removed until its successor has its copies. */
+  /**
+   * If true, a replaced pin is reported as removed only once its replacement has its copies. Mirrors in other
+   * datacenters use this.
+   */
   readonly withHidden?: boolean | undefined
 }
 
-/** What happens in the cluster (`events/`). */
+/** Streams the events of the cluster. Implemented in `service/src/api/events/`. */
 export interface ClusterEvents {
   /**
-   * Yields the events as they come, some at a time, and nothing now and then while there are none. A slow reader gets `restored` instead of those that
-   * it has missed.
+   * Yields batches of events as they happen. While nothing happens, it periodically yields an empty batch. A reader
+   * that falls too far behind gets one `restored` event in place of the events that it missed.
    *
-   * @param owner - only the events of this owner's pins
-   * @throws {ApiError} `too-many-streams`
+   * @param owner - if given, only events about this owner's pins are yielded
+   * @throws {ApiError} `too-many-streams` if too many streams are open
    */
   follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncIterable<readonly SentEvent[]>
 }

@@ -1,9 +1,13 @@
-/** Implements a port by another object, for parts that are replaced while they are in use, or that change only a few methods. */
+/**
+ * Implements an interface by delegating to another object. This is useful if that object can be replaced while it is in
+ * use, or if only a few of its methods need to be overridden.
+ */
 
 /**
- * Returns an object that passes each call on to the current target. It must not be copied, because a copy has only the members of `own`.
+ * Returns a proxy that forwards every call to the object that `current` returns at that moment. Do not copy the proxy,
+ * for example with `...`, because the copy would have only the properties of `own`.
  *
- * @param own - the members that are not passed on
+ * @param own - properties and methods that override those of the target
  */
 export function forwardTo<T extends object>(current: () => T, own: Partial<T> = {}): T {
   return new Proxy(own as T, {

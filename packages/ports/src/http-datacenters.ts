@@ -1,13 +1,13 @@
-/** Adds to the interfaces of `ports.ts` what passes HTTP requests between datacenters. */
+/** Extends the interfaces in `agent.ts` with the forwarding of HTTP requests between datacenters. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import type { Agent, Datacenters } from './agent.ts'
 
-/** A request of the REST API or of Consul's, for another datacenter. */
+/** A request to the REST API or Consul's API of another datacenter. */
 export interface DatacenterRequest {
   readonly method: string
-  /** Path and query. */
+  /** The path and query of the URL. */
   readonly target: string
   readonly headers: Readonly<Record<string, string>>
   readonly signal: AbortSignal
@@ -15,25 +15,31 @@ export interface DatacenterRequest {
 
 export interface HttpDatacenters extends Datacenters {
   /**
-   * Sends any request to another datacenter.
+   * Sends an HTTP request to another datacenter.
    *
-   * @param body - read only once a server is connected
-   * @returns the answer, also that of a failure there. Its body must be read or destroyed
-   * @throws {ApiError} `unknown-datacenter`, `datacenter-unreachable`
+   * @param body - the request body, which is not read until a connection to a server has been established
+   * @returns the response, even if it has an error status. Its body must be read or destroyed
+   * @throws {ApiError} `unknown-datacenter` or `datacenter-unreachable`
    */
   request(name: string, request: DatacenterRequest, body?: Readable): Promise<IncomingMessage>
-  /** Sets what answers the requests of other datacenters to one API. Before that, this one refuses them. */
+  /**
+   * Registers the handler for requests that other datacenters send to one API. Until a handler is registered, such
+   * requests are refused.
+   */
   answerWith(api: DatacenterApi, answer: AnswerRequest): void
 }
 
-/** `ipfs-nodes`: the IDs of the IPFS nodes of this datacenter. Every other datacenter may ask for them, so that it can let these nodes read. */
+/**
+ * The APIs that a datacenter offers to other datacenters. `ipfs-nodes` lists the IDs of this datacenter's IPFS nodes.
+ * Every other datacenter may request that list, so that it can allow those nodes to read its content.
+ */
 export type DatacenterApi = 'rest' | 'consul' | 'ipfs-nodes'
 
 export type AnswerRequest = (request: IncomingMessage, response: ServerResponse) => void
 
-/** An agent whose endpoints can pass requests on to other datacenters. */
+/** An `Agent` through which the HTTP endpoints can forward requests to other datacenters. */
 export interface HttpAgent extends Agent {
   readonly datacenters: HttpDatacenters
-  /** Takes a node off the list of members, unless it answers. */
+  /** Removes a node from gossip's list of members, unless the node still responds. */
   forget?(peer: string): void
 }

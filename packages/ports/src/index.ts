@@ -1,12 +1,13 @@
 /**
- * The interfaces between the parts of a peer, one file for each subject. The APIs and the features call each other only
- * through them, and only the code that starts a peer (`service/src/agent/`) knows the classes behind them.
+ * The interfaces between the parts of a peer, with one file for each subject. The APIs and the features call each other
+ * only through these interfaces. Only the code that starts a peer (`service/src/agent/`) knows the classes that
+ * implement them.
  *
- * `Members`, `Pins` and `PinTracker` separate what a peer does from how it learns about the cluster: a server has
- * consensus and the pinset itself, and a client asks a server. The terms are those of IPFS Cluster.
+ * `Members`, `Pins` and `PinTracker` separate what a peer does from how it learns about the cluster: a server takes
+ * part in consensus and stores the pinset, whereas a client asks a server. The terminology follows IPFS Cluster.
  *
- * The package also has the few rules that both sides of an interface must apply alike, such as the clock for deadlines
- * and the spelling of tokens and labels.
+ * The package also contains the few rules that both sides of an interface must apply identically, such as the clock for
+ * deadlines and the syntax of tokens and labels.
  *
  * @packageDocumentation
  */

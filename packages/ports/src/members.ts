@@ -1,4 +1,4 @@
-/** The members of the cluster, and the servers among them. */
+/** Interfaces for listing and managing the members of the cluster and its servers. */
 
 import type { AbortOptions } from '@quorate/base'
 import type {
@@ -11,78 +11,104 @@ import type {
   StoringCopies
 } from '@quorate/client/api'
 
-/** One node of the cluster, as this node sees it. */
+/** One member of the cluster, as this node sees it. */
 export interface Member {
   readonly id: PeerIdString
-  /** Empty until the node has published its name. */
+  /** The member's name. Empty until the member has published it. */
   readonly peername: string
-  /** Without the peer ID at the end. */
+  /** The member's addresses, without the `/p2p/<peer ID>` suffix. */
   readonly addresses: readonly MultiaddrString[]
-  /** A server takes part in consensus and has the whole pinset; a client asks a server. */
+  /** A server takes part in consensus and stores the whole pinset. A client asks a server for the pinset. */
   readonly role: 'server' | 'client'
   readonly datacenter: string
-  /** What the node says about itself, such as its version as `build`. */
+  /** Values that the member publishes about itself. For example, the tag `build` is its version. */
   readonly tags: Readonly<Record<string, string>>
 
   readonly status: 'alive' | 'left' | 'failed'
-  /** Its pins move to other peers, and it gets no new ones. */
+  /** Whether the member is being drained: its pins are moved to other peers, and it is allocated no new pins. */
   readonly draining: boolean
-  /** False for a client that has `pin_content` turned off. */
+  /** Whether pins can be allocated to the member. False for a client that has `pin_content` turned off. */
   readonly holdsPins: boolean
-  /** Set for a client that only stores, and says whether its copies count towards the minimum of a pin. It may lie about them. */
+  /**
+   * Set only for a storing member. Says whether its copies count towards a pin's minimum number of copies. This is a
+   * choice because such a member could lie about having a copy.
+   */
   readonly storing?: StoringCopies | undefined
 }
 
 export interface AdmissionRequest {
   readonly peer?: PeerIdString | undefined
-  /** Undefined: it may join as a server or a client. */
+  /** If set, the peer may join only as a storing member. Otherwise it may join as a server or a client. */
   readonly storing?: StoringCopies | undefined
 }
 
-/** The members of the cluster. Answers from memory (`members/`). */
+/** Lists the members of the cluster, from memory. A server's version is in `service/src/cluster/members/`. */
 export interface Members {
-  /** Peer IDs of all members, sorted; this node is one of them. */
+  /** Returns the sorted peer IDs of all members, including this node. */
   ids(): readonly PeerIdString[]
   /** All members, sorted by peer ID. */
   list(): readonly Member[]
 }
 
-/** Manages the servers, which are the members of the Raft group (`consensus/`). */
+/** Manages the servers, which are the members of the Raft group in `service/src/cluster/consensus/`. */
 export interface Servers {
-  /** Makes a peer a server: it learns the state first, and votes once it has caught up. Does nothing for a voter. */
+  /**
+   * Makes a peer a server. It first receives the state as a learner, and becomes a voter once it has caught up. Does
+   * nothing if the peer is already a voter.
+   */
   add(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one permanently, also without a `peer`. */
+  /**
+   * Allows a peer to join an invitation-only cluster. A request with `storing` also makes the cluster invitation-only
+   * permanently, even if it names no `peer`.
+   */
   admit(request: AdmissionRequest, options?: AbortOptions): Promise<void>
-  /** Does nothing if the peer is not a member. @throws {LastPeerError} */
+  /**
+   * Removes a peer from the cluster. Does nothing if the peer is not a member.
+   *
+   * @throws {LastPeerError} if the peer is the last voter
+   */
   remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Begins or ends the draining of a member: its pins move to other peers, and it gets no new ones. */
+  /**
+   * Starts or stops draining a member. While a member is being drained, its pins are moved to other peers and it is
+   * allocated no new pins.
+   */
   drain(peer: PeerIdString, draining: boolean, options?: AbortOptions): Promise<void>
-  /** The consensus status of each server, sorted by ID; `error` is set if one does not answer. */
+  /** Yields the consensus status of each server, sorted by ID. `error` is set for a server that does not respond. */
   status(options?: AbortOptions): AsyncIterable<RaftPeer>
-  /** Hands leadership to `to`, or without it to the voter that can take over soonest. @returns the new leader */
+  /**
+   * Transfers leadership to `to`. If `to` is undefined, the voter that can take over soonest is chosen.
+   *
+   * @returns the new leader
+   */
   transfer(to: PeerIdString | undefined, options?: AbortOptions): Promise<PeerIdString>
 }
 
-/** The consensus state of this server, with details that other peers are not told. */
+/** The consensus state of this server, including details that it does not report to other peers. */
 export interface OwnRaftState extends RaftPeer {
   /** The term of the last entry of the log. */
   readonly lastTerm: number
-  /** The index of the entry that has set the voters and learners. */
+  /** The index of the log entry that defines the current set of voters and learners. */
   readonly configIndex: number
 }
 
-/** The members (`api/operations/peers.ts`). */
+/** The operations on members that the HTTP endpoints call. Implemented in `service/src/api/operations/peers.ts`. */
 export interface PeersApi {
   info(options?: AbortOptions): Promise<PeerInfo>
   list(options?: AbortOptions): AsyncIterable<PeerInfo>
   add(peer: PeerIdString, options?: AbortOptions): Promise<PeerInfo>
-  /** Moves the pins of the peer to others first. */
+  /** Removes a peer from the cluster, after moving its pins to other peers. */
   remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Moves the pins of a peer to others, and tells how many are left until there are none. Continues when the caller goes away. */
+  /**
+   * Moves the pins of a peer to other peers, and reports how many are left until none remain. The draining continues if
+   * the caller disconnects.
+   */
   drain(peer: PeerIdString, options?: AbortOptions): AsyncIterable<DrainProgress>
-  /** Lets a peer that was drained hold pins again. */
+  /** Allows pins to be allocated to a drained peer again. */
   undrain(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Moves pins from full disks to emptier ones, until the caller goes away. Another call continues. */
+  /**
+   * Moves pins from fuller disks to emptier ones. It stops if the caller disconnects, and a later call continues the
+   * work.
+   */
   rebalance(options?: AbortOptions): AsyncIterable<RebalanceProgress>
   raft(options?: AbortOptions): AsyncIterable<RaftPeer>
   transfer(to: PeerIdString | undefined, options?: AbortOptions): Promise<PeerIdString>

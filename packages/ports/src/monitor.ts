@@ -1,9 +1,12 @@
-/** The metrics of the peers, and the health that follows from them. */
+/** Interfaces for the metrics that peers report, and for the cluster health that is derived from them. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { Alert, BandwidthByProtocol, ConnectGraph, NodeCheck, PeerIdString, PeerMetric } from '@quorate/client/api'
 
-/** A value that a peer reports about itself. Other peers use it until it expires, by their own clock from its arrival. */
+/**
+ * A value that a peer reports about itself. Other peers use the value until it expires. Each peer computes the expiry
+ * with its own clock, from the time at which it received the value.
+ */
 export interface Metric {
   readonly name: string
   readonly peer: PeerIdString
@@ -15,43 +18,51 @@ export interface Metric {
   readonly expireAtMs: number
 }
 
-/** Measures a value of this peer (`monitor/informers/`). */
+/** Measures metrics of this peer. The implementations are in `service/src/cluster/monitor/informers/`. */
 export interface Informer {
   readonly name: string
   readonly ttlMs: number
   measure(options?: AbortOptions): Promise<readonly Omit<Metric, 'peer' | 'receivedAtMs' | 'expireAtMs'>[]>
 }
 
-/** The latest metric of each peer and name (`monitor/`). */
+/** Keeps the latest value of each metric for each peer. Implemented in `service/src/cluster/monitor/`. */
 export interface PeerMonitor {
-  /** Unexpired and valid, of members only, sorted by peer. */
+  /** Returns one metric for all members, sorted by peer. Expired and invalid values are left out. */
   latest(name: string): readonly Metric[]
   names(): readonly string[]
-  /** The metric of one peer, if it is valid and has not expired. */
+  /** Returns one peer's metric if it is valid and has not expired. */
   current(name: string, peer: PeerIdString): Metric | undefined
-  /** The metric of one peer, if it has not expired. It may be invalid. */
+  /** Returns one peer's metric if it has not expired, even if it is marked as invalid. */
   unexpired(name: string, peer: PeerIdString): Metric | undefined
-  /** The last known value of a peer, expired or not. */
+  /** Returns the last known value of one peer's metric, even if it has expired. */
   lastOf(name: string, peer: PeerIdString): Metric | undefined
 }
 
-/** What the members say about themselves, and what follows from it. */
+/** The metrics that the members report, and the alerts that are derived from them. */
 export interface HealthReport {
-  /** What needs attention now, the newest first. */
+  /** The problems that currently need attention, newest first. */
   readonly alerts: readonly Alert[]
   /** The names of all metrics. */
   readonly names: readonly string[]
-  /** The latest value of each member. */
+  /** Each member's latest value of the requested metric. */
   readonly metrics: readonly PeerMetric[]
 }
 
-/** The health of the cluster as this peer sees it (`cluster/monitor/health.ts`). */
+/** Reports the health of the cluster as this peer sees it. Implemented in `service/src/cluster/monitor/health.ts`. */
 export interface ClusterHealth {
-  /** @param metric - its values are in the report */
+  /**
+   * Returns the current alerts and the names of the metrics.
+   *
+   * @param metric - the metric whose values to include in the report, if any
+   */
   report(metric: string | undefined, options?: AbortOptions): Promise<HealthReport>
-  /** Traffic of this peer in the cluster network. */
+  /** Returns this peer's traffic on the cluster network, by protocol. */
   bandwidth(): BandwidthByProtocol
   graph(options?: AbortOptions): Promise<ConnectGraph>
-  /** Which ports of the others each node reaches, and its stalled pins. @param options - `local`: ask no other node */
+  /**
+   * Runs diagnostics on each node: which ports of the other nodes it can reach, and which of its pins are stalled.
+   *
+   * @param options - with `local`, only this node runs the checks
+   */
   checks?: ((options: { readonly local: boolean }, call?: AbortOptions) => Promise<readonly NodeCheck[]>) | undefined
 }

@@ -1,24 +1,34 @@
-/** IPNS names: those that a peer resolves, and the cluster's own (`names/own/`, decision 0053). */
+/**
+ * Interfaces for IPNS names. `Names` resolves any name, and `OwnNames` manages the names whose keys the cluster stores
+ * (decision 0053). Both are implemented in `service/src/features/names/`.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, ContentPath, NameContent, NameValue, PeerIdString } from '@quorate/client/api'
 
 export interface ResolveOptions extends AbortOptions {
-  /** Looks the name up again, and fails instead of using an old answer. @default false */
+  /**
+   * If true, the name is looked up again, and the call fails instead of falling back to a cached result.
+   *
+   * @default false
+   */
   readonly isFresh?: boolean
-  /** Uses only the IPNS records that this peer has. @default false */
+  /** If true, only the IPNS records that this peer already has are used. @default false */
   readonly isLocal?: boolean
-  /** `resolve` calls it before it looks up each name on the way, with the segments that follow that name. It may throw. */
+  /**
+   * Called by `resolve` before it looks up each name in a chain of names, with that name and the path segments after
+   * it. It may throw to stop the resolution.
+   */
   readonly onName?: (path: ContentPath) => void
 }
 
-/** A name stands for `/ipfs/<root>/<segments>`. */
+/** The result of resolving a name, which points to `/ipfs/<root>/<segments>`. */
 export interface ResolvedName {
   readonly root: CidString
   readonly segments: readonly string[]
-  /** The sequence number of each IPNS record on the way, by key. */
+  /** The sequence number of each IPNS record that was used, by IPNS key. */
   readonly sequences?: ReadonlyMap<PeerIdString, bigint>
-  /** How much longer the answer may be cached. */
+  /** How much longer this result may be cached. */
   readonly ttlMs: number
 }
 
@@ -27,23 +37,31 @@ export interface NameRecord {
   readonly bytes: Uint8Array
   readonly value: string
   readonly sequence: bigint
-  /** As the record states it. It may reach beyond `expiresAtMs`. */
+  /** The TTL that is written in the record. It may extend beyond `expiresAtMs`. */
   readonly ttlMs: number
   readonly expiresAtMs: number
 }
 
 /**
- * The names below `/ipns/` (`names/resolve/`). Calls reject with an `ApiError`: `bad-request` for an invalid name, `content-not-found` if it has no
- * record, `ipfs-timeout` if the lookup failed, and `rate-limited` if too many names are being looked up.
+ * Resolves the IPNS keys and DNSLink domains below `/ipns/`. Implemented in `service/src/features/names/resolve/`.
+ * Calls reject with an `ApiError`:
+ *
+ * - `bad-request` if the name is invalid
+ * - `content-not-found` if the name has no record
+ * - `ipfs-timeout` if the lookup failed
+ * - `rate-limited` if too many lookups are running
  */
 export interface Names {
-  /** Follows a key or a domain, also through other names. */
+  /** Resolves an IPNS key or a domain to content, following any chain of other names. */
   resolve(name: string, options?: ResolveOptions): Promise<ResolvedName>
-  /** What a key or a domain points to, which may be another name. */
+  /** Resolves an IPNS key or a domain by one step. The result may be another name. */
   target(name: string, options?: ResolveOptions): Promise<ContentPath>
-  /** The newest record of a key. */
+  /** Returns the newest IPNS record for a key. */
   record(key: string, options?: ResolveOptions): Promise<NameRecord>
-  /** Verifies a record, and keeps it in memory until it expires. A node that is not private also publishes it. */
+  /**
+   * Verifies an IPNS record and keeps it in memory until it expires. Unless the IPFS node is private, it also publishes
+   * the record to the network.
+   */
   put(key: string, bytes: Uint8Array, options?: AbortOptions): Promise<void>
 }
 
@@ -51,93 +69,128 @@ export type KeyType = 'ed25519' | 'rsa' | 'secp256k1'
 /** The formats of `ipfs key export`. */
 export type KeyFormat = 'libp2p-protobuf-cleartext' | 'pem-pkcs8-cleartext'
 
-/** A name without its key. */
+/** One of the cluster's own IPNS names, without its private key. */
 export interface OwnName {
   readonly label: string
-  /** In base58, like `12D3KooW…`. */
+  /** The ID of the name in base58, such as `12D3KooW…`. */
   readonly id: PeerIdString
-  /** The same in base36, like `k51…`, as it is written after `/ipns/`. */
+  /** The ID in base36, such as `k51…`. This is the form that is written after `/ipns/`. */
   readonly name: string
   readonly keyType: KeyType
   readonly createdMs: number
-  /** The log index of its last change. */
+  /** The log index of the last change to the name. */
   readonly revision: number
-  /** Undefined until it has a value. */
+  /** The current value of the name. Undefined if nothing has been published yet. */
   readonly published?: NameValue | undefined
 }
 
-/** What the leader has done with the newest record. */
+/** The leader's progress in announcing a name's newest record to the IPFS network. */
 export interface Announcement {
-  /** `private`: the leader has a private node, so only the members resolve the name. `unknown`: the leader does not answer. */
+  /**
+   * `private` means that the leader's IPFS node is private, so only members can resolve the name. `unknown` means that
+   * the leader did not respond.
+   */
   readonly state: 'announced' | 'pending' | 'failing' | 'private' | 'unknown'
-  /** When the network last took it. */
+  /** When the record was last announced successfully. */
   readonly announcedMs?: number | undefined
   readonly error?: string | undefined
 }
 
 export interface ListedName extends OwnName {
-  /** Undefined until it has a value. */
+  /** The state of the announcement. Undefined if nothing has been published yet. */
   readonly announcement?: Announcement | undefined
-  /** Only if it has a value, and the list was asked for it. */
+  /**
+   * Whether the cluster keeps the content that the name points to. Set only if the name has a value and the list was
+   * requested with `withContent`.
+   */
   readonly content?: NameContent | undefined
 }
 
 export interface ListNamesOptions extends AbortOptions {
-  /** Also checks whether the cluster keeps the content of each name. Only `features/names/own/guard.ts` does this. @default false */
+  /**
+   * If true, the list also says whether the cluster keeps the content of each name. Only the wrapper in
+   * `service/src/features/names/own/guard.ts` implements this option.
+   *
+   * @default false
+   */
   readonly withContent?: boolean
 }
 
 export interface CreateNameOptions extends AbortOptions {
   /** @default ed25519 */
   readonly keyType?: 'ed25519' | 'rsa' | undefined
-  /** Of an RSA key: 2048, 3072 or 4096. @default 2048 */
+  /** The size of an RSA key: 2048, 3072 or 4096. @default 2048 */
   readonly bits?: number | undefined
 }
 
 export interface PublishOptions extends AbortOptions {
-  /** @default that of the last record, or one minute */
+  /** How long resolvers may cache the record. @default the TTL of the previous record, or one minute */
   readonly ttlMs?: number | undefined
-  /** @default that of the last record, or 48 hours */
+  /** How long the record is valid. @default the lifetime of the previous record, or 48 hours */
   readonly lifetimeMs?: number | undefined
-  /** The times of the last record are taken over only up to `LONGEST_MS` of `state/stored-name.ts`. For callers that are not admins. */
+  /**
+   * If true, a TTL or lifetime that is inherited from the previous record is capped at `LONGEST_MS` (`name-rules.ts`).
+   * It is set for callers that are not admins.
+   */
   readonly isLimited?: boolean | undefined
-  /** Fails with `name-changed` unless the name has this value, or already the new one. The empty string: no value. */
+  /**
+   * Makes the change conditional: it fails with `name-changed` unless the name currently has this value or already has
+   * the new value. An empty string requires that the name has no value yet.
+   */
   readonly ifValue?: string | undefined
 }
 
-/** A name with its key, for a backup. */
+/** A name with its private key, as it is saved in a backup. */
 export interface SavedName {
   readonly label: string
-  /** In the format `libp2p-protobuf-cleartext`. */
+  /** The private key, in the format `libp2p-protobuf-cleartext`. */
   readonly key: Uint8Array
-  /** The highest sequence number that is known. */
+  /** The highest known sequence number of the name's records. */
   readonly sequence: bigint
   readonly published?: Pick<NameValue, 'value' | 'ttlMs' | 'lifetimeMs'> | undefined
 }
 
 /**
- * The names whose keys the cluster has. `which` is a label, or a name in any of its forms. Calls reject with an `ApiError`: `name-not-found`,
- * `name-exists`, `name-changed`, `bad-request`, or `not-ready` while a server is too old. A change resolves once this peer resolves the name accordingly.
+ * Manages the IPNS names whose private keys the cluster stores. The parameter `which` is a label, or an IPNS name in
+ * any of its encodings. A call that changes a name returns only once lookups on this peer reflect the change.
+ *
+ * Calls reject with the `ApiError` `name-not-found`, `name-exists`, `name-changed` or `bad-request`. They reject with
+ * `not-ready` while some server runs a release that is too old.
  */
 export interface OwnNames {
-  /** Sorted by label. Without a quorum, what a server has. */
+  /** Lists the names, sorted by label. Without a quorum, it returns one server's possibly stale list. */
   list(options?: ListNamesOptions): Promise<readonly ListedName[]>
   get(which: string, options?: AbortOptions): Promise<OwnName>
   create(label: string, options?: CreateNameOptions): Promise<OwnName>
-  /** Pins nothing. The leader announces the record afterwards. @param value - a CID or a path */
+  /**
+   * Points a name at a new value. This does not pin the content. The leader announces the new record in the background.
+   *
+   * @param value - a CID or a content path
+   */
   publish(which: string, value: string, options?: PublishOptions): Promise<OwnName>
   rename(which: string, label: string, options?: AbortOptions): Promise<OwnName>
-  /** Deletes the key. @returns the name as it was */
+  /**
+   * Deletes a name and its private key.
+   *
+   * @returns the name as it was before the deletion
+   */
   remove(which: string, options?: AbortOptions): Promise<OwnName>
-  /** Recognises the format. If the network has a record of the key, the name keeps its value. The same key with the same label is no error. */
+  /**
+   * Creates a name from an existing private key, whose format is detected automatically. If the IPFS network has a
+   * record for the key, the name starts with that record's value. Importing the same key under the same label again is
+   * not an error.
+   */
   importKey(label: string, key: Uint8Array, options?: AbortOptions): Promise<OwnName>
   exportKey(which: string, format: KeyFormat, options?: AbortOptions): Promise<Uint8Array>
-  /** Signs a message as `ipfs key sign` does. The signature is not valid for a record. */
+  /** Signs a message, as `ipfs key sign` does. The signature cannot be used for an IPNS record. */
   sign(which: string, message: Uint8Array, options?: AbortOptions): Promise<Uint8Array>
-  /** As a protobuf of libp2p. */
+  /** Returns the name's public key in libp2p's protobuf encoding. */
   publicKey(which: string, options?: AbortOptions): Promise<Uint8Array>
-  /** All names with their keys. Needs a quorum. */
+  /** Returns all names with their private keys, for a backup. This needs a quorum. */
   saved(options?: AbortOptions): Promise<readonly SavedName[]>
-  /** Creates a name of a backup, with a higher sequence number. `present`: the cluster has the key, and nothing is changed. */
+  /**
+   * Recreates a name from a backup, with a higher sequence number than the saved one. Returns `present` and changes
+   * nothing if the cluster already has the key.
+   */
   restore(saved: SavedName, options?: AbortOptions): Promise<'restored' | 'present'>
 }

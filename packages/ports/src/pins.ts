@@ -1,4 +1,4 @@
-/** The pinset: how it is read, followed and changed. */
+/** Interfaces for reading the pinset, subscribing to its changes, and changing it. */
 
 import type { AbortOptions } from '@quorate/base'
 import type {
@@ -22,48 +22,59 @@ import type {
 /** Reads the pinset as this node knows it. */
 export interface PinsetReader {
   get(cid: CidString): Promise<Pin | undefined>
-  /** In the order of the CIDs' bytes, from a consistent view. */
+  /** Yields all pins from a consistent snapshot, ordered by the bytes of their CIDs. */
   list(options?: AbortOptions): AsyncIterable<Pin>
   count(): number
 }
 
-/** A pin as it is stored (`state/pin-codec.ts`). */
+/** A pin in its stored binary encoding (see `service/src/state/pin-codec.ts`). */
 export interface PinRecord {
-  /** The hex of the CID's bytes. Lists are sorted by it. */
+  /** The bytes of the CID, in hexadecimal. Lists are sorted by this ID. */
   readonly id: string
   readonly record: Uint8Array
 }
 
-/** For the tracker, which reads long lists without decoding each pin. */
+/**
+ * Reads the pinset as encoded records. The pin tracker uses this to go through long lists without decoding every pin.
+ */
 export interface PinRecordReader extends PinsetReader {
-  /** The same as `list`, many pins at a time. */
+  /** Like `list`, but yields batches of encoded records. */
   pages(options?: PageOptions): AsyncIterable<readonly PinRecord[]>
 }
 
 export interface PageOptions extends AbortOptions {
-  /** Only what follows this ID. */
+  /** If set, the list starts after the record with this ID. */
   readonly after?: string | undefined
 }
 
-/** The whole pinset at one moment. Its user must close it. */
+/** A snapshot of the whole pinset. It must be closed after use. */
 export interface PinsetView {
-  /** The log index of the last change in it. */
+  /** The log index of the last change that the snapshot includes. */
   readonly index: number
   pages(options?: PageOptions): AsyncIterable<readonly PinRecord[]>
   close(): Promise<void>
 }
 
-/** The pinset as the log has made it on a server. Peers compare theirs by the log index. */
+/**
+ * A server's own replica of the pinset. Peers use the log index to tell whether their replicas are equally up to date.
+ */
 export interface ReplicatedPinset {
   view(): Promise<PinsetView>
-  /** Whether this node has made all changes up to `index`. Waits for a moment if it has not. */
+  /** Whether this node has applied the log up to `index`. If it has not, the call waits briefly for it to catch up. */
   reaches(index: number, options?: AbortOptions): Promise<boolean>
 }
 
 /**
- * Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, the CID of a sharded root, the CID that
- * replaces this one, or the name of an owner. The name of an owner is followed by `/upload`, `/trash`, `/series:<hash>` or `/superseded:<CID>`, unless it is
- * the owner's own pin.
+ * Identifies who has a claim on a CID (see `service/src/state/claims.ts`):
+ *
+ * - `operators`: a pin by the operators.
+ * - `upload`: an incomplete upload, such as part of a DAG or shards that have no root yet.
+ * - `series:<hash>`: the version list of a name, or a followed path. The hash is that of the series ID.
+ * - `mirror:<datacenter>`: a pin that is mirrored from another datacenter.
+ * - `root:<CID>`: the root of the sharded content to which this shard belongs.
+ * - `superseded:<CID>`: a replaced pin, which is kept until the pin with the given CID has its copies.
+ * - `owner:<name>`: an owner's pin. An owner's other claims have the suffix `/upload`, `/trash`, `/series:<hash>` or
+ *   `/superseded:<CID>`.
  */
 export type Claimant = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner'}:${string}`
 
@@ -74,13 +85,19 @@ export interface Claim {
 }
 
 /**
- * A pin that has only superseded claims is hidden: the peers keep and repair it, but the API does not list it. `now`: this change hides the pin.
- * `already`: it was hidden before the change, and is still hidden or gone afterwards.
+ * A pin is *hidden* if all its claims are superseded, which means that it has been replaced. The peers still keep and
+ * repair it, but the API does not list it. In a `PinsetChange`:
+ *
+ * - `now` means that this change hides the pin.
+ * - `already` means that the pin was hidden before the change, and is either still hidden or removed afterwards.
  */
 export type Hidden = 'now' | 'already'
 
 export type PinsetChange =
-  /** `before`: the pin of the same CID that it replaces. `claims`: on a server, unless only the operators have one. */
+  /**
+   * A pin was added or changed. `before` is the previous pin of the same CID. `claims` is set only on a server, and is
+   * omitted if the operators are the only claimant.
+   */
   | {
       readonly type: 'pin'
       readonly pin: Pin
@@ -88,7 +105,7 @@ export type PinsetChange =
       readonly claims?: readonly Claim[]
       readonly hidden?: Hidden
     }
-  /** `successor`: on a server, the CID that has replaced the pin. */
+  /** A pin was removed. `successor` is the CID that has replaced it, and is set only on a server. */
   | {
       readonly type: 'unpin'
       readonly cid: CidString
@@ -96,20 +113,34 @@ export type PinsetChange =
       readonly hidden?: Hidden
       readonly successor?: CidString
     }
-  /** Changes are missing before this point, because the state was replaced or too much time has passed: compare everything. */
+  /**
+   * Some changes could not be reported, because the state was replaced or the changes are too old. The listener must
+   * resynchronize with the whole pinset.
+   */
   | { readonly type: 'restored' }
 
-/** @param index - of the log entry that made the change; several changes may share one */
+/**
+ * Receives a change of the pinset.
+ *
+ * @param index - the index of the log entry that made the change. Several changes may have the same index
+ */
 export type PinsetListener = (change: PinsetChange, index: number) => void
-/** Follows the whole pinset, also on a client. @returns stops the calls */
+/**
+ * Subscribes to the changes of the whole pinset. This also works on a client.
+ *
+ * @returns a function that ends the subscription
+ */
 export type FollowPins = (listener: PinsetListener, after: number | undefined) => Promise<() => void>
 
 export type ReadConsistency = 'default' | 'linearizable' | 'local'
 
-/** Makes a pin the root or a shard of content that is spread over several peers (`content/upload/sharded-uploads.ts`). */
+/**
+ * Marks a pin as part of sharded content, which is content that is spread over several peers. A `meta-pin` is the root,
+ * and a `shard-pin` is one shard. See `service/src/content/upload/sharded-uploads.ts`.
+ */
 export interface PinPart {
   readonly type: 'meta-pin' | 'shard-pin'
-  /** The last shard of a root, or the previous one of a shard. */
+  /** Links the shards into a chain. For the root, this is the last shard. For a shard, it is the previous shard. */
   readonly reference?: CidString | undefined
 }
 
@@ -118,73 +149,123 @@ export interface PinsetRequest extends PinRequest {
 }
 
 export interface ClaimOptions extends WarnOptions {
-  /** Whose claims the call changes. A client can only name `upload`. @default the operators */
+  /**
+   * The claimant whose claims the call changes. On a client, the only allowed value is `upload`.
+   *
+   * @default the operators
+   */
   readonly claimant?: Claimant
 }
 
 export interface WarnOptions extends AbortOptions {
-  /** Is told when a request succeeds, but may keep the content less safely than the caller expects. */
+  /** Called with a warning if the request succeeds but the content may be less safe than the caller expects. */
   readonly warn?: ((message: string, cid: CidString) => void) | undefined
 }
 
 export interface PinCall extends RemovalOptions, WarnOptions {
-  /** Another pin, which this one replaces. Its content is kept until this one has its copies (decision 0071). */
+  /**
+   * The CID of an existing pin that the new pin replaces. The old content is kept until the new pin has its copies
+   * (decision 0071).
+   */
   readonly replaces?: CidString | undefined
 }
 
-/** Reads and changes the pinset of the cluster. `pins/requests/local-pins.ts` is the one of a server. */
+/**
+ * Reads and changes the pinset of the cluster. The implementation for a server is
+ * `service/src/pins/requests/local-pins.ts`.
+ */
 export interface Pins extends PinsetReader {
-  /** Validates, allocates and commits. Resolves with the pin once this node can read it. @throws {BadRequestError} beyond `pinLimits` */
+  /**
+   * Validates, allocates and commits a pin. Resolves with the pin once reads on this node reflect it.
+   *
+   * @throws {BadRequestError} if the options exceed `pinLimits`
+   */
   pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
-  /** The same as `get`, but without the options of superseded claims, and undefined for a pin that is {@link Hidden}. */
+  /**
+   * Returns a pin as the API shows it. Unlike `get`, it leaves out the options of superseded claims, and returns
+   * undefined for a pin that is {@link Hidden}.
+   */
   listed(cid: CidString): Promise<Pin | undefined>
   isHidden(cid: CidString): Promise<boolean>
-  /** The superseded claims, many at a time. There are usually none. */
+  /**
+   * Yields, in batches, the replaced pins that are kept until their replacements have their copies. There are usually
+   * none.
+   */
   replacements(call?: AbortOptions): AsyncIterable<readonly Replacement[]>
   /**
-   * Does the same for many pins, in a few commits.
+   * Like `pin`, but for many pins, which are combined into a few commits.
    *
-   * @returns why each request was refused, in their order; undefined for each that is pinned
-   * @throws {ConsensusUnavailableError} when a commit fails; some of the requests may be pinned then
+   * @returns for each request in order, undefined if it was pinned, or the error with which it was refused
+   * @throws {ConsensusUnavailableError} if a commit fails. Some of the requests may have been pinned by then
    */
   pinMany(requests: readonly PinsetRequest[], call?: ClaimOptions): Promise<readonly (Error | undefined)[]>
-  /** Finds pins by name and metadata. `statuses` is ignored, because only the trackers know them. */
+  /**
+   * Searches the pins by name and metadata. The `statuses` filter is ignored, because only each peer's pin tracker
+   * knows the status of its copies.
+   */
   scan(query: PinSearch, call?: AbortOptions): Promise<PinPage>
-  /** Validates and allocates a pin of content that is not there yet. Commits nothing; the CID is empty. */
+  /**
+   * Validates pin options and chooses the allocations for content that has not been uploaded yet. Nothing is committed,
+   * and the CID of the returned pin is empty.
+   */
   plan(options: PinOptions, call?: AbortOptions): Promise<Pin>
-  /** Who needs a CID. */
+  /** Returns the claims on a CID. */
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
-  /** Ends the claim of `claimant`, or else all. @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
+  /**
+   * Removes the claim of `call.claimant` on a CID, or all claims if no claimant is given.
+   *
+   * @returns the pin as it was before the removal
+   * @throws {PinNotFoundError} if the CID is not pinned
+   * @throws {ApiError} `pin-protected` if the pin is protected
+   */
   unpin(cid: CidString, call?: RemovalOptions & ClaimOptions): Promise<Pin>
-  /** Protects a pin against removal, or removes the protection. @returns the pin. @throws {PinNotFoundError} */
+  /**
+   * Protects a pin against removal, or removes that protection.
+   *
+   * @returns the updated pin
+   * @throws {PinNotFoundError} if the CID is not pinned
+   */
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   /**
-   * Makes sure that the following reads are up to date.
+   * Brings this node's view of the pinset up to date, as far as `consistency` requires, before further reads.
    *
-   * @returns true if they may be stale, because there is no quorum
-   * @throws {ConsensusUnavailableError} when `linearizable` was asked for and there is no quorum
+   * @returns true if those reads may be stale because there is no quorum
+   * @throws {ConsensusUnavailableError} if `consistency` is `linearizable` and there is no quorum
    */
   refresh(consistency: ReadConsistency, call?: AbortOptions): Promise<boolean>
-  /** Resolves once `follow` has told of every change that was committed before the call. @throws {ConsensusUnavailableError} if there is no quorum */
+  /**
+   * Resolves once the listeners of `follow` have received every change that was committed before this call.
+   *
+   * @throws {ConsensusUnavailableError} if there is no quorum
+   */
   allFollowed(call?: AbortOptions): Promise<void>
   /**
-   * Calls `listener` with every change of the pinset, in order, from now on or after the log index `after`.
+   * Calls `listener` with every change of the pinset, in order. It starts after the log index `after`, or with the next
+   * change if `after` is omitted.
    *
-   * @returns stops the calls
+   * @returns a function that ends the subscription
    */
   follow(listener: PinsetListener, after?: number): () => void
 }
 
 export interface ListOptions extends AbortOptions {
-  /** For mirrors, which must keep the {@link Hidden} pins too. */
+  /**
+   * If true, {@link Hidden} pins are included. Mirrors in other datacenters use this, because they must keep those pins
+   * too.
+   */
   readonly withHidden?: boolean | undefined
 }
 
-/** The pinset and the status of its copies (`api/operations/pins.ts`). */
+/**
+ * The operations on pins and on the status of their copies that the HTTP endpoints call. Implemented in
+ * `service/src/api/operations/pins.ts`.
+ */
 export interface PinsApi {
-  /** Validates, allocates and commits. Returns the pin. */
+  /** Validates, allocates and commits a pin, and returns it. */
   pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
-  /** Pins many CIDs while their lines arrive. Yields the answers in the order of the lines. */
+  /**
+   * Pins the CIDs of a bulk request while its lines are still arriving. Yields the results in the order of the lines.
+   */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
   pinPath(path: string, options: PinOptions, call?: WarnOptions): Promise<Pin>
   unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
@@ -196,31 +277,40 @@ export interface PinsApi {
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
   searchPins(query: PinSearch, call?: AbortOptions): Promise<PinPage>
   status(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>
-  /** Yields many at a time, because a list can be long. */
+  /** Yields the status of all pins. The results come in batches, because the list can be long. */
   statusAll(
     options: { local: boolean; filter: ReadonlySet<TrackerStatus> | undefined },
     call?: AbortOptions
   ): AsyncIterable<readonly GlobalPinInfo[]>
-  /** How many copies are in which state. A peer that does not answer has an error instead. */
+  /**
+   * Returns for each peer how many of its copies have each status. A peer that does not respond has an error instead of
+   * counts.
+   */
   statusCount(options: { local: boolean }, call?: AbortOptions): Promise<GlobalStatusCount>
   recover(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>
   recoverAll(options: { local: boolean }, call?: AbortOptions): AsyncIterable<GlobalPinInfo>
 }
 
-/** What takes the space (`api/operations/sizes.ts`). A member that only stores throws the {@link ApiError} `forbidden`. */
+/**
+ * Reports how much space the pins use. On a storing member, calls throw the {@link ApiError} `forbidden`. Implemented
+ * in `service/src/api/operations/sizes.ts`.
+ */
 export interface SizesApi {
-  /** Yields many at a time, in the order of the pinset or of `cids`. */
+  /**
+   * Yields pins with their sizes, in batches. They come in the order of `query.cids` if it is given, and otherwise in
+   * the order of the pinset.
+   */
   list(query: SizesQuery, call?: AbortOptions): AsyncIterable<readonly SizedPin[]>
   largest(limit: number, call?: AbortOptions): Promise<LargestPins>
 }
 
-/** A line of a bulk request: what to pin, or why it cannot be read. */
+/** One line of a bulk pin request. `request` is the parsed request, or the error if the line could not be parsed. */
 export interface PinLine {
   readonly line: number
   readonly request: PinRequest | Error
 }
 
 export interface RemovalOptions extends AbortOptions {
-  /** Who removes the pin, for the trash. Never a secret. */
+  /** Who is removing the pin. This text is recorded in the trash, so it must never contain a secret. */
   readonly by?: string | undefined
 }

@@ -1,30 +1,49 @@
-/** Lets an operation count its memory for the request that it serves, which it knows only by its signal. `http/src/request-budget.ts` does the counting. */
+/**
+ * Lets an operation charge its memory to the HTTP request that it serves. The operation finds the request through its
+ * abort signal. The accounting is implemented in `http/src/request-budget.ts`.
+ */
 
-/** `upload` is for the block that an upload is filling, and the next two for those on their way to the disks. `list` is for a long list. */
+/**
+ * A fixed amount of memory that a request can reserve once:
+ *
+ * - `upload`: for the block that an upload is currently filling.
+ * - `fastUpload`: for the blocks of a fast upload that are waiting to be stored.
+ * - `smallBlocks`: for the blocks of an upload with many small blocks that are waiting to be stored.
+ * - `list`: for a long list.
+ */
 export type Reservation = 'upload' | 'fastUpload' | 'smallBlocks' | 'list'
 
-/** The methods return undefined if the request may go on at once. */
+/**
+ * The memory account of one request. `hold`, `reserve` and `giveWay` return a promise if the request must wait, and
+ * undefined if it may continue immediately.
+ */
 export interface RequestMemory {
   /**
-   * Counts memory that stays in use until the request ends. If the memory is not free, a request of the operators waits. A request of an owner is
-   * refused, because several growing requests could otherwise wait for each other forever.
+   * Charges for memory that stays in use until the request ends. If not enough memory is free, a request of the
+   * operators waits. A request of an owner is refused instead, because several growing requests could otherwise wait
+   * for each other forever.
    *
-   * @throws {ApiError} `too-large` if the request would not fit even alone, otherwise `rate-limited`
+   * @throws {ApiError} `too-large` if the request would not fit even on its own, and otherwise `rate-limited`
    */
   hold(bytes: number, signal: AbortSignal): Promise<unknown> | undefined
-  /** Waits for memory that a request of an owner needs once. */
+  /**
+   * Reserves a fixed amount of memory for an owner's request, waiting until it is free. Does nothing if the request
+   * already has this kind of reservation, or is a request of the operators.
+   */
   reserve(kind: Reservation, signal: AbortSignal): Promise<void> | undefined
-  /** Whether some request of the same owner has such a reservation. */
+  /** Whether any running request of the same owner has this kind of reservation. */
   isReservedBeside(kind: Reservation): boolean
-  /** Call it before each piece of work. It pauses a large request of an owner while the peer is overloaded. */
+  /** Pauses a large request of an owner while the peer is overloaded. Call this before each piece of work. */
   giveWay(signal: AbortSignal): Promise<unknown> | undefined
 }
 
-/** Has no entry for work that no request waits for. */
+/** Maps the abort signal of a request to its memory account. Background work has no entry. */
 export const memoryBySignal: WeakMap<AbortSignal, RequestMemory> = new WeakMap()
 
+/** Calls `hold` for the request that `signal` belongs to. Does nothing if there is no such request. */
 export const holdMemory = (bytes: number, signal: AbortSignal | undefined): Promise<unknown> | undefined =>
   signal && memoryBySignal.get(signal)?.hold(bytes, signal)
 
+/** Calls `reserve` for the request that `signal` belongs to. Does nothing if there is no such request. */
 export const reserveMemory = (kind: Reservation, signal: AbortSignal | undefined): Promise<void> | undefined =>
   signal && memoryBySignal.get(signal)?.reserve(kind, signal)

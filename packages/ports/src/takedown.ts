@@ -1,4 +1,10 @@
-/** Content that is denied or erased (decision 0069). A denial is about one block, whatever the version and codec of its CID. */
+/**
+ * Interfaces for denying and erasing content (decision 0069). The cluster refuses to serve *denied* content, and also
+ * deletes *erased* content from the peers. A denial applies to one block, regardless of the version and codec of its
+ * CID.
+ *
+ * The *variants* of a CID are the other CIDs that the same file or folder gets when it is added with other options.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, Denial, ErasureReport, SearchReport, Variants } from '@quorate/client/api'
@@ -7,123 +13,206 @@ import type { DenyList } from '@quorate/ipfs/dag'
 
 export type DenialRequest = Pick<Denial, 'cid' | 'path' | 'reason' | 'by'>
 
-/** What every member knows of a denial, also one that only stores. */
+/** The part of a denial that every member receives, including storing members. */
 export interface DeniedBlock {
   readonly cid: CidString
-  /** The log index of the last command that has erased it; 0 if it is only denied. Each peer erases again when it grows. */
+  /**
+   * The log index of the latest erasure of the block, or 0 if the block is only denied. Each peer repeats the erasure
+   * whenever this index increases.
+   */
   readonly erasedIndex: number
 }
 
-/** The replicated list. A client asks a server, except for `blocks`. A write resolves once this peer refuses or serves the content. */
+/**
+ * The replicated list of denied blocks. A write resolves once this peer enforces the change. On a client, `blocks` is
+ * answered locally, and `list`, `add` and `remove` are forwarded to a server.
+ */
 export interface Denials {
-  /** False from the start of the peer until it has the list of its cluster. It must serve no content meanwhile. `watch` reports the change. */
+  /**
+   * Whether this peer has received its cluster's list since it started. Until then it must not serve any content. The
+   * listeners of `watch` are called when this becomes true.
+   */
   isKnown(): boolean
-  /** From memory. The same array until the list changes. */
+  /** Returns the denied blocks, from memory. It returns the same array object until the list changes. */
   blocks(): readonly DeniedBlock[]
-  /** @returns stops the calls */
+  /**
+   * Calls `listener` whenever the list changes.
+   *
+   * @returns a function that removes the listener
+   */
   watch(listener: () => void): () => void
-  /** The oldest first. */
+  /** Yields the denials in batches, oldest first. */
   list(call?: AbortOptions): AsyncIterable<readonly Denial[]>
-  /** Replaces the reason of an existing denial, which stays erased if it is. @throws {ApiError} `not-ready` while a server is too old */
+  /**
+   * Denies a block. If it is already denied, the reason is replaced, and an erased block stays erased.
+   *
+   * @throws {ApiError} `not-ready` while some server runs a release that is too old
+   */
   add(request: DenialRequest, call?: AbortOptions): Promise<Denial>
-  /** @throws {ApiError} `denial-not-found` */
+  /**
+   * Removes a denial.
+   *
+   * @throws {ApiError} `denial-not-found` if the block is not denied
+   */
   remove(cid: CidString, call?: AbortOptions): Promise<Denial>
 }
 
 export interface HashOptions extends AbortOptions {
-  /** How long the content may be read to compute its variants. */
+  /** Time limit for reading the content in order to compute its variants. */
   readonly hashTimeoutMs?: number | undefined
 }
 
-/** `add` and `remove` cover the variants of a CID too. */
+/**
+ * The operations on denials that the HTTP endpoints call. Here, `add` and `remove` also apply to the variants of the
+ * CID.
+ */
 export interface DenialsApi extends Denials {
-  /** @param call - `confirm` is called before the variants are denied. It throws if the caller has lost its right */
+  /**
+   * Denies a block immediately, and then computes and denies its variants.
+   *
+   * @param call - `confirm` is called before the variants are denied. It throws if the caller has lost its permission
+   *   in the meantime
+   */
   add(request: DenialRequest, call?: HashOptions & Pick<EraseOptions, 'confirm'>): Promise<Denial>
-  /** Those that can be computed now, and those that the list has. */
+  /**
+   * Returns the variants of a CID: those that can be computed from the content now, and those that the list of denials
+   * already records.
+   */
   variants(cid: CidString, call?: HashOptions): Promise<Variants>
-  /** The same as the last line. While that takes long, lines with `working` come first. */
+  /**
+   * Streams the result of `variants` as its last item. If the computation takes long, keep-alive items with `working`
+   * set come first.
+   */
   reportVariants(cid: CidString, call: HashOptions & { readonly signal: AbortSignal }): AsyncIterable<Variants>
-  /** The CID at the end of a path, also if a block on the way is denied. For a removal, the latest denial that was made with this path. */
+  /**
+   * Resolves a path to the CID to deny or allow, even if a block along the path is denied. For the purpose `remove`, it
+   * returns the CID of the latest denial that was made with this path, if there is one.
+   */
   find(path: string, purpose: 'add' | 'remove', call?: AbortOptions): Promise<CidString>
 }
 
-/** What this peer refuses: the replicated list, and the rules of its denylist files. */
+/**
+ * Provides the deny list that this peer enforces. It combines the replicated denials with the rules in the peer's own
+ * denylist files.
+ */
 export interface CurrentDenyList {
-  /** The same object until something changes. */
+  /** Returns the current list. It returns the same object until the list changes. */
   get(): DenyList
-  /** The listener is called at once when `get` has a new list. @returns stops the calls */
+  /**
+   * Calls `listener` as soon as `get` returns a new list.
+   *
+   * @returns a function that removes the listener
+   */
   watch(listener: () => void): () => void
 }
 
-/** One step of the search of one peer. */
+/** A progress report from one peer's search for the pins that contain a block. */
 export interface SearchProgress {
-  /** Since the last step: roots that contain the block. One that only the IPFS node has pinned may have no claim. */
+  /**
+   * The roots that were found to contain the block since the previous report. A root that is pinned only in the IPFS
+   * node may have no claim in the cluster.
+   */
   readonly found: readonly CidString[]
   readonly searched: number
   readonly total: number
 }
 
-/** Searches the pins of this peer and of its IPFS node, and the entries of all trashes, in the blocks that the node has. Yields at least every second. */
+/**
+ * Searches this peer for the roots whose DAGs contain a block. It checks this peer's pins, its IPFS node's own pins,
+ * and the entries of every trash, and reads only blocks that the node already has. It yields a progress report at least
+ * once a second.
+ */
 export type LocalSearch = (cid: CidString, call?: AbortOptions) => AsyncIterable<SearchProgress>
 
-/** The parts of a search that need the replicated state. A client asks a server. */
+/**
+ * The parts of a search for a block that need the replicated state. On a client, the calls are forwarded to a server.
+ */
 export interface ServerSearch {
-  /** The roots of the entries of all trashes, and of the pins of owners that are pending or have failed. */
+  /**
+   * Yields the roots to search that are not in the pinset: the entries of every trash, and the owners' pins that are
+   * pending or have failed.
+   */
   unlisted(call: AbortOptions): AsyncIterable<readonly PinRoot[]>
-  /** See `TakedownApi.search`. @param here - the search of this peer */
+  /**
+   * Runs the search on all members. See `TakedownApi.search`.
+   *
+   * @param here - runs the search on this peer
+   */
   everywhere(cid: CidString, here: LocalSearch, call?: AbortOptions): AsyncIterable<SearchReport>
-  /** Only a server has it. */
+  /** Registers the RPC handlers through which clients use this interface. Only a server has this method. */
   answerClients?(here: LocalSearch): void
 }
 
-/** A page of the blocks below an erased one. */
+/** One page of the list of blocks below an erased block. */
 export interface ErasedBlocks {
-  /** 0 if it is not erased. */
+  /** The log index of the latest erasure, or 0 if the block is not erased. */
   readonly erasedIndex: number
-  /** Whether the pages have all blocks. */
+  /** Whether the pages together list every block of the erased DAG. */
   readonly isComplete: boolean
-  /** The bytes of their CIDs. */
+  /** The binary CIDs of the blocks on this page. */
   readonly blocks: readonly Uint8Array[]
 }
 
+/** The options of `ErasureLog.end`. `isComplete` says whether every block of the DAG has been listed. */
 export interface ErasureEnd {
   readonly isComplete: boolean
-  /** It fails unless the block is erased already. */
+  /** True if this repeats an earlier erasure. The call then fails unless the block is already erased. */
   readonly isRepeat: boolean
-  /** The shards of an upload that was refused for the block. The claims of the upload end too. */
+  /**
+   * The shards of an upload that was refused because it contained the block. The upload's claims on these shards are
+   * removed too.
+   */
   readonly shards: readonly CidString[]
 }
 
-/** What an upload or a restore has left that was refused for a block. */
+/** What remains of an upload or a restore that was refused because it contained the denied block `cid`. */
 export interface RefusedUpload {
   readonly cid: CidString
-  /** They match the CID. */
+  /** The content of the block, if available. It has been verified against the CID. */
   readonly bytes?: Uint8Array | undefined
   readonly shards?: readonly CidString[] | undefined
 }
 
-/** The steps of an erasure in the log. A client asks a server. `roots` contain the block. A call takes at most 1024 of them, or of blocks. */
+/**
+ * Records the steps of an erasure in the replicated log. `roots` are the roots whose DAGs contain the erased block. One
+ * call takes at most 1024 roots or blocks. On a client, the calls are forwarded to a server.
+ */
 export interface ErasureLog {
-  /** Denies the block. An empty reason keeps the present one. @throws {ApiError} `pin-protected` */
+  /**
+   * Starts an erasure by denying the block. If the block is already denied and the new reason is empty, the existing
+   * reason is kept.
+   *
+   * @throws {ApiError} `pin-protected` if one of the roots is protected
+   */
   begin(request: DenialRequest, roots: readonly CidString[], call: AbortOptions): Promise<void>
   addBlocks(cid: CidString, blocks: readonly Uint8Array[], call: AbortOptions): Promise<void>
   /**
-   * Ends all claims on the roots, and on the sharded content that has one of them as a shard. Each peer then wipes.
+   * Removes all claims on the roots, and on any sharded content that has one of the roots as a shard. Each peer then
+   * deletes the erased blocks.
    *
    * @returns the new `erasedIndex`
-   * @throws {ApiError} `pin-protected`, or `denial-not-found`
+   * @throws {ApiError} `pin-protected` or `denial-not-found`
    */
   end(cid: CidString, roots: readonly CidString[], how: ErasureEnd, call: AbortOptions): Promise<number>
-  /** Yields at least one page. */
+  /**
+   * Yields the recorded list of blocks below an erased block. It always yields at least one page, which may be empty.
+   */
   listed(cid: CidString, call: AbortOptions): AsyncIterable<ErasedBlocks>
 }
 
 export interface EraseOptions extends HashOptions {
-  /** Are erased too, in place of the computed ones. */
+  /** The variants to erase along with the block. If this is set, no variants are computed. */
   readonly variants?: readonly CidString[] | undefined
-  /** Is called after the search, before anything changes. It throws if the caller has lost its right. */
+  /**
+   * Called after the search and before anything is changed. It throws if the caller has lost its permission in the
+   * meantime.
+   */
   readonly confirm?: () => Promise<void>
-  /** Erase even if no copy of a protected pin could be searched. @default false */
+  /**
+   * If true, the erasure proceeds even if there is a protected pin of which no copy could be searched.
+   *
+   * @default false
+   */
   readonly allowUnsearched?: boolean | undefined
 }
 
@@ -131,9 +220,10 @@ export interface TakedownApi {
   /** Asks every member which of its pins and removed pins contain a block. */
   search(cid: CidString, call?: AbortOptions): AsyncIterable<SearchReport>
   /**
-   * Denies the block and its variants, removes the claims on all that contains one, and waits for the peers that are up. It can be repeated.
+   * Erases a block. It denies the block and its variants, removes the claims on every pin that contains any of them,
+   * and waits for the running peers to delete the content. It is safe to repeat.
    *
-   * @throws {ApiError} `pin-protected`, before anything has changed
+   * @throws {ApiError} `pin-protected` if a protected pin contains the block. Nothing has been changed in that case
    */
   erase(request: DenialRequest, call?: EraseOptions): AsyncIterable<ErasureReport>
 }

@@ -1,67 +1,101 @@
-/** The copies of the pins on this peer. */
+/**
+ * Interfaces of the pin tracker, which maintains this peer's copies of the pins and reports their status.
+ *
+ * A copy is *settled* if it has no pending work and no problem. Its status can then be derived from the pin alone.
+ */
 
 import type { AbortOptions, Startable } from '@quorate/base'
 import type { CidString, PinInfo, PinInfoShort, StatusCounts, TrackerStatus } from '@quorate/client/api'
 import type { PageOptions, PinRecord, PinsetChange } from './pins.ts'
 
-/** A pin in the list of one peer, with the status of the copy there. */
+/** An entry in one peer's list of copies: the encoded pin, and the status of its copy on that peer. */
 export interface ListedCopy extends PinRecord {
-  /** The same object for many copies, because most differ only in the time. */
+  /**
+   * The status of the copy. Many entries share one such object, because most of them differ only in their timestamps.
+   */
   readonly copy: Omit<PinInfoShort, 'timestampMs'>
   readonly timestampMs: number
 }
 
-/** The names of a peer and its IPFS node, which are part of the status of each copy. */
+/** Identifies a peer and its IPFS node. These fields are part of the status of every copy on that peer. */
 export type CopyLabel = Pick<PinInfo, 'peername' | 'ipfsPeerId' | 'ipfsPeerAddresses'>
 
-/** A copy without the record of its pin, for readers that have the pinset. Copies that are to be removed have it, because their pin may be gone. */
+/**
+ * A `ListedCopy` without the encoded pin, for readers that have the pinset themselves. A copy that is about to be
+ * removed does include the pin, because the pinset may not contain it any more.
+ */
 export type UnsettledCopy = Omit<ListedCopy, 'record'> & Partial<Pick<ListedCopy, 'record'>>
 
-/** A part of the list of one peer. */
+/** One page of a peer's list of copies. */
 export interface CopyPage {
-  /** Sorted by ID. */
+  /** The copies on this page, sorted by ID. */
   readonly copies: readonly UnsettledCopy[]
-  /** On the first page of a list without the settled copies: the names that these have. */
+  /**
+   * The `CopyLabel` of the settled copies, so that the reader can reconstruct their status. Set only on the first page
+   * of a list that omits the settled copies.
+   */
   readonly others?: CopyLabel | undefined
 }
 
 export interface StatusOptions extends AbortOptions {
-  /** A caller waits for the copy. So it is made before others, and the answer comes when it is made, or after a second. */
+  /**
+   * True if a caller is waiting for this copy. The copy then gets priority over others, and the response is delayed
+   * until the copy is complete, for at most one second.
+   */
   readonly isAwaited?: boolean | undefined
 }
 
 export interface CopyStatus extends PinInfo {
-  /** The blocks that the running attempt has so far. Only for a copy that is awaited. Earlier releases do not send it. */
+  /**
+   * Number of blocks that the current pinning attempt has so far. Set only if the status was requested with
+   * `isAwaited`. Peers with older releases do not send it.
+   */
   readonly blockCount?: number | undefined
 }
 
-/** Makes this peer's IPFS node match the pinset (`tracker/`). */
+/**
+ * Pins and unpins content in this peer's IPFS node so that it matches the pinset. Implemented in
+ * `service/src/pins/tracker/`.
+ */
 export interface PinTracker extends Startable {
-  /** Processes a change of the pinset, in the background. The work continues after a restart. */
+  /** Processes a change of the pinset in the background. Unfinished work is resumed after a restart. */
   onChange(change: PinsetChange): void
-  /** This peer's copy of one pin; `unpinned` if the pinset does not have it. */
+  /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
-  /** All copies, or those with one of these statuses. Includes pins that are being removed. */
+  /**
+   * Yields the status of every copy, or only of the copies whose status is in `filter`. Pins that are being removed are
+   * included.
+   */
   statusAll(filter: ReadonlySet<TrackerStatus> | undefined, options?: AbortOptions): AsyncIterable<PinInfo>
-  /** The same, many at a time, for long lists. */
+  /** Like `statusAll`, but yields batches, which is faster for long lists. */
   statusPages(
     filter: ReadonlySet<TrackerStatus> | undefined,
     options?: PageOptions
   ): AsyncIterable<readonly ListedCopy[]>
   /**
-   * The copies with work to do, or with a problem. All other pins of the pinset are settled: their status follows from the pin (`settledStatus`).
-   * A page may end with a settled copy.
+   * Yields the copies that have pending work or a problem. All other pins in the pinset are settled, and
+   * `settledStatus` derives their status from the pin. A page may end with a settled copy, which only tells the reader
+   * how far the list has advanced.
    */
   unsettledPages(options?: PageOptions): AsyncIterable<readonly UnsettledCopy[]>
-  /** Part of the status of each copy on this peer. */
+  /** Returns the fields that identify this peer and its IPFS node in the status of every copy. */
   label(): CopyLabel
   /**
-   * How many copies are in which state, from counters. A copy that the IPFS node has lost counts as `pinned` until the next comparison with the
-   * node. Before the first comparison with a run of the node, and while the node is away, its copies count as `cluster_error`.
-   * States that are no copies (`remote`, `unpinned`, `sharded`) are not counted.
+   * Returns the number of copies with each status. The numbers come from counters and not from a scan:
+   *
+   * - A copy that the IPFS node has lost is still counted as `pinned` until the tracker next compares its records with
+   *   the node.
+   * - The node's copies are counted as `cluster_error` while the node is unreachable, and after each start of the node
+   *   until the first such comparison.
+   * - The statuses `remote`, `unpinned` and `sharded` are not counted, because they do not describe a copy on this
+   *   peer.
    */
   count(): StatusCounts
-  /** Retries a failed or missing pin at once, and returns the new status. @throws {PinNotFoundError} */
+  /**
+   * Immediately retries a pin that has failed or is missing, and returns its new status.
+   *
+   * @throws {PinNotFoundError} if the CID is not in the pinset
+   */
   recover(cid: CidString, options?: AbortOptions): Promise<PinInfo>
   recoverAll(options?: AbortOptions): AsyncIterable<PinInfo>
 }

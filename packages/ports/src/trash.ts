@@ -1,36 +1,53 @@
-/** The removed pins that can be restored. */
+/** Interfaces for the trash, which keeps removed pins for a while so that they can be restored. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin, PinMode, RemovedPin, TrashOutcome, TrashSelection } from '@quorate/client/api'
 import type { PageOptions } from './pins.ts'
 
 export type TrashEntry = RemovedPin
-/** What the trash records besides the pin. */
+/** What the trash records about a removal, besides the pin itself. */
 export type Removal = Omit<RemovedPin, 'pin'>
 
-/** The peers keep this much of the content of a removed pin, until this time. */
+/**
+ * How the content of a removed pin is retained. The peers keep it until `untilMs`. `mode` says whether they keep the
+ * whole DAG or only the root block.
+ */
 export interface Retention {
   readonly untilMs: number
   readonly mode: PinMode
 }
 
-/** Reads the pin of a CID together with what must be kept of it, so that a removal between two reads cannot be missed. */
+/**
+ * Returns both the pin of a CID and the retention of its trash entry in one read. With two separate reads, a removal
+ * between them could be missed.
+ */
 export type KeptLookUp = (
   cid: CidString,
   call?: AbortOptions
 ) => Promise<{ readonly pin: Pin | undefined; readonly kept: Retention | undefined }>
 
-/** The removed pins, many at a time. Each method throws the {@link ApiError} `not-ready` while a server runs a release without the trash. */
+/**
+ * Lists, restores and purges removed pins. Every method yields its results in batches, and throws the {@link ApiError}
+ * `not-ready` while some server runs a release that has no trash.
+ */
 export interface TrashApi {
-  /** In the order of the CIDs' bytes, unless the selection names CIDs. */
+  /**
+   * Lists the selected entries. They are ordered by the bytes of their CIDs, unless the selection names specific CIDs.
+   */
   list(selection: TrashSelection, call?: PageOptions): AsyncIterable<readonly TrashEntry[]>
-  /** Yields each result once it is committed. Each CID that the selection names has one. */
+  /**
+   * Restores the selected pins, and yields each result once it is committed. Every CID that the selection names gets a
+   * result.
+   */
   restore(selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashOutcome[]>
-  /** Deletes entries, and lets the peers release their content. */
+  /** Deletes the selected entries permanently, which allows the peers to release their content. */
   purge(selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashEntry[]>
 }
 
-/** `pins/trash/local-trash.ts` is the one of a server. */
+/**
+ * The trash as the parts of a peer use it internally. The implementation for a server is
+ * `service/src/pins/trash/local-trash.ts`.
+ */
 export interface Trash extends TrashApi {
   readonly lookUp: KeptLookUp
 }

@@ -1,4 +1,8 @@
-/** The versions of a name, and pins that follow a name (decision 0060). */
+/**
+ * Interfaces for two kinds of content that changes over time (decision 0060). The *versions* of one of the cluster's
+ * own IPNS names are its current and earlier contents, which stay pinned. A *follow* is a pin that is updated to
+ * whatever an `/ipns/` path points to.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type {
@@ -13,51 +17,69 @@ import type {
 } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
 
-/** `by`: who asks, for the list of versions and the trash. */
+/** `by` names who requests the change. It is recorded in the list of versions and in the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
 
-/** `bytes`: the measured size of the content. The name of an owner needs it. */
+/** `bytes` is the measured size of the content. It is required if the name belongs to an owner. */
 export type StageOptions = ChangeOptions & { readonly bytes?: number | undefined }
 
-/** `isLimited` is as in `PublishOptions`. */
+/** `isLimited` caps the TTL and lifetime of the new IPNS record, as in `PublishOptions`. */
 export type SwitchOptions = ChangeOptions & { readonly isLimited?: boolean | undefined }
 
+/** Describes which content becomes the current version of a name. */
 export interface VersionSwitch {
   readonly cid: CidString
-  /** 0: as many as before. */
+  /** Number of versions to keep. 0 leaves the name's setting unchanged. */
   readonly keep: number
-  /** The content is a version already, and the list stays as it is. */
+  /** True if the content is already one of the versions. The list of versions then stays unchanged. */
   readonly isRollback: boolean
 }
 
-/** The steps on a server. A call can be repeated at another server. `which` is as in `OwnNames`. */
+/**
+ * The steps of publishing a version, which run on a server. It is safe to retry a call on another server. `which` is a
+ * label or an IPNS name, as in `OwnNames`.
+ */
 export interface VersionStore {
   list(which: string, options?: AbortOptions): Promise<NameVersions>
-  /** Pins the content, unless it is pinned, and lists it as pending. @returns the pin */
+  /**
+   * Stages content for a name: pins it if it is not pinned yet, and records it as a pending version.
+   *
+   * @returns the pin
+   */
   stage(which: string, cid: CidString, pin: PinOptions, options?: StageOptions): Promise<Pin>
-  /** Changes the name, its versions and their pins in one step. The caller has waited for the copies. */
+  /**
+   * Points the name at the content, and updates its versions and their pins, in one atomic step. The calling code must
+   * already have waited for the content's copies.
+   */
   switchTo(which: string, to: VersionSwitch, options?: SwitchOptions): Promise<NameVersions>
 }
 
-/** In `SeriesParts`, the paths of an owner are `<owner>/ipns/…`. */
+/** Manages the followed paths. In the `Follows` of `SeriesParts`, an owner's paths have the form `<owner>/ipns/…`. */
 export interface Follows {
-  /** Sorted by path. */
+  /** Lists the followed paths, sorted by path. */
   list(options?: AbortOptions): Promise<readonly Follow[]>
-  /** If the path is followed already, the options apply from the next version on. @returns the current pin */
+  /**
+   * Starts to follow a path. If the path is already followed, the new pin options apply from its next version on.
+   *
+   * @returns the pin of the path's current content
+   */
   add(path: string, pin: PinOptions, options?: ChangeOptions): Promise<Pin>
-  /** The current pin stays. */
+  /** Stops following a path. Its current content stays pinned. */
   end(path: string, options?: ChangeOptions): Promise<void>
 }
 
-/** What a role provides. */
+/** The implementations of versions and follows. A server and a client each provide their own. */
 export interface SeriesParts {
   readonly versions: VersionStore
   readonly follows: Follows
 }
 
-/** What the endpoints call. */
+/** The operations on versions that the HTTP endpoints call. */
 export interface VersionsApi extends Pick<VersionStore, 'list'> {
-  /** Like `ContentApi.add`, but the root is staged. */
+  /**
+   * Uploads content like `ContentApi.add`, but stages the root as a pending version of the name instead of creating an
+   * ordinary pin.
+   */
   upload(
     which: string,
     entries: AsyncIterable<AddEntry>,
@@ -65,6 +87,10 @@ export interface VersionsApi extends Pick<VersionStore, 'list'> {
     options?: ChangeOptions
   ): AsyncIterable<AddedOutput>
   publish(which: string, cid: CidString, request: PublishVersionQuery, options?: SwitchOptions): Promise<NameVersions>
-  /** @param to - the number of a version; 0: the one before the current one */
+  /**
+   * Points a name back at an earlier version.
+   *
+   * @param to - the number of the version, or 0 for the version before the current one
+   */
   rollBack(which: string, to: number, options?: SwitchOptions): Promise<NameVersions>
 }
