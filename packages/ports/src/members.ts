@@ -42,7 +42,10 @@ export interface AdmissionRequest {
   readonly storing?: StoringCopies | undefined
 }
 
-/** Lists the members of the cluster, from memory. A server's version is in `service/src/cluster/members/`. */
+/**
+ * Lists the members of the cluster, from memory. Implemented by `RaftMembers` on a server and by `ClientMembers` on a
+ * client.
+ */
 export interface Members {
   /** Returns the sorted peer IDs of all members, including this node. */
   ids(): readonly PeerIdString[]
