@@ -14,19 +14,19 @@ const LONG_TURN_MS = 20
 /** The lane is busy if a piece has waited for this long. */
 const BUSY_MS = 250
 
-interface Piece<Owner> {
-  readonly owner: Owner
+interface Piece<Requester> {
+  readonly requester: Requester
   readonly sinceMs: number
   readonly dueMs: number
   readonly begin: () => void
 }
 
-export class SlowLane<Owner> {
+export class SlowLane<Requester> {
   /**
    * The queued work, sorted by `dueMs` in descending order, so that the last piece runs next. The code that uses the
    * lane must limit the length of the queue.
    */
-  #waiting: Piece<Owner>[] = []
+  #waiting: Piece<Requester>[] = []
   #isRunning = false
 
   get length(): number {
@@ -44,23 +44,23 @@ export class SlowLane<Owner> {
    * @param delayMs - a priority penalty: work that is queued up to this much later may run first. The penalty causes no
    *   wait if nothing else is queued
    */
-  next(owner: Owner, delayMs: number): Promise<void> {
+  next(requester: Requester, delayMs: number): Promise<void> {
     return new Promise((begin) => {
       const sinceMs = performance.now()
       const dueMs = sinceMs + delayMs
       const at = this.#waiting.findLastIndex((piece) => piece.dueMs > dueMs) + 1
-      this.#waiting.splice(at, 0, { owner, sinceMs, dueMs, begin })
+      this.#waiting.splice(at, 0, { requester, sinceMs, dueMs, begin })
       if (!this.#isRunning) this.#run()
     })
   }
 
   /**
-   * Removes all queued work of `owner` and resolves its promises immediately. Call this when the work has been
+   * Removes all queued work of `requester` and resolves its promises immediately. Call this when the work has been
    * cancelled.
    */
-  release(owner: Owner): void {
-    for (const piece of this.#waiting) if (piece.owner === owner) piece.begin()
-    this.#waiting = this.#waiting.filter((piece) => piece.owner !== owner)
+  release(requester: Requester): void {
+    for (const piece of this.#waiting) if (piece.requester === requester) piece.begin()
+    this.#waiting = this.#waiting.filter((piece) => piece.requester !== requester)
   }
 
   /**

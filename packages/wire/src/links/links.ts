@@ -132,7 +132,7 @@ const MAX_REFUSED_PEERS = 256
  * Maximum number of times that a peer may toggle, on one stream, whether it wants the link. Each toggle can cost this
  * side a dial, but costs the peer only 4 bytes.
  */
-const MAX_WISHES = 64
+const MAX_WANT_CHANGES = 64
 /** Maximum number of peers that may have a stream open to this side without being listed in `setPeers`. */
 const MAX_UNASKED_PEERS = 256
 
@@ -288,7 +288,7 @@ class Links implements FrameLinks {
     let accepted = false
     const timer = setTimeout(() => framed.abort(new WireProtocolError('no hello came')), HELLO_TIMEOUT_MS)
     timer.unref()
-    let wishes = 0
+    let wantChanges = 0
     const framed: FramedStream = new FramedStream(stream, {
       // Before the hello is checked, a peer may only send a small frame.
       maxFrameBytes: MAX_HELLO_BYTES,
@@ -296,9 +296,9 @@ class Links implements FrameLinks {
       onFrame: (frame) => {
         if (accepted) {
           if (frame.length > 0) this.#take(peer, framed, frame)
-          else if (++wishes > MAX_WISHES)
+          else if (++wantChanges > MAX_WANT_CHANGES)
             framed.abort(new WireProtocolError('the peer changes too often whether it wants the link'))
-          else if (this.#incoming.get(peer) === framed) this.#onWish(peer, !this.#wantedBy.has(peer))
+          else if (this.#incoming.get(peer) === framed) this.#onWantChange(peer, !this.#wantedBy.has(peer))
           return
         }
         clearTimeout(timer)
@@ -310,7 +310,7 @@ class Links implements FrameLinks {
         this.#strangers.delete(framed)
         if (this.#incoming.get(peer) !== framed) return
         this.#incoming.delete(peer)
-        this.#onWish(peer, false)
+        this.#onWantChange(peer, false)
       }
     })
     this.#strangers.add(framed)
@@ -344,12 +344,12 @@ class Links implements FrameLinks {
     older?.abort(new Error('the peer opened a newer stream'))
     framed.allowFrames(this.#init.maxFrameBytes)
     framed.send(Uint8Array.of(HELLO_ACCEPTED))
-    this.#onWish(peer, hello[0] === LINK_WANTED)
+    this.#onWantChange(peer, hello[0] === LINK_WANTED)
     this.#outgoing.get(peer)?.hurry()
     return true
   }
 
-  #onWish(peer: string, wants: boolean): void {
+  #onWantChange(peer: string, wants: boolean): void {
     if (wants) this.#wantedBy.add(peer)
     else this.#wantedBy.delete(peer)
     this.#reconcile()

@@ -28,7 +28,7 @@ const MAX_OPEN_REQUESTS = 20
  * ever closer servers.
  */
 const MAX_REQUESTS = 200
-const PATIENCE_MS = 1000
+const SLOW_SERVER_MS = 1000
 
 export interface Server extends NamedPeer {
   /** The server's ID as a string, for use as a map key. */
@@ -79,7 +79,7 @@ export interface LookupInit {
   readonly asksAll: boolean
   readonly signal: AbortSignal
   /** How long the lookup waits for a server before it continues without that server. @default 1 second */
-  readonly patienceMs?: number
+  readonly slowServerMs?: number
 }
 
 interface Candidate {
@@ -117,7 +117,7 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
     const timer = setTimeout(() => {
       candidate.state = 'late'
       changed.wake()
-    }, init.patienceMs ?? PATIENCE_MS)
+    }, init.slowServerMs ?? SLOW_SERVER_MS)
     try {
       for (const peer of (await init.ask(candidate.server)).closer) note(serverOf(peer)).isNamed = true
       candidate.state = 'answered'

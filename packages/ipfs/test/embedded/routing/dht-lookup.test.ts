@@ -30,7 +30,7 @@ const look = (ask: LookupInit['ask'], init: Partial<LookupInit> = {}) =>
     ask,
     isDead: () => false,
     asksAll: false,
-    patienceMs: 5,
+    slowServerMs: 5,
     signal: new AbortController().signal,
     ...init
   })
@@ -65,7 +65,7 @@ describe('a lookup', { timeout: 60_000 }, () => {
 
   it('fails at once without a server, and ends when it is aborted', async () => {
     await assert.rejects(look(silence, { seeds: [] }), /no peer of the DHT answers/)
-    await assert.rejects(look(silence, { signal: AbortSignal.timeout(1), patienceMs: 100 }), { name: 'TimeoutError' })
+    await assert.rejects(look(silence, { signal: AbortSignal.timeout(1), slowServerMs: 100 }), { name: 'TimeoutError' })
   })
 
   it('is repeated only a few times for a region that hostile servers make seem crowded', async (t) => {
