@@ -1,13 +1,17 @@
 #!/usr/bin/env node
-/** The program `quorate-service`: the command line of `cli/main.ts` on the streams of this process. */
+/**
+ * The entry point of the program `quorate-service`. It runs `cli/main.ts` with the arguments and standard streams of
+ * this process.
+ */
 
 import './agent/thread-pool.ts'
 import { restartWithSmallHeap } from './agent/small-heap.ts'
 
-// Must come before other imports, because the process restarts here and would load them twice.
+// The restart must happen before the other modules are imported. Otherwise they would be loaded twice.
 if (process.argv.includes('daemon') || process.argv.includes('agent')) restartWithSmallHeap()
 
-// SIGHUP reloads the configuration of an agent. Until the agent has read it, there is nothing to reload.
+// SIGHUP makes an agent reload its configuration. Until the agent installs its handler, the signal is ignored instead
+// of ending the process.
 if (process.argv.includes('agent')) process.on('SIGHUP', () => undefined)
 
 const { main } = await import('./cli/main.ts')
@@ -26,6 +30,7 @@ const exitCode = await main(
   }
 )
 
-// Everything is closed. Timers of libraries may still be pending, so the process exits as soon as its output is written.
+// Everything is closed by now, but libraries may still have pending timers. So the process exits explicitly once its
+// output is flushed.
 await Promise.all([process.stdout, process.stderr].map((stream) => new Promise((resolve) => stream.write('', resolve))))
 process.exit(exitCode)

@@ -1,6 +1,6 @@
 /**
- * The peer daemon of Quorate, for programs that run one in their own process: `runDaemon` does what `quorate-service daemon` does,
- * `initFolder` what `quorate-service init` does.
+ * The peer daemon of Quorate, for programs that run a peer in their own process. `runDaemon` corresponds to
+ * `quorate-service daemon`, and `initFolder` to `quorate-service init`.
  *
  * @packageDocumentation
  */

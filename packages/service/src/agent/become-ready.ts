@@ -1,12 +1,12 @@
-/** Step 4 of a start: the node waits until its role can answer, and logs that it is READY. */
+/** Step 4 of a node's start: waits until the server or client can answer requests, and logs that it is READY. */
 
 import type { OpenNode } from './open-node.ts'
 import type { RunningRole } from './start-role.ts'
 
 /**
- * Also resolves when the signal aborts.
+ * Resolves when the node is ready. If the signal aborts first, it resolves without logging READY.
  *
- * @throws {StartError} when the node does not become ready in time
+ * @throws {StartError} if the node does not become ready in time
  */
 export async function becomeReady(
   { network, endpoints, logger }: OpenNode,

@@ -1,4 +1,6 @@
-/** What lasts as long as the process, also when the node starts again without its data. */
+/**
+ * Defines the objects that exist for the whole process. They survive when a server discards its data and starts again.
+ */
 
 import type { PrivateKey } from '@libp2p/interface'
 import type { Logger } from '@quorate/base'
@@ -8,7 +10,7 @@ import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { SighupHandler } from './process/signals.ts'
 
-/** What `run.ts` prepares once for the whole process. */
+/** The objects that `run.ts` creates once per process. */
 export interface Daemon {
   readonly config: ServiceConfig
   readonly options: RunDaemonOptions
@@ -17,7 +19,7 @@ export interface Daemon {
   readonly endpoints: Endpoints
   readonly logger: (component: string) => Logger
   readonly followers: LogFollowers
-  /** Stops the process in order. */
+  /** Aborting this controller starts an orderly shutdown of the process. */
   readonly stopping: AbortController
   readonly hangups: SighupHandler
   readonly disks: ReloadedDisks

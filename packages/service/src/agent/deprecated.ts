@@ -1,4 +1,4 @@
-/** Options of earlier releases that programs may still use. */
+/** Keeps `runDaemon` compatible with programs that were written for earlier releases, which had fewer options. */
 
 import type { RunDaemonOptions as PresentOptions } from '@quorate/config'
 
@@ -18,10 +18,13 @@ const laterOptions = {
 
 type Later = keyof typeof laterOptions
 
-/** An option that is left out has the same effect as a flag of `quorate-service daemon` that is left out. */
+/**
+ * Options of `runDaemon`. Omitting an optional one has the same effect as omitting the corresponding flag of
+ * `quorate-service daemon`.
+ */
 export type RunDaemonOptions = Omit<PresentOptions, Later> & Partial<Pick<PresentOptions, Later>>
 
-/** Returns a `run` whose callers may leave out the options that not every release has. */
+/** Wraps `run` so that callers may omit the options that earlier releases did not have. */
 export const withAllOptions =
   (run: (options: PresentOptions) => Promise<number>) =>
   (options: RunDaemonOptions): Promise<number> =>

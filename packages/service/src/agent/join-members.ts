@@ -1,4 +1,4 @@
-/** Step 2 of a start: the node finds its cluster, or forms one. `bootstrap/` does the work. */
+/** Step 2 of a node's start: finds the node's cluster, or forms a new one. `cluster/bootstrap/` does the work. */
 
 import { bootstrapClient } from '../cluster/bootstrap/client.ts'
 import type { BootstrapContext } from '../cluster/bootstrap/context.ts'
@@ -8,7 +8,12 @@ import type { OpenNode } from './open-node.ts'
 import type { Outcome, Role } from './role.ts'
 import { concludeRemoval, serverRole } from './server/role.ts'
 
-/** @returns the role to start, or the outcome if a server finds that it was removed or has lost data */
+/**
+ * Bootstraps the node as a server or a client.
+ *
+ * @returns the role to start. If a server learns that it was removed or has lost data, the outcome of the run is
+ *   returned instead
+ */
 export async function joinMembers(node: OpenNode, lost: string | undefined): Promise<Role | Outcome> {
   const { endpoints, logger } = node
   const context: BootstrapContext = {

@@ -1,4 +1,7 @@
-/** Step 1 of a start: opens the cluster network, gossip, the link to other datacenters and the listeners. The node has no cluster yet. */
+/**
+ * Step 1 of a node's start: opens the cluster network, gossip, the link to other datacenters and the listeners. The
+ * node has not joined a cluster at this point.
+ */
 
 import { errorMessage } from '@quorate/base'
 import type { PeerInfo } from '@quorate/client/api'
@@ -23,6 +26,7 @@ import { LocalAgent } from './node/local-agent.ts'
 import { createReloader } from './node/reload.ts'
 import { readConfig } from './process/read-config.ts'
 
+/** A node whose network and listeners are open. Disposing it closes the network. */
 export interface OpenNode
   extends AsyncDisposable,
     Omit<BootstrapContext, 'options' | 'setStep' | 'announceWaiting' | 'lost'>,
@@ -30,15 +34,18 @@ export interface OpenNode
   readonly role: 'server' | 'client'
   readonly wideArea: WideAreaLink
   readonly agent: LocalAgent
-  /** True at the first call if this node was in no cluster when the process started. */
+  /** Returns true on its first call if this node was in no cluster when it was opened. Otherwise returns false. */
   readonly isFirstJoin: () => boolean
   /** Aborts with the reason when the node gives up joining other nodes. */
   readonly joinFailed: AbortSignal
-  /** Aborts with `joinFailed`, or when the daemon is told to stop. */
+  /** Aborts when `joinFailed` does, or when the daemon is told to stop. */
   readonly stop: AbortSignal
 }
 
-/** What was opened is closed again if a part fails. The listeners stay open, because they belong to the process. */
+/**
+ * Opens the node. If a part fails to open, the parts opened before it are closed again. The listeners stay open,
+ * because they belong to the process.
+ */
 export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups } = daemon
   const log = logger('service')
@@ -73,7 +80,8 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const role = (await isClient(config, options)) ? 'client' : 'server'
   const { peername } = config.cluster
   const isChosen = mode !== 'auto' || options.flags.some((flag) => flag.variable === 'CLUSTER_PEERNAME')
-  // Several peers of IPFS Cluster may have the same name. The other nodes need different ones.
+  // IPFS Cluster allows several peers to have the same name, but gossip needs unique names. Unless the operator chose
+  // the name or the start mode explicitly, the node has a fallback name for the case of a conflict.
   const names = { name: peername, ...(isChosen ? {} : { alternativeName: `${peername}-${id.slice(-6)}` }) }
   const wideArea = new WideAreaLink(
     { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort, trust: network.trust },
@@ -95,10 +103,10 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   })
   parts.defer(() => pool.close())
   const isMember = await wasMember(config)
-  // A member may have more servers than its options say.
+  // The warning is skipped for an existing member, whose cluster may have more servers than its options suggest.
   const tooFew = role === 'server' && !isMember ? serverCountWarning(firstServerCount(config, mode, id)) : undefined
   if (tooFew !== undefined) log.warn(tooFew)
-  // A stack of its own, because the link may add to it after `parts` has been moved.
+  // The link gets its own stack, because it may add cleanups after `parts` has been moved.
   const linkParts = parts.use(new AsyncDisposableStack())
   const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, linkParts)
   let joining: JoinLoop | undefined
@@ -119,7 +127,8 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     mode
   )
   parts.use(await endpoints.serveNode({ agent, info: () => describeNode(network, pool, version) }))
-  // Not earlier, because a member refuses nodes of other clusters only once it has read its data.
+  // Joining must not start earlier, because a member can refuse nodes of other clusters only after it has read its
+  // data.
   const gossips = config.cluster.role !== 'storing'
   const joins = gossips ? current().cluster : { ...current().cluster, startJoin: [], retryJoin: [] }
   joining = parts.adopt(keepJoined(pool, joins, logger('cluster'), isMember), (running) => running.stop())
@@ -144,7 +153,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   }
 }
 
-/** The node before it has a role. */
+/** Describes the node for the API while it has no role and therefore no IPFS node. */
 function describeNode(network: Network, pool: Pool, version: string): PeerInfo {
   return {
     id: network.id,

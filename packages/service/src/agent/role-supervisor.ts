@@ -1,4 +1,7 @@
-/** Ends a role: when the node is told to stop or to leave, when the role asks for it, or when another process has the same identity. */
+/**
+ * Decides when a running server or client role ends, and stops it. A role ends when the node is told to stop or to
+ * leave, when the role itself asks to end, or when another process uses the same identity.
+ */
 
 import { once } from 'node:events'
 import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
@@ -11,7 +14,10 @@ import type { OpenNode } from './open-node.ts'
 import type { Role, RoleControl, RoleEnd } from './role.ts'
 import type { RunningRole } from './start-role.ts'
 
-/** Time limit for leaving the cluster when `leave_on_shutdown` is set. Other peers copy its pins first. */
+/**
+ * Timeout for leaving the cluster when `leave_on_shutdown` is set. It includes the time for other peers to copy this
+ * peer's pins.
+ */
 const LEAVE_TIMEOUT_MS = 60_000
 
 export class RoleSupervisor implements RoleControl {
@@ -21,7 +27,7 @@ export class RoleSupervisor implements RoleControl {
   readonly #log: Logger
   readonly #ended = new AbortController()
   readonly #duplicates: { stop(): void }
-  /** What `adopt` has started. */
+  /** Cleanups for everything that `adopt` has started. */
   readonly #hooks = new AsyncDisposableStack()
   #running: RunningRole | undefined
   #end: RoleEnd | undefined
@@ -46,7 +52,10 @@ export class RoleSupervisor implements RoleControl {
     this.#ended.abort()
   }
 
-  /** Takes over the role once it runs: `leave` and `force-leave` act through it, and gossip keeps looking for its servers. */
+  /**
+   * Connects the node to a role that has started. From then on, `leave` and `force-leave` change the cluster's
+   * membership through the role, and gossip keeps trying to reach the cluster's servers.
+   */
   adopt(running: RunningRole): void {
     const { agent, config, endpoints, network, pool } = this.#node
     const { peers } = running.api
@@ -57,7 +66,8 @@ export class RoleSupervisor implements RoleControl {
         const { leaveDrainTimeMs } = config.cluster
         using _leaving = leaveDrainTimeMs > 0 ? endpoints.reportLeaving() : undefined
         await pauseOrThrow(leaveDrainTimeMs, call.signal)
-        // The node may learn of its removal before the leader answers. It then stops, which aborts this call.
+        // The node may learn of its removal before the leader responds. It then stops, which aborts this call. That is
+        // not an error.
         await peers.remove(network.id, call).catch((error: unknown) => {
           if (this.#end?.type !== 'removed') throw error
         })
@@ -80,12 +90,15 @@ export class RoleSupervisor implements RoleControl {
     if (raft !== undefined) this.#hooks.defer(hookFlightRecord(raft, this.#log))
   }
 
-  /** Waits until the role is to stop, and then leaves the cluster if `leave_on_shutdown` is set. */
+  /**
+   * Waits until the role has to stop. If the node was told to stop and `leave_on_shutdown` is set, it then leaves the
+   * cluster.
+   */
   async untilEnd({ api }: RunningRole): Promise<void> {
     const { config, options, network, role, stop } = this.#node
     if (!this.signal.aborted) await once(this.signal, 'abort')
     if (!stop.aborted || this.#end !== undefined || !(options.leave || config.cluster.leaveOnShutdown)) return
-    // A client leaves through a server, so it keeps looking for them.
+    // Only a server stops looking for other servers here. A client needs a server in order to leave.
     if (role === 'server') await this.#hooks.disposeAsync()
     const { done, failed } = this.#role.leaveMessages
     try {
@@ -97,12 +110,13 @@ export class RoleSupervisor implements RoleControl {
     }
   }
 
-  /** Logs a part that fails to stop. The other parts are stopped anyway. */
+  /** Stops the role. If one part fails to stop, the failure is logged and the other parts are still stopped. */
   async stop(): Promise<void> {
     await this.#hooks.disposeAsync()
     this.#duplicates.stop()
     if (this.#running === undefined) return
-    // Running requests need the role until they have ended. After a loss of data, the listeners serve the next start.
+    // The listeners close first, because their running requests need the role. If the server's data was quarantined,
+    // the listeners stay open for the next start.
     const parts = this.#end?.type === 'quarantined' ? [this.#running] : [this.#node.endpoints, this.#running]
     for (const part of parts) {
       try {
@@ -114,7 +128,11 @@ export class RoleSupervisor implements RoleControl {
   }
 }
 
-/** On SIGUSR2, writes the latest inputs of the consensus core to a file. @returns removes the handler */
+/**
+ * Writes the latest inputs of the consensus core to a file whenever the process receives SIGUSR2.
+ *
+ * @returns a function that removes the signal handler
+ */
 function hookFlightRecord(raft: Raft<OpResult>, log: Logger): () => void {
   const onSignal = (): void => {
     raft.dumpFlightRecord('SIGUSR2').then(

@@ -1,4 +1,7 @@
-/** What the life cycle (`run-node.ts`) needs from a role. `server/` and `client/` implement it. */
+/**
+ * Defines the interface between a node's life cycle (`run-node.ts`) and its role, which is server or client. `server/`
+ * and `client/` implement it.
+ */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
@@ -10,23 +13,33 @@ import type { PeerSources } from './shared/components.ts'
 import type { ResolvingIpfsNode } from './shared/ipfs-node.ts'
 import type { OpenFeature, Peer } from './shared/peer.ts'
 
-/** The exit code, or the reason why the node has to start again without its current data. */
+/**
+ * The result of one run of a node: either the exit code of the process, or the reason why the node must start again
+ * without its current data.
+ */
 export type Outcome = { readonly exitCode: number } | { readonly lost: string }
 
-/** Why a role ended by itself: the node was removed, its data must not be used any more, or it cannot go on. */
+/**
+ * The reason why a role ended by itself: the node was removed, its data must not be used any more, or it has halted.
+ */
 export type RoleEnd = MembershipLoss | { readonly type: 'halted'; readonly reason: string }
 
+/** Lets a role end itself, and learn when it has to stop. */
 export interface RoleControl {
   /** Aborts when the role has ended or the node stops. */
   readonly signal: AbortSignal
   readonly end: RoleEnd | undefined
-  /** Ends the role. The first reason counts. */
+  /** Ends the role. If this is called several times, only the first reason is kept. */
   finish(end: RoleEnd): void
 }
 
 /** A server or a client that has found its cluster. */
 export interface Role {
-  /** @param parts - stops what this starts, also if a later part fails */
+  /**
+   * Creates the parts of the role.
+   *
+   * @param parts - receives the cleanup of everything that is started, so that it also stops if a later part fails
+   */
   open(
     ipfs: ResolvingIpfsNode,
     parts: AsyncDisposableStack,
@@ -36,35 +49,46 @@ export interface Role {
   /**
    * Called if the role fails to start or to become ready.
    *
-   * @returns the outcome; undefined if the error only says that the start was aborted
-   * @throws the error, or one with advice
+   * @returns the outcome of the run, or undefined if the error only means that the start was aborted
+   * @throws the given error, or a new error with advice for the operator
    */
   onError(error: unknown, control: RoleControl): Outcome | undefined
-  /** Records why the role ended, once it has stopped. @param end - undefined if the node was told to stop */
+  /**
+   * Called after the role has stopped. Records why it ended, and returns the outcome of the run.
+   *
+   * @param end - undefined if the node was told to stop
+   */
   conclude(end: RoleEnd | undefined): Promise<Outcome>
-  /** The log lines of `leave_on_shutdown`. */
+  /** The messages to log when leaving the cluster for `leave_on_shutdown` succeeds or fails. */
   readonly leaveMessages: { readonly done?: string; readonly failed: string }
 }
 
-/** The parts in which the roles differ. The methods are called in the order in which they are listed. */
+/**
+ * The parts that differ between a server and a client. The methods are called in the order in which they are listed.
+ */
 export interface RoleParts {
   readonly sources: PeerSources
   readonly api: Pick<
     ServedRole,
     'servicesOf' | 'refreshServices' | 'asksServer' | 'tokens' | 'ownRaft' | 'notReady' | 'refusal'
   >
-  /** Undefined on a client. */
+  /** The Raft node of a server. Undefined on a client. */
   readonly raft: Raft<OpResult> | undefined
-  /** The servers that this node knows. */
+  /** Returns the IDs of the servers that this node knows. */
   readonly serverIds: () => readonly PeerIdString[]
   readonly openFeature: OpenFeature
-  /** Begins to receive changes of the pinset, which the tracker follows by now. */
+  /** Starts receiving changes of the pinset. The pin tracker has already subscribed to them when this is called. */
   connect?(): void
-  /** Resolves when the tracker may see the pinset. */
+  /** Resolves when the local pinset is complete enough for the pin tracker to start. */
   stateComplete?(): Promise<void>
-  /** Starts what needs the running tracker and monitor. */
+  /** Starts the parts that depend on the running pin tracker and metrics exchange. */
   start(peer: Peer): void | Promise<void>
-  /** @returns the fields of the READY line. @throws if the signal aborts */
+  /**
+   * Waits until the role can answer requests.
+   *
+   * @returns the fields for the READY log line
+   * @throws if the signal aborts
+   */
   waitReady(signal: AbortSignal): Promise<object>
   onReady?(): void
 }

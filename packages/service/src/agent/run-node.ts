@@ -1,4 +1,7 @@
-/** The life cycle of a node, which is the same for a server and a client: four steps to start, and a shutdown in the reverse order. */
+/**
+ * The life cycle of a node, which is the same for a server and a client. A node starts in four steps, and shuts down in
+ * the reverse order.
+ */
 
 import { Tasks } from '@quorate/base'
 import { becomeReady } from './become-ready.ts'
@@ -10,9 +13,12 @@ import { RoleSupervisor } from './role-supervisor.ts'
 import { startRole } from './start-role.ts'
 
 /**
- * @param lost - why the existing data must not be used, from the outcome of the previous run in this process
+ * Runs the node once, from opening its network to closing it.
+ *
+ * @param lost - if set, the reason why the existing data must not be used. It comes from the outcome of the previous
+ *   run in this process
  * @param onReady - called when the node has logged READY
- * @throws {StartError} when the node cannot start or go on
+ * @throws {StartError} if the node cannot start or cannot continue
  */
 export async function runNode(daemon: Daemon, lost: string | undefined, onReady?: () => void): Promise<Outcome> {
   // 1. Open the network and the listeners.
@@ -43,7 +49,11 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
   })
 }
 
-/** Closes the listeners unless the node starts again, and tells the other nodes if it was told to stop. A failed join replaces any other outcome. */
+/**
+ * Calls `run` and cleans up afterwards. The listeners are closed unless the node is going to start again. If the daemon
+ * was told to stop, the node announces by gossip that it is leaving. If the node gave up joining other nodes, that
+ * error is thrown in place of any other result.
+ */
 async function leaveGossipAfter(daemon: Daemon, node: OpenNode, run: () => Promise<Outcome>): Promise<Outcome> {
   let outcome: Outcome | undefined
   try {

@@ -1,7 +1,7 @@
 /**
- * Runs a daemon from start to shutdown. The `daemon` command calls this and exits with its result. This locks and prepares the folder, and
- * `run-node.ts` starts the node in four steps. If a server learns that its data is outdated or incomplete, it repeats these steps without that
- * data. The listeners stay open meanwhile.
+ * Runs a daemon from start to shutdown. The `daemon` command calls `runDaemon` and exits with its result. This file
+ * locks and prepares the data folder, and `run-node.ts` then starts the node in four steps. If a server learns that its
+ * data is outdated or incomplete, it repeats those steps without that data, while the listeners stay open.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -34,9 +34,9 @@ import { notifySystemd } from './process/systemd.ts'
 import { runNode } from './run-node.ts'
 
 /**
- * Runs a daemon until it is told to stop, is removed, or cannot go on.
+ * Runs a daemon until it is told to stop, is removed from its cluster, or cannot continue.
  *
- * @returns the exit code: 0 after an orderly end, also of a peer that was removed; 1 otherwise
+ * @returns the exit code: 0 after an orderly shutdown, including that of a removed peer, and 1 otherwise
  */
 export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   let options = given
@@ -64,7 +64,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
       (await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir']))
     if (!options.createFolder) await requireConfig(options.folder)
     lock = await lockDataFolder(options.folder)
-    // After the lock, so that a second start does not replace the file of the node that runs.
+    // The PID file is written after the folder is locked, so that a second start cannot overwrite the file of a running
+    // node.
     await using _pidFile =
       options.pidFile === undefined
         ? undefined
@@ -79,7 +80,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
     await closeStores(options.folder, config.consensus.raft.dataFolder, log)
-    // A node must also start on a full disk.
+    // A failed write is only logged, because a node must be able to start on a full disk.
     await saveLastStart(config, options.flags, identity.peerId.toString()).catch((error: unknown) =>
       log.warn(`cannot write last-start.json: ${errorMessage(error)}`)
     )
@@ -108,9 +109,13 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   }
 }
 
-/** @returns the variables for the configuration of a `-dev` node */
+/**
+ * Removes the Kubo address from the environment of a `-dev` node, and chooses its cluster secret.
+ *
+ * @returns the variables to add when the node's configuration is created
+ */
 function prepareDevEnvironment(log: Logger): NodeJS.ProcessEnv {
-  // A node that keeps no data must not pin and unpin in a Kubo that does.
+  // A node that discards its data must not pin and unpin in a Kubo daemon whose data is permanent.
   if (process.env[KUBO_VARIABLE] !== undefined) {
     log.warn(`the environment variable ${KUBO_VARIABLE} is ignored: -dev uses the embedded IPFS node`)
     delete process.env[KUBO_VARIABLE]
@@ -134,7 +139,7 @@ async function refuseUnusableRaft(config: ServiceConfig, folder: string): Promis
 
 function logFailure(error: unknown, log: Logger): void {
   const message = `the peer cannot run: ${errorMessage(error)}`
-  // The log escapes line breaks, which would put all invalid keys into one long line.
+  // The logger escapes line breaks. A list of invalid keys is therefore logged line by line, to keep it readable.
   for (const line of error instanceof ConfigError ? message.split('\n') : [message]) log.error(line)
   if (!(error instanceof StartError) && error instanceof Error) log.debug({ stack: error.stack }, 'stack of the error')
 }

@@ -1,4 +1,7 @@
-/** Step 3 of a start: creates what every node has (IPFS node, tracker, API, metrics) around the parts of its role, and starts it all. */
+/**
+ * Step 3 of a node's start: creates the parts of its role and the parts that every peer has (IPFS node, pin tracker,
+ * API operations, metrics), and starts them.
+ */
 
 import type { RunDaemonOptions } from '@quorate/config'
 import type { ClusterPeer } from '@quorate/ports'
@@ -16,7 +19,7 @@ import { serveMetrics } from './shared/metrics.ts'
 import { createPeer, unopenedFeatures } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 
-/** What this step needs of the open node. */
+/** What this step needs from the open node. */
 export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
   readonly disks?: ReloadedDisks
@@ -31,7 +34,10 @@ export interface RunningRole extends AsyncDisposable {
   readonly features: OpenFeatures
 }
 
-/** The parts stop in the reverse order of this function, also if one of them fails to start. */
+/**
+ * Starts a server or client. Its parts stop in the reverse of the order in which they start here, also if one of them
+ * fails to start.
+ */
 export async function startRole(
   node: StartRoleComponents,
   openRole: (ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack, features: OpenFeatures) => Promise<RoleParts>,
@@ -39,7 +45,7 @@ export async function startRole(
 ): Promise<RunningRole> {
   const { config, network, endpoints, logger } = node
   await using parts = new AsyncDisposableStack()
-  // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
+  // The IPFS node takes longest to start, so it is started first. The other parts are created in the meantime.
   const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, logger('ipfs')))
   parts.use(node.disks?.follow(ipfsNode.connector))
   const features = unopenedFeatures()
@@ -83,7 +89,7 @@ export async function startRole(
   role.connect?.()
   await ipfs.started
   await role.stateComplete?.()
-  // The embedded node serves no stranger until it has its first list.
+  // The embedded IPFS node serves no blocks to nodes outside the cluster until it has received its first denylist.
   const giveDenyList = (): void => {
     if (denials.isKnown()) ipfs.connector.embedded?.setDenyList?.(endpoints.denyList.get())
   }

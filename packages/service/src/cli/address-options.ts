@@ -1,10 +1,16 @@
-/** Reads the options of a node that take addresses and ports, and fills in their templates. Called by `daemon-command.ts` and `config-flags.ts`. */
+/**
+ * Reads the options of a node that take addresses or ports, and expands the templates in addresses. Called by
+ * `daemon-command.ts` and `config-flags.ts`.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { clientHosts, fillTemplate, tcpAddress, toAdvertise } from '@quorate/config'
 import type { GivenOptions } from './given-options.ts'
 
-/** Applies `read` to the value of an option. Its error gets the name and the value as the user wrote them. */
+/**
+ * Parses the value of an address option with `read`. If that fails, the error names the option and the value as the
+ * user wrote them.
+ */
 function checked<T>(given: GivenOptions, option: string, read: (text: string) => T): T | undefined {
   const text = given.address(option)
   if (text === undefined) return undefined
@@ -20,14 +26,24 @@ function single(text: string): string {
   return text
 }
 
-/** `bind-address.ts` checks the value of `--bind` and `--advertise` against the machine. @throws {UsageError} */
+/**
+ * Reads an option that takes one address, such as `--bind`. `bind-address.ts` in `@quorate/config` later checks the
+ * address against the machine's interfaces.
+ *
+ * @throws {UsageError} if the value is invalid
+ */
 export const oneAddress = (given: GivenOptions, option: string): string | undefined => checked(given, option, single)
 
-/** The IP addresses of `--client-addr`, separated by spaces. @throws {UsageError} */
+/** Returns the IP addresses of `--client-addr`, separated by spaces. @throws {UsageError} if the value is invalid */
 export const clientAddresses = (given: GivenOptions): string | undefined =>
   checked(given, 'client-addr', (text) => clientHosts(text).join(' '))
 
-/** @returns `withPort`: the multiaddress, if `--advertise-wan` names a port. @throws {UsageError} */
+/**
+ * Reads `--advertise-wan`.
+ *
+ * @returns the host, and in `withPort` the complete multiaddress if the option includes a port
+ * @throws {UsageError} if the value is invalid
+ */
 export function wideAreaAddress(given: GivenOptions): { host: string | undefined; withPort: string | undefined } {
   const address = checked(given, 'advertise-wan', (text) => toAdvertise(single(text)))
   return {
@@ -36,7 +52,12 @@ export function wideAreaAddress(given: GivenOptions): { host: string | undefined
   }
 }
 
-/** @returns -1 for none. @throws {UsageError} */
+/**
+ * Reads an option that takes a port.
+ *
+ * @returns the port, -1 if the listener is turned off, or undefined if the option is not given
+ * @throws {UsageError} if the value is invalid
+ */
 export function portOf(
   given: GivenOptions,
   option: string,

@@ -1,4 +1,7 @@
-/** `quorate-service admin-token`: prints a new admin token of the server that runs in the folder. Called by `main.ts`. */
+/**
+ * Implements `quorate-service admin-token`, which asks the server that is running in a data folder for a new admin
+ * token and prints it. Called by `main.ts`.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { requireConfig } from '@quorate/config'

@@ -1,4 +1,7 @@
-/** Turns the options of a node that set a key of the configuration into values of that key's variable. Called by `daemon-command.ts`. */
+/**
+ * Handles the command-line options that set a configuration key. Each option is converted to a value of the environment
+ * variable for that key. Called by `daemon-command.ts`.
+ */
 
 import { hkdfSync } from 'node:crypto'
 import { type ConfigFlag, defaultDomains, type Environment } from '@quorate/config'
@@ -6,7 +9,9 @@ import { portOf, wideAreaAddress } from './address-options.ts'
 import type { GivenOptions } from './given-options.ts'
 import { autoJoinFlags, joinListValue } from './join-flags.ts'
 
-/** Reads an option that is given. Undefined: it sets nothing. */
+/**
+ * Converts an option that was given to the value of its variable. Returns undefined if the variable is not to be set.
+ */
 type Read = (given: GivenOptions, option: string) => string | undefined
 
 const asText: Read = (given, option) => given.text(option)
@@ -19,7 +24,7 @@ const asAddresses: Read = (given, option) => {
 
 const asTruth: Read = (given, option) => String(given.truth(option))
 
-/** The port of a listener on loopback. `--client-addr` changes its address. */
+/** Converts a port to a listen address on loopback. `--client-addr` can change the IP address afterwards. */
 const asListener =
   (transport: string): Read =>
   (given, option) => {
@@ -27,7 +32,10 @@ const asListener =
     return port === -1 ? '' : `/ip4/127.0.0.1/${transport}/${port}`
   }
 
-/** The label is part of the protocol: with another one, nodes with the same key could not connect. */
+/**
+ * Derives the cluster secret from a Consul gossip key. The HKDF label is part of the protocol. If it changed, nodes
+ * with the same key could not connect.
+ */
 const asSecret: Read = (given, option) => {
   const text = given.text(option)?.trim() ?? ''
   const key = Buffer.from(text, 'base64')
@@ -79,7 +87,12 @@ const rows: readonly (readonly [option: string, variable: string, read: Read])[]
   ['ui', 'CLUSTER_RESTAPI_UI', asTruth]
 ]
 
-/** A variable overrides a file, and the command line overrides both. @throws {UsageError} */
+/**
+ * Returns the configuration values that the options set. An environment variable overrides a file, and the command line
+ * overrides both.
+ *
+ * @throws {UsageError} if a value is invalid
+ */
 export function configFlags(given: GivenOptions, env: Environment): ConfigFlag[] {
   const flags = rows.flatMap(([option, variable, read]) => {
     if (!given.has(option) || (given.isFromFile(option) && env[variable])) return []

@@ -1,6 +1,7 @@
 /**
- * Reads the options of `daemon` and `agent`. Both run a peer. `agent` takes the command lines of `consul agent`, and creates its folder if necessary.
- * `main.ts` loads this file only for these commands.
+ * Reads the options of the commands `daemon` and `agent`, which both run a peer. `agent` accepts the command line of
+ * `consul agent`, and creates the data folder if necessary. `main.ts` loads this file only for commands that run a
+ * peer.
  */
 
 import { type ConfigFlag, type Environment, peerIdOf, type RunDaemonOptions } from '@quorate/config'
@@ -14,24 +15,29 @@ import { GivenOptions } from './given-options.ts'
 
 type Parsed = Readonly<Record<string, unknown>>
 
-/** No file and no variable may connect a node of `-dev` with strangers. */
+/** Settings that `-dev` enforces, so that no file or variable can connect the node to the public network. */
 const isolation = [
   ['CLUSTER_EMBEDDED_NETWORK', 'private'],
   ['CLUSTER_MDNSINTERVAL', '0s'],
   ['CLUSTER_AUTOJOIN', 'false']
 ] as const
 
-/** The options that messages of the daemon name. */
+/** The options that the daemon mentions in its messages. It is told how the user spelled each of them. */
 const named = ['bootstrap-single', 'bootstrap-expect', 'bind', 'advertise', 'data-dir', 'pid-file']
 
-/** @throws {UsageError} if options are invalid, or contradict each other */
+/**
+ * Combines the command line, the environment and Consul's keys in configuration files into the options of the daemon.
+ *
+ * @throws {UsageError} if options are invalid or contradict each other
+ */
 export async function readDaemonOptions(
   parsed: Parsed,
   line: CommandLine,
   env: Environment,
   { isAgent }: { readonly isAgent: boolean }
 ): Promise<RunDaemonOptions> {
-  // In the order of the command line within each option. yargs does not tell the order between the two.
+  // All files come before all folders, because yargs keeps the order of the values of one option, but not the order
+  // between two options.
   const configFiles = [...paths(parsed['config-file']), ...paths(parsed['config-dir'])]
   const files =
     configFiles.length === 0
@@ -110,7 +116,7 @@ function roleOf(
     if (one !== false && other !== false) throw new UsageError(`cannot use ${one}${about}, with ${other}${reason}`)
   const bootstrapSingle = single !== false || dev !== false
   const hasExpect = given.has('bootstrap-expect') && (expect !== false || !given.isFromFile('bootstrap-expect'))
-  // As `consul agent`, which is a client unless it is told to be a server.
+  // Like `consul agent`, the `agent` command runs a client unless an option asks for a server.
   const isServer = server !== false || bootstrapSingle || hasExpect
   return { bootstrapSingle, server: server !== false, client: client !== false || (isAgent && !isServer) }
 }
@@ -144,7 +150,8 @@ function logLevels(given: GivenOptions, env: Environment): string {
 function checkedBootstrap(given: GivenOptions): readonly string[] {
   if (!given.has('bootstrap')) return []
   const addresses = list(given.all('bootstrap'))
-  // For example `--bootstrap "$ADDRESS"` with an unset variable. The peer must not start a new cluster instead of joining one.
+  // This happens with `--bootstrap "$ADDRESS"` if the variable is unset. The peer must not start a new cluster instead
+  // of joining one.
   if (addresses.length === 0)
     throw given.error(
       'bootstrap',

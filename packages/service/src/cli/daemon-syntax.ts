@@ -1,12 +1,12 @@
-/** The options of `daemon` and `agent`, and their help. Used by `main.ts` and `daemon-words.ts`. */
+/** Declares the options of `daemon` and `agent` with their help texts. Used by `main.ts` and `daemon-words.ts`. */
 
 import type { Argv, Options } from 'yargs'
 import { flagOption, textOption as text } from '../node/terminal/values.ts'
 
-// Without a default, because a file decides if the command line does not.
+// These switches have no default, so that a configuration file can set them when the command line does not.
 const toggle = (describe: string) => ({ type: 'boolean', describe }) as const
 
-/** What both commands take. */
+/** The options that both `daemon` and `agent` accept. */
 export const nodeOptions: Readonly<Record<string, Options>> = {
   dev: toggle('try it out: one server on loopback that needs no secret and leaves nothing on disk'),
   server: toggle('a server that starts no cluster by itself: it waits until it can join one'),

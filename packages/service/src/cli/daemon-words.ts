@@ -1,6 +1,6 @@
 /**
- * Rewrites the arguments of `daemon` and `agent` from the forms of `consul agent` to those that yargs reads. Otherwise yargs would read `-server` as
- * six letters, and `-server=1` as false. Called by `main.ts`.
+ * Rewrites the arguments of `daemon`, `agent` and `join` from the syntax of `consul agent` to the syntax of yargs.
+ * Otherwise yargs would read `-server` as six one-letter options, and `-server=1` as false. Called by `main.ts`.
  */
 
 import { UsageError } from '../node/terminal/values.ts'
@@ -9,24 +9,28 @@ import { type MissingOption, missingOptions } from './missing-options.ts'
 
 export interface CommandLine {
   readonly words: readonly string[]
-  /** Each option as the user typed it, by its long name. */
+  /** Maps the long name of each option to the spelling that the user typed. */
   readonly typed: ReadonlyMap<string, string>
   readonly warnings: readonly string[]
 }
 
-/** Names of `consul agent` that differ from ours. */
+/** Maps option names of `consul agent` to Quorate's names, where the two differ. */
 const consulNames: ReadonlyMap<string, string> = new Map([
   ['dc', 'datacenter'],
   ['log-level', 'loglevel']
 ])
 
-/** The spellings of Go's `strconv.ParseBool`. */
+/** Parses a boolean in the spellings that Go's `strconv.ParseBool` accepts. Returns undefined for any other text. */
 function truthOf(text: string): boolean | undefined {
   if (/^(?:1|t|true)$/i.test(text)) return true
   return /^(?:0|f|false)$/i.test(text) ? false : undefined
 }
 
-/** @throws {UsageError} for an option that is refused, or has a value that it cannot have */
+/**
+ * Rewrites the arguments for yargs. Unsupported options of Consul are dropped with a warning, or refused.
+ *
+ * @throws {UsageError} if an option is refused or has an invalid value
+ */
 export function readCommandLine(args: readonly string[]): CommandLine {
   const start = args.findIndex(
     (word, at) =>
@@ -59,7 +63,10 @@ export function readCommandLine(args: readonly string[]): CommandLine {
   return { words, typed, warnings: [...warnings.values()] }
 }
 
-/** Undefined unless the word is a long option, with one dash or two. `next` is the following word, unless that is an option. */
+/**
+ * Parses a word as a long option with one or two dashes, and returns undefined if it is not one. In the result,
+ * `attached` is the text after `=`, and `next` is the following word unless that word is an option too.
+ */
 function readOption(word: string, following: string | undefined) {
   const [, dashes, written, attached] = /^(--?)([a-z][\w-]+)(?:=(.*))?$/s.exec(word) ?? []
   if (written === undefined) return undefined
@@ -73,16 +80,22 @@ function readOption(word: string, following: string | undefined) {
 
 type LongOption = NonNullable<ReturnType<typeof readOption>>
 
-/** @param typed - gets the option @returns the word for yargs; undefined if it stays as it is */
+/**
+ * Converts one option to the syntax of yargs.
+ *
+ * @param typed - receives the spelling that the user typed
+ * @returns the word for yargs, or undefined if the original word can stay
+ */
 function rewrite(given: LongOption, command: string, typed: Map<string, string>): string | undefined {
   const { written, asTyped, attached, next } = given
-  // The word after an option of `join` may be the invitation, which is longer than any name or address.
+  // With `join`, the word after an option may be the invitation instead of the option's value. An invitation is longer
+  // than any name or address.
   const isInvitation = command === 'join' && next !== undefined && next.length > 64 && !next.includes('{{')
   const value = attached ?? (isInvitation ? undefined : next)
   const name = longName(written, value, command)
   if (name === 'bootstrap') requireAddress(asTyped, value)
   const option = Object.hasOwn(nodeOptions, name) ? nodeOptions[name] : undefined
-  // Under `daemon`, another word with one dash is a group of letters, such as `-xd`.
+  // Except with `agent`, any other word with one dash is a group of one-letter options, such as `-xd`.
   if (option === undefined && command !== 'agent' && !['bootstrap', 'loglevel', 'help'].includes(name)) return undefined
   typed.set(name, asTyped)
   if (attached === undefined) return `--${name}`
@@ -96,7 +109,12 @@ function longName(written: string, value: string | undefined, command: string): 
   return written === 'bootstrap' && command === 'agent' ? 'bootstrap-single' : (consulNames.get(written) ?? written)
 }
 
-/** @returns the warning, unless the option asks for nothing. @throws {UsageError} if it is refused */
+/**
+ * Handles an option of Consul that Quorate does not support.
+ *
+ * @returns a warning that the option is ignored, or undefined if its value turns the feature off anyway
+ * @throws {UsageError} if the option is refused
+ */
 function judge(asTyped: string, option: MissingOption, value: string | undefined): string | undefined {
   const given = option.isSwitch === true ? String(requireTruth(asTyped, value ?? 'true')) : value
   if (given !== undefined && given === option.off) return undefined
@@ -110,7 +128,10 @@ function requireTruth(asTyped: string, text: string): boolean {
   throw new UsageError(`cannot use ${asTyped}=${text}: it must be true or false`)
 }
 
-/** `--bootstrap $ADDRESS` with an unset variable must not start a cluster, as `-bootstrap` of Consul would. */
+/**
+ * Refuses `--bootstrap` without an address. Otherwise `--bootstrap $ADDRESS` with an unset variable would start a new
+ * cluster, which is what Consul's `-bootstrap` means.
+ */
 function requireAddress(asTyped: string, value: string | undefined): void {
   if (value !== undefined && !value.startsWith('-') && truthOf(value) === undefined) return
   throw new UsageError(

@@ -1,14 +1,17 @@
-/** The options of a node from the command line and, below it, from Consul's keys in its files. Used by `daemon-command.ts` and the files that it calls. */
+/**
+ * Gives access to the options of a node. They come from the command line or, with lower precedence, from Consul's keys
+ * in configuration files. Used by `daemon-command.ts` and the files that it calls.
+ */
 
 import { UsageError } from '../node/terminal/values.ts'
 import type { CommandLine } from './daemon-words.ts'
 
 type Values = Readonly<Record<string, unknown>>
 
-/** Both by the long name of the option. */
+/** The options that configuration files set. Both records are keyed by the option's long name. */
 interface FileOptions {
   readonly options: Values
-  /** The key and the file, for messages. */
+  /** The key and the file that set each option, for messages. */
   readonly origins: Readonly<Record<string, string>>
 }
 
@@ -30,42 +33,52 @@ export class GivenOptions {
     return this.#value(option) !== undefined
   }
 
-  /** Whether only a file sets it. */
+  /** Returns whether the option is set by a file and not on the command line. */
   isFromFile(option: string): boolean {
     return this.#parsed[option] === undefined && this.has(option)
   }
 
-  /** The option as it was typed, or the key and the file that set it. */
+  /**
+   * Returns the name of the option for messages: the spelling that the user typed, or the key and the file that set it.
+   */
   nameOf(option: string): string {
     return (this.isFromFile(option) ? this.#files.origins[option] : this.#typed.get(option)) ?? `--${option}`
   }
 
-  /** Undefined if it is not given. */
+  /** Returns the value of a switch, or undefined if it is not given. */
   truth(option: string): boolean | undefined {
     const value: unknown = [this.#value(option)].flat().at(-1)
     return typeof value === 'boolean' ? value : undefined
   }
 
-  /** The last value. @throws {UsageError} if it is empty, as with `--join "$ADDRESS"` and an unset variable */
+  /**
+   * Returns the last value of an option, or undefined if it is not given.
+   *
+   * @throws {UsageError} if the value is empty, as with `--join "$ADDRESS"` and an unset variable
+   */
   text(option: string): string | undefined {
     const value = textsOf(this.#value(option)).at(-1)
     if (value === '') throw this.error(option, 'it has no value')
     return value
   }
 
-  /** @throws {UsageError} if the command line repeats it */
+  /**
+   * Returns the value of an option that takes one address.
+   *
+   * @throws {UsageError} if the command line repeats the option
+   */
   address(option: string): string | undefined {
     const { length } = textsOf(this.#parsed[option])
     if (length > 1) throw new UsageError(`cannot use ${this.nameOf(option)} ${length} times: it takes one address`)
     return this.text(option)
   }
 
-  /** The values of the files, and then those of the command line. */
+  /** Returns all values of an option: first the values from files, then the values from the command line. */
   all(option: string): string[] {
     return [...textsOf(this.#files.options[option]), ...textsOf(this.#parsed[option])]
   }
 
-  /** @param value - left out if it is a secret */
+  /** Creates the error for an invalid option. @param value - the value to show. Omit it if it is a secret */
   error(option: string, reason: string, value?: string): UsageError {
     const shown = value === undefined ? '' : ` ${JSON.stringify(value)}`
     return new UsageError(`cannot use ${this.nameOf(option)}${shown}: ${reason}`)

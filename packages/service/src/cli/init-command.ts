@@ -1,4 +1,6 @@
-/** `quorate-service init [source-url]`. Called by `main.ts`. `node/data-folder/init.ts` creates the folder. */
+/**
+ * Implements `quorate-service init [source-url]`. `node/data-folder/init.ts` creates the folder. Called by `main.ts`.
+ */
 
 import type { InitOptions } from '../node/data-folder/init.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
@@ -11,7 +13,7 @@ export interface InitArguments {
   readonly peers: readonly string[]
   readonly force: boolean
   readonly randomPorts: boolean
-  /** `embedded`, or the address of Kubo's RPC API. Undefined: the environment decides. */
+  /** Either `embedded` or the address of Kubo's RPC API. If undefined, the environment decides. */
   readonly ipfs: string | undefined
 }
 
@@ -29,7 +31,7 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     io.err(`cannot use the source ${init.sourceUrl}: it must be an http or https address\n`)
     return 1
   }
-  // Loaded only here, because the key functions of libp2p would slow down commands such as `version`.
+  // The import is dynamic, because loading libp2p's key functions would slow down commands such as `version`.
   const { initFolder } = await import('../node/data-folder/init.ts')
   using questions = new Questions(io)
   const options: InitOptions = {

@@ -1,4 +1,7 @@
-/** `quorate-service join <invitation>`: configures this machine as a member of the cluster that has invited it. The daemon then starts and joins. */
+/**
+ * Implements the first half of `quorate-service join <invitation>`, which configures this machine as a member of the
+ * inviting cluster. The daemon then starts and joins.
+ */
 
 import { exists } from '@quorate/base/disk'
 import { type Environment, kuboOf, loadConfig, peerIdOf } from '@quorate/config'
@@ -16,16 +19,18 @@ import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 
 /**
- * The command may stay in a unit file: a machine that has used the invitation starts as `daemon` does.
+ * Redeems the invitation and writes the configuration. The command can stay in a systemd unit, because on a machine
+ * that has already joined it simply starts the daemon.
  *
- * @returns addresses of members, for `--bootstrap`
- * @throws {StartError} if the folder is configured for another cluster, or the cluster refuses. Then no configuration was written
+ * @returns the addresses of members to join through, as for `--bootstrap`
+ * @throws {StartError} if the folder is configured for another cluster, or if the cluster refuses the invitation. No
+ *   configuration is written in that case
  */
 export async function prepareJoin(folder: string, invitation: string, io: CommandIo): Promise<readonly string[]> {
   const layout = folderLayout(folder)
   if (await exists(layout.config)) return await joinAgain(folder, invitation, io)
   await makePrivateFolder(folder)
-  // Saved first, because only this identity can use the invitation again if the answer is lost.
+  // The identity is saved first. If the response is lost, only this identity can use the invitation again.
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)
     await saveIdentity(folder, await createIdentity())
   const { privateKey } = await loadIdentity(folder, io.env)
@@ -46,7 +51,8 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })
-  // Lines of the operator stay in the peerstore, so a later start recognizes the inviting peer.
+  // The address is added like an operator's entry, which the daemon never removes from the peerstore. A later `join`
+  // can therefore recognize the inviting peer.
   await new PeerstoreFile((await loadConfig(folder, io.env)).cluster.peerstoreFile).add(addresses.slice(0, 1))
   const [answered] = addresses
   io.err(
@@ -55,7 +61,10 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
   return addresses
 }
 
-/** The two replication factors are taken together, because one alone may contradict the operator's value of the other. */
+/**
+ * Converts the settings that the inviting cluster shares to configuration variables. The two replication factors are
+ * adopted together or not at all, because one of them could contradict the operator's value for the other.
+ */
 function variablesOf(
   { isPrivate, replicationFactorMin, replicationFactorMax }: SharedSettings,
   env: Environment
@@ -70,11 +79,14 @@ function variablesOf(
   }
 }
 
-/** For a folder with a configuration. The invitation is not sent, because it is used up or has expired. */
+/**
+ * Handles `join` in a folder that already has a configuration. The invitation is not sent again, because it is used up
+ * or has expired.
+ */
 async function joinAgain(folder: string, invitation: string, io: CommandIo): Promise<readonly string[]> {
   const { addresses } = parseInvitation(invitation)
   const { cluster, consensus } = await loadConfig(folder, io.env)
-  // The daemon reports damaged files.
+  // Read errors are ignored here, because the daemon reports damaged files when it starts.
   const group = await readGroup(consensus.raft.dataFolder).catch(() => undefined)
   const client = await readClientFile(folder).catch(() => undefined)
   const known = [

@@ -1,12 +1,21 @@
-/** Reads the options for joining whose values are not plain texts. Called by `config-flags.ts`. */
+/**
+ * Converts the values of `--join`, `--retry-join` and `--auto-join` to configuration variables. Called by
+ * `config-flags.ts`.
+ */
 
 import { type ConfigFlag, joinListText } from '@quorate/config'
 
-/** The value of the variable for a repeated `--join` or `--retry-join`. Empty if the option has no value. */
+/**
+ * Combines the values of a repeated `--join` or `--retry-join` into the text of one variable. The text is empty if the
+ * option has no value.
+ */
 export const joinListValue = (value: unknown): string =>
   joinListText([value].flat().filter((item) => typeof item === 'string'))
 
-/** `--auto-join [NAME]`. `true` and `false` are not names, because the option also works as a switch. */
+/**
+ * Converts `--auto-join [NAME]`. The values `true` and `false` are not taken as names, because the option also works as
+ * a switch.
+ */
 export function autoJoinFlags(value: unknown): readonly ConfigFlag[] {
   const given: unknown = [value].flat().at(-1)
   if (given === undefined || given === false || given === 'false') return []

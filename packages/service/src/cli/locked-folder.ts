@@ -1,10 +1,10 @@
-/** Runs the commands that change the folder of a stopped peer, such as `recover` and `state import`. */
+/** Locks the data folder for commands that change the data of a stopped peer, such as `recover` and `state import`. */
 
 import { requireConfig, type ServiceConfig } from '@quorate/config'
 import { loadCommandConfig } from '../node/terminal/command-config.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
 
-/** Runs a command that changes the folder of a stopped peer, with its lock. @returns the exit code of the command */
+/** Locks the folder, loads its configuration, and runs the command. @returns the exit code of the command */
 export async function withLockedFolder(
   folder: string,
   io: CommandIo,

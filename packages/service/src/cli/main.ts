@@ -1,9 +1,11 @@
 /**
- * The command line of `quorate-service`: its options and commands, which are those of `ipfs-cluster-service`. Called by `bin.ts`.
+ * Defines the command line of `quorate-service`, which accepts the commands and options of `ipfs-cluster-service`.
+ * Called by `bin.ts`.
  *
- * Each command loads its code when it runs, so that `version`, `--help` and `init` do not load the libraries of the daemon.
+ * Each command loads its code only when it runs, so that `version`, `--help` and `init` do not load the libraries of
+ * the daemon.
  *
- * The exit code is 0 for success and 1 for failure. The daemon has its own exit codes.
+ * The exit code is 0 for success and 1 for failure. The daemon and some `migrate` commands define their own exit codes.
  */
 
 import { escapeBidi } from '@quorate/base/escape-bidi'
@@ -17,14 +19,14 @@ import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import { migrateCommands } from './migrate-syntax.ts'
 
-/** Runs the daemon until it ends; resolves with the exit code. */
+/** Runs the daemon until it ends, and resolves with the exit code. */
 export type RunDaemon = (options: RunDaemonOptions) => Promise<number>
 
 /**
  * Runs one command.
  *
- * @param args the arguments after the name of the program
- * @param loadDaemon loads the daemon when it is asked for
+ * @param args - the arguments after the name of the program
+ * @param loadDaemon - loads the code of the daemon. It is called only for commands that run a peer
  * @returns the exit code
  */
 export async function main(
@@ -45,7 +47,8 @@ export async function main(
     const line = readCommandLine(withFileOption(args))
     const words = [...line.words]
     const parser = commands(yargs(words), { io, line, loadDaemon, exit })
-    // With a callback, yargs returns its output instead of printing it. Output means that help or the version was requested.
+    // Given a callback, yargs passes its output to it instead of printing it. It has output only if help or the version
+    // was requested.
     await parser.parseAsync(words, {}, (_error: unknown, _parsed: unknown, output: string) => {
       if (output !== '') io.out(`${output}\n`)
     })
@@ -56,20 +59,23 @@ export async function main(
   return exitCode
 }
 
-/** `-f` is `--force`, but names the file of `state export`, as in IPFS Cluster. */
+/**
+ * Rewrites `-f` to `--file` after `state export`, as IPFS Cluster defines it. Everywhere else, `-f` means `--force`.
+ */
 function withFileOption(args: readonly string[]): string[] {
   const at = args.findIndex((word, index) => word === 'export' && args[index - 1] === 'state')
   return args.map((word, index) => (at >= 0 && index > at ? word.replace(/^-f(?==|$)/, '--file') : word))
 }
 
-/** The message of an expected error is enough for the user. A bug needs its stack trace. */
+/**
+ * Returns the text to print for an error: only the message for an expected error, and the stack trace for a likely bug.
+ */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const isFault = error instanceof TypeError || error instanceof ReferenceError || error.message === ''
   return isFault ? (error.stack ?? String(error)) : error.message
 }
 
-/** What the commands need. */
 interface Context {
   readonly io: CommandIo
   readonly line: CommandLine
@@ -116,7 +122,8 @@ function withGlobalOptions(parser: Argv) {
     parser
       .scriptName('quorate-service')
       .usage('$0 <command>\n\nA peer that keeps IPFS pins replicated over a group of peers.')
-      // `--no-trust` is the name of an option, not the denial of one; a repeated option of one value takes the last.
+      // Negation is off because `--no-trust` is an option of its own. Repeated options are collected into arrays, and
+      // an option that takes one value uses the last.
       .parserConfiguration({ 'boolean-negation': false, 'duplicate-arguments-array': true })
       .exitProcess(false)
       .showHelpOnFail(false)
@@ -133,7 +140,8 @@ function withGlobalOptions(parser: Argv) {
       .option('debug', { alias: 'd', ...flagOption('log everything') })
       .option('loglevel', { alias: 'l', ...textOption('comma list of level and component:level [default: info]') })
       .fail((message: string | null, error: Error | undefined) => {
-        // Without quotes, the words of `-retry-join provider=aws secret_access_key=…` are unknown arguments.
+        // If `-retry-join provider=aws secret_access_key=…` is written without quotes, its words are reported as
+        // unknown arguments. Their values are hidden because they may be secrets.
         const shown = message?.startsWith('Unknown') === true ? message.replace(/=[^\s,]+/g, '=…') : message
         throw error ?? new UsageError(`${shown ?? 'unknown command'}\nSee quorate-service --help`)
       })

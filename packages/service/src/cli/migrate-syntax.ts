@@ -1,4 +1,7 @@
-/** The commands and options of `quorate-service migrate`. Called by `main.ts`. */
+/**
+ * Declares the subcommands and options of `quorate-service migrate`. `features/move-in/` implements them. Called by
+ * `main.ts`.
+ */
 
 import type { Argv } from 'yargs'
 import { configFolder, namedFolder } from '../node/data-folder/paths.ts'

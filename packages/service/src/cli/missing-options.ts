@@ -1,13 +1,14 @@
 /**
- * The options of `consul agent` that Quorate lacks. If it is harmless to ignore one, the node warns once. If that would change its role or weaken its
- * security, it refuses to start and names the replacement. Used by `daemon-words.ts`. `docs/move-in/consul.md` lists them.
+ * Lists the options of `consul agent` that Quorate does not support. If ignoring an option is harmless, the node logs
+ * one warning. If ignoring it would change the node's role or weaken its security, the node refuses to start and names
+ * the replacement. Used by `daemon-words.ts`. `docs/move-in/consul.md` has the same list.
  */
 
 export interface MissingOption {
-  /** It takes no value, except after `=`. */
+  /** Set if the option is a switch, which takes a value only in the form `-option=value`. */
   readonly isSwitch?: true
   readonly isRefused?: true
-  /** The value with which it asks for nothing. */
+  /** The value that turns the option's feature off. With this value, the option is accepted without a warning. */
   readonly off?: string
   readonly reason: string
 }

@@ -1,6 +1,7 @@
 /**
- * `quorate-service recover`: prints what a recovery from this peer keeps and loses, asks for confirmation, and runs it
- * (`cluster/bootstrap/recover.ts`). With `--dry-run` it only prints the log position, so that the operator can choose the peer with the latest data.
+ * Implements `quorate-service recover`. It prints what a recovery from this server would keep and lose, asks for
+ * confirmation, and runs the recovery (`cluster/bootstrap/recover.ts`). With `--dry-run` it only prints the position of
+ * the Raft log, so that the operator can choose the server with the latest data.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -46,9 +47,10 @@ export async function runRecover(init: RecoverArguments, io: CommandIo): Promise
 }
 
 /**
- * Returns the given peers except for this one.
+ * Returns the peers that the recovered cluster will wait for, which are the named peers except for this one.
  *
- * @throws {StartError} unless all are peer IDs of members of the old cluster, or of those awaited since a recovery before, and this peer is among them
+ * @throws {StartError} if this peer is not named, or if a name is not the ID of a known peer. Known peers are the
+ *   members of the old cluster, and the peers that an earlier recovery is still waiting for
  */
 function awaitedOf(
   named: readonly string[],
@@ -63,7 +65,7 @@ function awaitedOf(
   }
   const awaited = [...new Set(peers)].filter((peer) => peer !== id)
   const known = [...new Set([...members, ...(group.awaited ?? [])])]
-  // Of a log that is damaged the last members may not be known.
+  // If the log is damaged, the latest members may be unknown, so any peer is accepted.
   const strangers = damage === undefined ? awaited.filter((peer) => !known.includes(peer)) : []
   if (strangers.length > 0) {
     throw new StartError(
@@ -81,6 +83,7 @@ function canonicalPeerId(text: string): string {
   }
 }
 
+/** Describes how far a server's Raft log goes, so that the operator can compare servers. */
 export function describePosition(position: FolderPosition, id: string): string {
   const { group, end, committedIndex, term, voters, pinCount, damage } = position
   const open = end.index - Math.min(committedIndex, end.index)

@@ -1,6 +1,6 @@
 /**
- * `quorate-service state export|import|cleanup|version`: exports the pinset of this peer to a file and imports it. Called by `main.ts`.
- * The flags and the file format are those of `ipfs-cluster-service state`.
+ * Implements `quorate-service state export`, `import`, `cleanup` and `version`, which work on the pinset of this peer.
+ * The flags and the file format are the same as in `ipfs-cluster-service state`. Called by `main.ts`.
  */
 
 import { open, rm } from 'node:fs/promises'
@@ -14,10 +14,16 @@ import { loadCommandConfig, lockUnlessRunning } from '../node/terminal/command-c
 import type { CommandIo } from '../node/terminal/io.ts'
 import { withLockedFolder } from './locked-folder.ts'
 
-/** Size of each write. */
+/** An export is written in chunks of about this many characters. */
 const CHUNK_CHARACTERS = 256 * 1024
 
-/** @param file - undefined: stdout. @param withoutOwners - lets it leave out the owners and their pins. @returns the exit code */
+/**
+ * Writes all pins to a file, whether the peer is running or stopped.
+ *
+ * @param file - the path to write, or undefined for standard output
+ * @param withoutOwners - allows an export from a cluster with owners, which leaves out the owners and their pins
+ * @returns the exit code
+ */
 export async function runStateExport(
   folder: string,
   file: string | undefined,
@@ -56,7 +62,7 @@ async function exportRunning(
   const options = await findRunningPeer(config, io.env, credentials, advice)
   const client = createClient(options)
   io.err(`The peer is running: asking it at ${options.multiaddr}\n`)
-  // A daemon of an older release has no names.
+  // Errors are ignored, because a daemon of an older release has no route for names.
   noteNames((await client.names.list().catch(() => [])).length, io)
   const ifKnown = <T>(rows: Promise<T[]>): Promise<T[]> =>
     rows.catch((error: unknown) =>
@@ -65,7 +71,8 @@ async function exportRunning(
   const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
   const series = await ifKnown(Array.fromAsync(client.backup.series()))
   noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine), io)
-  // The list of pins lacks those that were replaced, although they may be the only complete versions.
+  // The ordinary list of pins omits replaced pins, although they may be the only complete versions of their content. If
+  // there are any, the backup route is used instead.
   const replaced = await ifKnown(Array.fromAsync(client.replacements()))
   if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
@@ -79,7 +86,10 @@ async function exportRunning(
   return await write(ofOperators())
 }
 
-/** The format of the file has no owners. An import would give their pins to the operators, without their names and metadata. */
+/**
+ * Refuses to export from a cluster with owners, unless `--without-owners` is given. The file format cannot represent
+ * owners. An import would give their pins to the operators, and lose the owners' names and metadata for them.
+ */
 function checkOwners(count: number, withoutOwners: boolean, io: CommandIo): void {
   if (count === 0) return
   const lack = `the owners of the cluster (${count}) and their pins. Save them with: quorate-ctl backup create`
@@ -167,7 +177,8 @@ async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: Write
     }
   }
   const count = await write(counted())
-  // IPFS Cluster reuses one object for all pins of its log (see `pin-codec.ts`).
+  // IPFS Cluster reuses one object when it decodes the pins of its log, so a pin can inherit the expiry of an earlier
+  // one (see `state/pin-codec.ts`).
   if (expiring > 0) {
     io.err(
       `Warning: ${expiring} pins expire, the first at ${new Date(firstMs).toISOString()}. IPFS Cluster may have given them the expiry ` +
@@ -218,20 +229,22 @@ async function writeChunks(path: string, chunks: AsyncIterable<string>): Promise
 
 export interface ImportArguments {
   readonly folder: string
-  /** Undefined: stdin. */
+  /** The file to read, or undefined for standard input. */
   readonly file: string | undefined
-  /** For all pins. 0: as in the file; -1: on all peers. */
+  /** Overrides the minimum replication factor of all pins. 0 keeps the values in the file, and -1 means all peers. */
   readonly replicationMin: number
   readonly replicationMax: number
-  /** The peers that will hold every pin. Empty: as in the file. */
+  /** The peers to which every pin is allocated. If empty, the allocations in the file are kept. */
   readonly allocations: readonly string[]
   /** Do not ask for confirmation. */
   readonly force: boolean
 }
 
 /**
- * @returns the exit code: always 0, also if the user declined
- * @throws {SyntaxError} if an allocation is not a peer ID. No peer would hold the pins
+ * Reads pins from a file and stages them in the data folder. The server commits them at its next start.
+ *
+ * @returns the exit code, which is always 0, even if the user declined
+ * @throws {SyntaxError} if an allocation is not a peer ID, because no peer would then store the pins
  */
 export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')
@@ -247,14 +260,16 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
         'Cannot import pins here: this peer is a client, which does not store the pins of the cluster. Stop a server, and import them there'
       )
     }
-    // A stream that opens the file itself fails before anything reads from it, which would end the process.
+    // The file is opened here and not by the stream. A stream would emit its error before anything listens, which would
+    // crash the process.
     await using file = init.file === undefined ? undefined : await open(init.file)
     const what = 'The pins of the cluster will be replaced by those of the file when this peer is started.'
     if (!init.force && !(await questions.confirm(what))) return 0
     const source = file?.createReadStream({ highWaterMark: 256 * 1024 }) ?? io.stdin
     const pins = readPins(source as AsyncIterable<Uint8Array>, init.file ?? 'standard input')
     const startMs = performance.now()
-    // The time of a pin is stored in whole seconds. This command ends after the current second, so that the pins of clients are newer from then on.
+    // Pin timestamps are stored in whole seconds. The command waits until the current second is over, so that every pin
+    // that a caller adds afterwards is newer than the import.
     const nextSecondMs = (Math.floor(Date.now() / 1000) + 1) * 1000
     const count = await stagePins(
       folderLayout(init.folder).imports,
@@ -277,7 +292,7 @@ async function* changed(
   const changes: Partial<Pin> = {
     ...(replicationMin === 0 ? {} : { replicationFactorMin: replicationMin }),
     ...(replicationMax === 0 ? {} : { replicationFactorMax: replicationMax }),
-    // A pin of all peers has no allocations.
+    // A pin that is replicated to all peers has no allocations, so the empty list replaces the allocations in the file.
     ...(allocations.length > 0 || replicationMin === -1 ? { allocations } : {})
   }
   if (Object.keys(changes).length === 0) return yield* lists
@@ -285,14 +300,18 @@ async function* changed(
   for await (const pins of lists) {
     yield pins.map((pin) => {
       const { replicationFactorMin: min, replicationFactorMax: max } = { ...pin, ...changes }
-      // Those of the file count as they are.
+      // The factors are validated only if an option changes them. Factors from the file are accepted as they are.
       if (replicationMin !== 0 || replicationMax !== 0) checkFactors(min, max)
       return { ...pin, ...changes }
     })
   }
 }
 
-/** @returns the exit code: always 0, also if the user declined */
+/**
+ * Moves the consensus data of a stopped peer to a backup folder, so that the peer starts with an empty state.
+ *
+ * @returns the exit code, which is always 0, even if the user declined
+ */
 export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<number> {
   const { backUpData } = await import('../cluster/bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../node/data-folder/group-file.ts')
@@ -302,7 +321,8 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
     if (!force && !(await questions.confirm(what))) return 0
     const backup = await backUpData(config)
     await rm(folderLayout(folder).imports, { recursive: true, force: true })
-    // Deleted last. If this is interrupted before, the peer can still return to its cluster.
+    // The membership file is deleted last. If the command is interrupted earlier, the peer can still return to its
+    // cluster.
     await removeMembership(folder)
     io.err(
       `${backup === undefined ? 'There was nothing to clean up.' : `What was here is in ${backup}.`} ` +
@@ -316,7 +336,7 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
   })
 }
 
-/** The version of the format in which this release stores the pinset. */
+/** Returns the version of the format in which this release stores the pinset. */
 export async function stateVersion(): Promise<number> {
   return (await import('../node/data-folder/formats.ts')).storeFormats.state.version
 }

@@ -1,7 +1,7 @@
 /**
- * What a feature tells the rest of the peer, and what it gets in return. The `index.ts` of each folder here exports one
- * `Feature`, `features/index.ts` lists them, and `agent/` runs them. `docs/design/architecture.md` has the steps for
- * adding one.
+ * Defines the contract between a feature and the rest of the peer: what the feature adds, and which parts of the peer
+ * it may use. The `index.ts` of each folder in `features/` exports one `Feature`, `features/index.ts` lists the
+ * features, and `agent/` runs them. `docs/design/architecture.md` describes how to add a feature.
  */
 
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
@@ -48,71 +48,92 @@ import type { PinsetState } from '../state/pinset-state.ts'
 import type { StoredPublication } from '../state/stored-name.ts'
 
 export interface Feature {
-  /** The calls between peers that the feature declares. Any other call is refused. */
+  /** The RPC methods that the feature uses between peers. A peer refuses calls to methods that are not declared. */
   readonly calls: MethodGroups
-  /** Adds its routes to the REST API. This happens once for each process, before the peer has a role. */
+  /** Adds the feature's routes to the REST API. The routes are added once per process, before the peer has a role. */
   readonly routes?: AddRoutes
-  /** Creates its parts on a server, where it reads and changes the replicated state itself. */
+  /** Creates the feature's parts on a server, where the feature reads and changes the replicated state directly. */
   onServer(peer: PeerParts, server: ServerParts): FeatureParts | Promise<FeatureParts>
-  /** Creates its parts on a client, which asks a server instead. */
+  /** Creates the feature's parts on a client, where the feature sends its reads and writes to a server. */
   onClient(peer: PeerParts, client: ClientParts): FeatureParts | Promise<FeatureParts>
 }
 
 /** What a feature adds to a running server or client. */
 export interface FeatureParts {
-  /** Its operations, which become members of the `ClusterPeer` that the APIs call. */
+  /** The feature's operations. They become members of the `ClusterPeer` object that the HTTP APIs call. */
   readonly api?: Partial<ClusterPeer>
-  /** The same operations as one owner may use them. Whatever is missing here is closed to owners. */
+  /** Returns the feature's operations restricted to one owner. An owner cannot use operations that are omitted. */
   ofOwner?(owner: string): Partial<ClusterPeer>
   readonly hooks?: Partial<Hooks>
-  /** They are started after the tracker, and `quorate-ctl workers` lists them. */
+  /** Background workers, which are started after the pin tracker. `quorate-ctl workers` lists them. */
   readonly workers?: readonly BackgroundWorker[]
-  /** They measure the metrics that this peer sends to the servers. */
+  /** Informers that measure additional metrics, which this peer sends to the servers. */
   readonly informers?: readonly Informer[]
-  /** On a server: its checks, which run each second. A problem that lasts raises an alert. */
+  /**
+   * Servers only. Returns the feature's current problems, and is called every second. A lasting problem raises an
+   * alert.
+   */
   problems?(): readonly Problem[]
-  /** On a server: adds its state to the stream that keeps one client up to date. */
+  /** Servers only. Opens a feed that adds the feature's state to the update stream of one client. */
   openFeed?(): Feed
-  /** On a client: takes its state from that stream. */
+  /** Clients only. Receives the feature's state from the update stream that a server sends. */
   readonly receiver?: FeedReceiver
-  /** Called when the tracker runs. A server begins to answer the calls of clients here. */
+  /** Called once the pin tracker is running. On a server, the feature registers its handlers for clients here. */
   start?(): void
   /** Runs in the background once the peer has logged READY. It must not reject. */
   whenReady?(signal: AbortSignal): Promise<void>
-  /** Called after its workers have stopped, also if `start` was never called. */
+  /** Releases the feature's resources after its workers have stopped. It is called even if `start` never was. */
   stop?(): Promise<void> | void
 }
 
-/** The questions that the core, or another feature, asks a feature. Exactly one feature answers each. */
+/**
+ * Functions through which the core of the peer, or another feature, consults a feature without importing it. Each hook
+ * is implemented by exactly one feature, which its comment names.
+ */
 export interface Hooks {
-  /** Says why no copy may be moved or removed at the moment, or returns undefined (`move-in`). */
+  /**
+   * Returns the reason why no copy may be moved or removed at the moment, or undefined if there is none (`move-in`).
+   */
   pausedFor(): string | undefined
-  /** Returns the latest record of one of the cluster's own names (`names`). */
+  /** Returns the latest record of an IPNS name that the cluster itself publishes (`names`). */
   ownRecord(id: PeerIdString): StoredPublication | undefined
-  /** Reports what an upload or a restore has left behind when it was refused for a denied block (`takedown`). */
+  /**
+   * Called when an upload or a restore was refused because of a denied block, so that the blocks that it has already
+   * stored can be cleaned up (`takedown`).
+   */
   onRefused(refusal: RefusedUpload): void
   /** Streams the events of one owner's pins (`owners`). */
   readonly ownerEvents?: OwnerEvents
-  /** On a server: the pins of owners, for the versions and follows that are charged to them (`owners`). */
+  /**
+   * Servers only. Gives access to the pins of owners, for versions and follows that count towards an owner's quota
+   * (`owners`).
+   */
   readonly ownerPins?: OwnerPins
 }
 
+/** The access that other features have to the pins of owners. */
 export interface OwnerPins {
-  /** Prepares an allocated claim within the owner's limit of copies. It commits nothing. */
+  /** Prepares a claim for an owner and allocates it within the owner's limit of copies. Nothing is committed. */
   claimFor(owner: string, cid: CidString, options: PinOptions): Promise<Pin>
   /** Returns the pin as its owner sees it. */
   pinOf(owner: string, cid: CidString): Promise<Pin | undefined>
 }
 
-/** The features of one running role. Both members are filled in when all features are open, so read them at each use. */
+/**
+ * The features of the running role. Both members are filled in only when all features have opened, so read them at each
+ * use instead of caching their contents.
+ */
 export interface OpenFeatures {
   readonly all: FeatureParts[]
   readonly hooks: Hooks
 }
 
-/** What every peer offers to a feature. */
+/** The parts that every peer, server or client, offers to a feature. */
 export interface PeerParts extends Omit<CorePeer, 'api'> {
-  /** The operations of the features are added after all have opened, so they may be used only in later calls. */
+  /**
+   * The operations of the peer. The operations of the features are added only after all features have opened, so a
+   * feature must not use them while it is opening.
+   */
   readonly api: ClusterPeer
   readonly features: OpenFeatures
   readonly config: ServiceConfig
@@ -122,14 +143,14 @@ export interface PeerParts extends Omit<CorePeer, 'api'> {
   readonly members: Members
   readonly leader: () => PeerIdString | undefined
   readonly pins: Pins
-  /** The pins that this peer must hold. */
+  /** The pins whose content this peer must store. */
   readonly ownPins: PinRecordReader
   readonly trash: Trash
   readonly lookUp: KeptLookUp
   readonly tracker: LocalPinTracker
   readonly copies: Copies
   readonly connector: IpfsConnector
-  /** The same IPFS node, except that it refuses denied blocks. */
+  /** A wrapper around `connector` that refuses denied blocks. */
   readonly refusing: IpfsConnector
   readonly resolver: Names
   readonly swarm: SwarmPeering
@@ -137,16 +158,16 @@ export interface PeerParts extends Omit<CorePeer, 'api'> {
   readonly denyList: DenyListSource
   readonly denyFiles: { statuses(): readonly WorkerStatus[]; unusable(): readonly string[] }
   readonly services: SavedServices
-  /** Whether this member only stores. */
+  /** Returns whether this peer is a storing member, which may not change the cluster. */
   readonly onlyStores: () => boolean
-  /** How long the value of a metric counts at the servers. */
+  /** Time to live of a metric's value at the servers. */
   readonly metricTtlMs: number
-  /** Measures a metric again, and sends it to the servers at once. */
+  /** Measures the metric of the named informer again, and sends it to the servers immediately. */
   readonly refreshMetric: (informer: string) => void
   readonly loggerFor: (component: string) => Logger
 }
 
-/** What a server offers in addition. */
+/** The parts that a server offers to a feature in addition to `PeerParts`. */
 export interface ServerParts {
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
@@ -156,30 +177,33 @@ export interface ServerParts {
   readonly founding: FoundingIdRecorder
   readonly tokens: AccessTokens
   readonly allocate: AllocatePin
-  /** The number of members to which pins can be allocated. */
+  /** Returns the number of members to which pins can be allocated. */
   readonly holderCount: () => number
   readonly keptContent: KeptContent
   readonly monitor: MetricStore
   readonly datacenters: HttpDatacenters
   readonly isLeader: () => boolean
-  /** Whether a peer answers now. */
+  /** Returns whether a peer is currently connected and sending metrics. */
   readonly isAlive: (peer: PeerIdString) => boolean
-  /** `reason`: why this server is not READY. `refusal`: why it cannot answer at all. `answers` resolves once it can. */
+  /**
+   * How far this server has started. `reason` says why it is not READY yet. `refusal` says why it cannot answer
+   * requests at all, not even with stale data. `answers` resolves as soon as it can answer.
+   */
   readonly readiness: { reason(): string | undefined; refusal(): string | undefined; answers(): Promise<void> }
   readonly checks: ClientChecks
-  /** Serves the REST API on loopback with a new password, for a child process. */
+  /** Opens an additional REST API on loopback with a random password, for use by a child process. */
   readonly openPrivateApi: () => Promise<AsyncDisposable & { readonly multiaddr: string; readonly basicAuth: string }>
-  /** Aborts when the role ends, before the APIs close. */
+  /** Aborts when the role ends. That happens before the HTTP APIs close. */
   readonly signal: AbortSignal
 }
 
-/** How a client reads from a server and writes through it. */
+/** The parts with which a client reads from a server and sends writes to it. */
 export interface ServerCalls extends Pick<RemotePinsComponents, 'rpc' | 'link' | 'seen'> {
   readonly pins: Pick<RemotePins, 'write'>
 }
 
-/** What a client offers in addition. */
+/** The parts that a client offers to a feature in addition to `PeerParts`. */
 export interface ClientParts extends ServerCalls {
-  /** How long a write may take, including an election. */
+  /** Timeout for a write. It includes the time for a leader election. */
   readonly writeTimeoutMs: number
 }

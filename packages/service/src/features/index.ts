@@ -1,4 +1,4 @@
-/** The list of all features. `agent/` opens them in this order, and stops them in the reverse order. */
+/** Lists all features. `agent/` opens them in the order of the list, and stops them in the reverse order. */
 
 import { backups } from './backups/index.ts'
 import { datacenters } from './datacenters/index.ts'
@@ -10,7 +10,7 @@ import { takedown } from './takedown/index.ts'
 
 export const features: readonly Feature[] = [takedown, owners, names, datacenters, backups, moveIn]
 
-/** The calls between peers of all features. */
+/** The RPC methods of all features. */
 export const featureCalls = features.flatMap(({ calls }) => calls)
 
 /** The functions that add the routes of all features to the REST API. */

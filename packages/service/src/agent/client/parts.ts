@@ -1,5 +1,6 @@
 /**
- * Creates the parts that only a client has. It has neither consensus nor the pinset, and asks a server instead (`client-role/`).
+ * Creates the parts that only a client has. A client takes no part in consensus and does not store the pinset. It sends
+ * its reads and writes to a server instead (`client-role/`).
  */
 
 import { errorMessage, retry, untilAborted } from '@quorate/base'
@@ -32,23 +33,34 @@ import type { RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { noteMembers } from '../shared/swarm-news.ts'
 
-/** A write waits for a leader, and is then committed. */
+/** Time allowed for committing a write, in addition to the time that the write may wait for a leader. */
 const WRITE_MARGIN_MS = 5_000
 const MEMBERSHIP_TIMEOUT_MS = 5_000
 const REJOIN_PAUSE_MS = 5_000
-/** A server that has just started answers only once it has the state of the cluster. */
+/**
+ * Maximum time for finding a server to join through. It is long because a server that has just started answers only
+ * after it has loaded the cluster's state.
+ */
 const JOIN_MS = 120_000
 
 export interface ClientInit extends ClientBootstrap, Pick<OpenNode, 'config' | 'network' | 'pool' | 'logger'> {
-  /** Ends the start. */
+  /** Aborts the start of the client. */
   readonly signal: AbortSignal
   /** Called when the servers or their addresses have changed. */
   readonly onServers: (servers: readonly ServerAddresses[]) => void
-  /** A leader has confirmed that this peer is not a client of the cluster any more. @param byRebuild - it is a new cluster with the same ID */
+  /**
+   * Called when the leader has confirmed that this peer is not a client of the cluster any more.
+   *
+   * @param byRebuild - true if the reason is that the cluster was rebuilt under the same cluster ID
+   */
   readonly onRemoved: (byRebuild: boolean) => void
 }
 
-/** @param parts - stops what this starts */
+/**
+ * Connects to the servers, joins the cluster if necessary, and creates the parts of the client role.
+ *
+ * @param parts - receives the cleanup of everything that this function starts
+ */
 export async function openClientParts(
   init: ClientInit,
   ipfs: IpfsNode,
@@ -118,7 +130,8 @@ export async function openClientParts(
     raft: undefined,
     serverIds: servers,
     connect() {
-      // A member that only stores may not ask for the clocks. It sets no deadlines, and a server decides when its copies expire.
+      // A storing member is not allowed to read the servers' clocks, and does not need them. It sets no deadlines, and
+      // a server decides when its copies expire.
       if (config.cluster.role !== 'storing') parts.use(watchClocks(init, members, managed))
       follower.start()
       parts.defer(() => follower.stop())
@@ -149,7 +162,10 @@ const watchClocks = ({ network }: ClientInit, members: ClientMembers, servers: S
 
 const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
 
-/** Finds the servers, from the last run and by gossip, and stays connected to them. */
+/**
+ * Keeps track of the members, and stays connected to the servers. Servers are known from the previous run and from
+ * gossip.
+ */
 async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDisposableStack) {
   const { config, network, pool, logger } = init
   const { id, addressBook } = network
@@ -163,7 +179,7 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
   for (const server of init.servers) await addressBook.learn(server)
   members.set(init.servers.map(unseenServer))
 
-  // Gossip knows new servers, and those that have moved, before the client has reached any.
+  // Gossip reveals new servers and changed addresses even before the client has reached any server.
   const servers = (): readonly PeerIdString[] => [
     ...new Set([...members.servers(), ...pool.serversIn(init.clusterId).map((server) => server.id)])
   ]
@@ -190,7 +206,10 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
   return { members, servers, link, onMembers }
 }
 
-/** Joins the cluster if this peer is not a client yet. The pins are read and changed through a server. */
+/**
+ * Returns the object that reads and changes pins through a server. If this peer is not a member yet, it first joins the
+ * cluster as a client.
+ */
 async function openPins(
   { config, network, clusterId, joined, logger, signal }: ClientInit,
   { link, seen, changes }: { readonly link: ServerLink; readonly seen: Seen; readonly changes: ChangeFeed }
@@ -203,16 +222,17 @@ async function openPins(
     const addresses = libp2p.getMultiaddrs().map(String)
     const request = { peername, datacenter, addresses, process: sessions.session, holdsPins, returns, onlyStores }
     const { session } = await rpc.call(server, rpcMethods.cluster.joinClient, request, { signal, timeoutMs })
-    // Reads and the stream wait until the server knows this client.
+    // Later reads and the update stream wait until their server has applied the log entry that added this client.
     seen.through(session)
     return session
   }
   const numbers = new SessionClient()
   if (!joined) {
-    // The servers let a storing member in only once all of them have started.
+    // The servers admit a storing member only once all servers have started, so its wait has no time limit.
     const findMs = onlyStores ? Number.POSITIVE_INFINITY : JOIN_MS
     const session = await link.ask('join the cluster', { signal, findMs }, async (server, signal) => {
-      // Before the join, so that a crash between the two cannot leave a member with the list of pins of an earlier cluster.
+      // If this peer was in an earlier cluster, its list of held pins is dropped so that it keeps that content. This
+      // must precede the join. Otherwise a crash in between would leave a member with the old list.
       await keepContentOfClient(config, await askMembership(network, server, signal), logger('cluster'))
       return await join(server, false, signal)
     })
@@ -223,7 +243,12 @@ async function openPins(
   return new RemotePins({ rpc, link, seen, changes, session: new WriteSession(numbers), openSession }, timeoutMs)
 }
 
-/** Tells the servers if `pin_content` was changed since the last run, so that they move pins away, or allocate new ones. @returns stops it */
+/**
+ * Joins again if `pin_content` differs from the value that the servers have recorded for this client. The servers then
+ * move pins away from the client, or begin to allocate pins to it.
+ *
+ * @returns a function that cancels the attempt
+ */
 function keepSettingKnown(
   members: ClientMembers,
   follower: Follower,
@@ -238,12 +263,12 @@ function keepSettingKnown(
     if (known?.holdsPins === holdsPins) return
     await retry(() => pins.joinAgain({ signal }), { firstPauseMs: REJOIN_PAUSE_MS, signal })
   }
-  // Fails only when the client stops.
+  // The promise rejects only when the client stops.
   tell().catch(() => undefined)
   return () => stopping.abort()
 }
 
-/** Tells other nodes to which cluster this client belongs, and where its servers are. */
+/** Answers other nodes that ask which cluster this client belongs to, and where its servers are. */
 function answerMembership({ network, clusterId }: ClientInit, members: ClientMembers): void {
   network.rpc.handle(rpcMethods.cluster.membership, async () => ({
     clusterId,
@@ -262,7 +287,12 @@ function answerMembership({ network, clusterId }: ClientInit, members: ClientMem
 const askMembership = ({ rpc }: ClientInit['network'], server: PeerIdString, signal: AbortSignal) =>
   rpc.call(server, rpcMethods.cluster.membership, null, { signal, timeoutMs: MEMBERSHIP_TIMEOUT_MS })
 
-/** Calls `onRemoved` if a server has confirmed with the leader that this peer is not a client of the cluster any more. @returns whether it has */
+/**
+ * Asks a server whether this peer is still a client of the cluster. Calls `onRemoved` if the leader confirms that it is
+ * not.
+ *
+ * @returns true if this peer was removed
+ */
 async function tellIfRemoved(
   { config, network, clusterId, onRemoved }: ClientInit,
   server: PeerIdString,
@@ -274,13 +304,16 @@ async function tellIfRemoved(
   return true
 }
 
-/** A client must also follow on a full disk. It tries again with its next connection to a server. */
+/**
+ * Saves the cluster's founding ID. A failure is only logged, because a client must keep working on a full disk. The
+ * write is retried at the next connection to a server.
+ */
 const noteFoundingId = ({ config, logger }: ClientInit, id: string): Promise<void> =>
   writeFoundingId(config.folder, id).catch((error: unknown) =>
     logger('cluster').warn({ error: errorMessage(error) }, 'cannot store the founding ID of the cluster')
   )
 
-/** For the tracker of a client that holds none. */
+/** An empty pinset, for the tracker of a client that is configured to store no content. */
 const noPins: PinRecordReader = {
   get: async () => undefined,
   async *list() {},
@@ -288,7 +321,7 @@ const noPins: PinRecordReader = {
   count: () => 0
 }
 
-/** A server that has not answered in this run. */
+/** Describes a server that is known from before, but has not answered since this process started. */
 const unseenServer = ({ id, addresses }: ServerAddresses): FollowedMember => ({
   id,
   addresses,

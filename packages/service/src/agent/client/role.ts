@@ -1,4 +1,4 @@
-/** The role of a client: how it starts, and what it records when it ends. */
+/** Implements the client role: how a client starts, and what it records in its data folder when it ends. */
 
 import { errorMessage } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
@@ -43,7 +43,7 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
     async conclude(end) {
       if (end?.type === 'halted') throw new StartError(end.reason)
       if (end?.type === 'removed') {
-        // The addresses stay for `-rejoin`.
+        // The addresses of the servers are kept, because `-rejoin` needs them.
         const known = (await readClientFile(folder).catch(() => undefined))?.servers ?? []
         await writeClientFile(folder, { clusterId, removed: true, servers: known })
         await pool.leave({ permanent: true })

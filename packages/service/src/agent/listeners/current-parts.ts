@@ -1,4 +1,8 @@
-/** What the endpoints call. They are created once, so each part here passes every call on to the network or role that runs at that time. */
+/**
+ * Provides the objects that the HTTP APIs and DNS call. The listeners are created once per process, while the network
+ * and the role behind them can be replaced. So each object here forwards every call to the network or role that is
+ * running at that time.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
@@ -11,7 +15,10 @@ import type { StartProgress } from './start-progress.ts'
 const CORE_APIS = ['health', 'pins', 'sizes', 'trash', 'content', 'blocks'] as const
 const FEATURE_APIS = ['versions', 'follows', 'owners', 'ownerClaims', 'denials', 'backup'] as const
 
-/** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
+/**
+ * Creates the forwarding objects. While no role is running, calls throw `not-ready`, except for the calls in which a
+ * waiting node describes itself.
+ */
 export function currentParts(
   progress: StartProgress,
   { id, version }: { id: PeerIdString; version: string },

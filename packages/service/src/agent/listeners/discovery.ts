@@ -1,4 +1,7 @@
-/** Runs the services of this node, and opens DNS and Consul's HTTP API, by which others find them. Called by `endpoints.ts`. */
+/**
+ * Starts service discovery: the registry of this node's services, and the DNS server and Consul HTTP API through which
+ * callers find services. Called by `endpoints.ts`.
+ */
 
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
@@ -11,7 +14,7 @@ import type { CurrentParts } from './current-parts.ts'
 
 export interface DiscoveryInit extends CurrentParts {
   readonly config: Pick<ServiceConfig, 'api'>
-  /** This node. */
+  /** The peer ID of this node. */
   readonly id: PeerIdString
   readonly version: string
   readonly agent: HttpAgent
@@ -20,9 +23,10 @@ export interface DiscoveryInit extends CurrentParts {
 }
 
 /**
- * DNS and the API are missing if their ports are in use, because several peers may run on one machine.
+ * Starts the service registry, DNS and Consul's API. If the port of DNS or of the API is in use, that listener is
+ * skipped, because several peers may run on one machine.
  *
- * @returns Consul's API for requests of other datacenters, if it is configured
+ * @returns the handler that answers Consul API requests from other datacenters, or undefined if that API is turned off
  */
 export async function openDiscovery(
   init: DiscoveryInit,
@@ -51,7 +55,10 @@ export async function openDiscovery(
   return inside.answer
 }
 
-/** For requests of other datacenters, which have no password. Their role is that of `cluster.wan`. */
+/**
+ * Derives the settings of the API instance that answers other datacenters. That instance has no listener, TLS or
+ * password. `cluster.wan` determines the access role of its requests.
+ */
 export const forDatacenters = (section: HttpApiSection): HttpApiSection => ({
   ...section,
   httpListenMultiaddress: [],
@@ -60,7 +67,12 @@ export const forDatacenters = (section: HttpApiSection): HttpApiSection => ({
   sslKeyFile: undefined
 })
 
-/** Starts an API that the peer can do without: if its address is in use, it is not served, with a warning. @returns its multiaddrs */
+/**
+ * Starts an API that the peer can run without. If the API cannot listen, for example because its address is in use, a
+ * warning is logged and the API is not served.
+ *
+ * @returns the multiaddrs on which the API listens; empty if it is not served
+ */
 export async function serveOptional(
   api: HttpListener,
   section: string,

@@ -1,6 +1,7 @@
 /**
- * What callers talk to: the REST API, Consul's HTTP API, DNS, the gateway, the IPFS proxy and the Pinning Service API. They open once for each process,
- * before the peer has a cluster, so no connection is lost while it starts. Created by `run.ts`.
+ * Opens the listeners that callers connect to: the REST API, Consul's HTTP API, DNS, the gateway, the IPFS proxy and
+ * the Pinning Service API. They open once per process, before the peer has joined a cluster, so no connection is
+ * dropped during the start. Created by `run.ts`.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -26,7 +27,7 @@ export interface EndpointsInit {
 }
 
 export class Endpoints implements AsyncDisposable {
-  /** The services of this node. */
+  /** The services that this node offers for discovery. */
   readonly registry: ServiceRegistry
   readonly denyList: CurrentList = new CurrentList()
   readonly denyFiles: DenyFiles
@@ -34,7 +35,7 @@ export class Endpoints implements AsyncDisposable {
   readonly #closing = new AbortController()
   readonly #progress = new StartProgress(this.#closing.signal)
   readonly #listeners = new AsyncDisposableStack()
-  /** The APIs for requests of other datacenters. */
+  /** The handlers that answer requests from other datacenters, by API. */
   readonly #inside = new Map<'rest' | 'consul', AnswerRequest>()
   #isOpen = false
   #leavingCount = 0
@@ -67,22 +68,22 @@ export class Endpoints implements AsyncDisposable {
     return this.#apiAddresses
   }
 
-  /** Why the peer cannot read and write pins now; undefined if it can. */
+  /** Returns the reason why the peer currently cannot read and write pins, or undefined if it can. */
   healthProblem(): string | undefined {
     return this.#leavingCount > 0 ? 'it is leaving the cluster' : this.#progress.healthProblem()
   }
 
-  /** Lets `/health/ready` fail until the result is disposed of. Other requests are still served. */
+  /** Makes `/health/ready` fail until the returned object is disposed. Other requests are still served. */
   reportLeaving(): Disposable {
     this.#leavingCount++
     return { [Symbol.dispose]: () => void this.#leavingCount-- }
   }
 
   /**
-   * Answers about this node. The first call opens the listeners.
+   * Begins to answer requests about this node. The first call opens the listeners.
    *
-   * @param node - without it, the routes about the group of nodes, DNS and Consul's API are not served
-   * @returns to be disposed before the network of the node closes
+   * @param node - if undefined, DNS, Consul's API and the routes about gossip members are not served
+   * @returns an object that must be disposed before the node's network closes
    * @throws {Error} if the REST API cannot listen
    */
   async serveNode(node: ServedNode | undefined): Promise<Disposable> {
@@ -92,13 +93,20 @@ export class Endpoints implements AsyncDisposable {
     return { [Symbol.dispose]: () => this.#progress.setNode(undefined) }
   }
 
-  /** Answers for this server or client. @returns to be disposed before the role stops. This ends its running requests */
+  /**
+   * Begins to pass requests to the given server or client role.
+   *
+   * @returns an object that must be disposed before the role stops. Disposing it aborts the role's running requests
+   */
   serveRole(role: ServedRole): Disposable {
     this.#progress.setRole(role)
     return { [Symbol.dispose]: () => this.#progress.setRole(undefined) }
   }
 
-  /** Serves the REST API on loopback for a process of this peer, with a new password. The configuration of the API has no effect on it. */
+  /**
+   * Opens an additional REST API on loopback with a random password, for a child process of this peer. The
+   * configuration in `api.restapi` does not apply to it.
+   */
   async openPrivateApi(): Promise<AsyncDisposable & { readonly multiaddr: string; readonly basicAuth: string }> {
     const password = randomBytes(32).toString('hex')
     const json = {
@@ -114,18 +122,25 @@ export class Endpoints implements AsyncDisposable {
     return { multiaddr: api.addresses()[0]!, basicAuth: `peer:${password}`, [Symbol.asyncDispose]: () => api.stop() }
   }
 
-  /** Tells callers what the peer does while it has no role. @param step - such as `it is joining its cluster` */
+  /**
+   * Sets the explanation that callers receive while the peer has no role.
+   *
+   * @param step - what the peer is doing, such as `it is joining its cluster`
+   */
   setStep(step: string): void {
     this.#progress.setStep(step)
   }
 
-  /** Closes the listeners when the process ends. Running requests get a moment to finish. A second call does nothing. */
+  /**
+   * Closes the listeners when the process ends. Running requests get a short time to finish. Calling it again has no
+   * effect.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new ApiError('shutting-down', 'the peer is shutting down'))
     await this.#listeners.disposeAsync()
   }
 
-  /** For `quorate-service admin-token`. */
+  /** Creates an admin token for `quorate-service admin-token`, and records that in the audit log. */
   async #createLocalToken(name: string, uid: number, signal: AbortSignal): Promise<string> {
     const { ownRaft, notReady, leader, tokens } = this.#progress.requireRole()
     if (ownRaft === undefined) throw new Error('only a server creates a token in this way, and this peer is not one')
@@ -178,7 +193,11 @@ function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string
   return `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
-/** Opens the Pinning Service API, the IPFS proxy and the gateway. @returns the multiaddrs of the gateway */
+/**
+ * Opens the Pinning Service API, the IPFS proxy and the gateway, as far as they are configured.
+ *
+ * @returns the multiaddrs of the gateway
+ */
 async function openForIpfsClients(
   init: EndpointsInit,
   current: CurrentParts,
@@ -195,7 +214,7 @@ async function openForIpfsClients(
     const logger = init.logger('ipfsproxy')
     const node = init.config.ipfsConnector
     const hasKubo = node.kind === 'ipfshttp'
-    // The secret must not go to another address.
+    // Kubo's secret is sent only if the proxy forwards to the same Kubo that the connector uses.
     const kuboSecret = hasKubo && node.nodeMultiaddress === ipfsproxy.nodeMultiaddress ? node.nodeAuthSecret : ''
     const proxy = createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy)
     await serveOptional(proxy, 'api.ipfsproxy', logger, parts)

@@ -1,6 +1,7 @@
 /**
- * How far the start of this process has come, as its listeners see it. The listeners open once. The network and the role behind them come later,
- * and are replaced if the peer starts again without its data. Created by `endpoints.ts`.
+ * Tracks how far the process has started, and decides whether a request is answered, delayed or refused. The listeners
+ * open first. The network and the role behind them start later, and are replaced if a server discards its data and
+ * starts again. Created by `endpoints.ts`.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -19,44 +20,49 @@ import type {
   PublicNode
 } from '@quorate/ports'
 
-/** How long a request waits for the start. An election is much shorter. */
+/** Maximum time that a request waits for the peer to start. A leader election takes much less. */
 const HOLD_MS = 5_000
-/** When a step has taken this long, it waits for something, and requests are refused at once. */
+/** A start step that has taken this long is assumed to be blocked. Requests are then refused without waiting. */
 const SLOW_STEP_MS = 10_000
-/** `Retry-After` of a peer that waits for something. During a short step it is one second, and `quorate-ctl` tries again only then. */
+/**
+ * `Retry-After` while the start is blocked. Otherwise the value is one second, and only then does `quorate-ctl` retry.
+ */
 const SLOW_RETRY_MS = 5_000
 const LOOK_INTERVAL_MS = 20
 
-/** A node whose network is open. */
+/** What the listeners need from a node whose network is open. */
 export interface ServedNode {
   readonly agent: HttpAgent
   /** Describes the node while it has no role. */
   readonly info: () => PeerInfo
 }
 
-/** A server or a client that runs. */
+/** What the listeners need from a running server or client. */
 export interface ServedRole {
   readonly peer: ClusterPeer
   readonly events: ClusterEvents
-  /** What another node has published about its services, as `informers/services.ts` writes it. */
+  /**
+   * Returns the value of the metric in which another node publishes its services
+   * (`cluster/monitor/informers/services.ts`).
+   */
   readonly servicesOf: (peer: PeerIdString) => string | undefined
-  /** See `CatalogComponents`. */
+  /** Updates what this node knows about the services of other nodes. See `refresh` of `CatalogComponents`. */
   readonly refreshServices?: () => Promise<void> | undefined
   readonly pins: Pick<Pins, 'get' | 'refresh'>
-  /** Whether `pins` asks a server, as on a client. @default false */
+  /** Whether `pins` sends its reads to a server, as it does on a client. @default false */
   readonly asksServer?: boolean
   readonly tokens: AccessTokens
   readonly connector: IpfsConnector
   readonly names: Names
   readonly publicNodes: () => readonly PublicNode[]
   readonly leader: () => PeerIdString | undefined
-  /** Missing on a client. */
+  /** Returns the Raft state of this server. Undefined on a client. */
   readonly ownRaft?: () => OwnRaftState
-  /** Why the peer is not READY; undefined once it was. */
+  /** Returns the reason why the peer is not READY yet. Always returns undefined once the peer has become READY. */
   readonly notReady: () => string | undefined
-  /** Why the peer cannot answer requests about pins, not even with stale ones; undefined when it can. */
+  /** Returns the reason why the peer cannot answer requests about pins even with stale data, or undefined if it can. */
   readonly refusal: () => string | undefined
-  /** Why the IPFS node does not answer; undefined if it does. */
+  /** Returns the reason why the IPFS node does not answer, or undefined if it does. */
   readonly ipfsFailure: () => string | undefined
 }
 
@@ -74,7 +80,7 @@ export class StartProgress implements StartGate {
     this.#closing = closing
   }
 
-  /** The latest one, also while the network is opened again. */
+  /** The most recently served node. It stays available while the network is being reopened. */
   get node(): ServedNode | undefined {
     return this.#node
   }
@@ -83,36 +89,38 @@ export class StartProgress implements StartGate {
     return this.#role
   }
 
-  /** @param step - what the peer does now, such as `it is joining its cluster` */
+  /** @param step - what the peer is doing, such as `it is joining its cluster` */
   setStep(step: string): void {
     this.#step = step
     this.#stepSinceMs = performance.now()
   }
 
-  /** @param node - undefined: the network closes */
+  /** @param node - the node whose network has opened, or undefined when the network closes */
   setNode(node: ServedNode | undefined): void {
     this.#node = node ?? this.#node
     this.#isNetworkOpen = node !== undefined
   }
 
-  /** @param role - undefined: the role ends, and its running requests with it */
+  /** @param role - the role that has started, or undefined when the role ends. Its running requests are then aborted */
   setRole(role: ServedRole | undefined): void {
     this.#role = role
     this.setStep(role === undefined ? 'it is starting again' : 'it is starting')
     if (role !== undefined) return
-    // Not `not-ready`, which promises that nothing was changed.
+    // The code is not `not-ready`, because that code promises the caller that nothing was changed.
     const message = 'this peer is starting again, and has ended the request. A write may have been applied'
     this.#roleEnded.abort(new ApiError('consensus-unavailable', message, { status: 503 }))
     this.#roleEnded = new AbortController()
   }
 
-  /** @throws {ApiError} `not-ready` if no role runs */
+  /** Returns the running role. @throws {ApiError} `not-ready` if no role is running */
   requireRole(): ServedRole {
     if (this.#role === undefined) throw this.#refusal(this.#notStarted())
     return this.#role
   }
 
-  /** Why a request with this need cannot be answered now; undefined if it can. */
+  /**
+   * Returns the reason why a request that needs the given start phase cannot be answered yet, or undefined if it can.
+   */
   reason(need: StartPhase): string | undefined {
     if (this.#role !== undefined) {
       const { peer, refusal } = this.#role
@@ -125,7 +133,7 @@ export class StartProgress implements StartGate {
     return isMet ? undefined : this.#notStarted()
   }
 
-  /** Why the peer cannot read and write pins now. */
+  /** Returns the reason why the peer currently cannot read and write pins, or undefined if it can. */
   healthProblem(): string | undefined {
     if (this.#role === undefined) return this.#notStarted()
     const { notReady, leader, ipfsFailure } = this.#role
@@ -154,7 +162,7 @@ export class StartProgress implements StartGate {
     while (this.reason(awaited) !== undefined && this.#mayEndSoon() && performance.now() < endMs) {
       await pause(LOOK_INTERVAL_MS)
       this.#closing.throwIfAborted()
-      // A handler that begins after the caller has gone would never learn of it.
+      // If the caller has disconnected, the handler must not start. It would never get the event for the disconnect.
       if (socket.destroyed) throw new ApiError('not-ready', 'the client went away')
     }
     const reason = this.reason(need)
@@ -172,7 +180,7 @@ export class StartProgress implements StartGate {
     return !this.#waits() && performance.now() < this.#stepSinceMs + SLOW_STEP_MS
   }
 
-  /** Whether the node waits for other nodes, without a time limit. */
+  /** Returns whether the node is waiting for other nodes, which can take indefinitely long. */
   #waits(): boolean {
     return this.#waitingFor() !== ''
   }

@@ -1,8 +1,10 @@
 /**
- * Moves the blocks and pins of format 1 (`old-repository.ts`) into packs and their index. Called by `prepare.ts` before the IPFS node starts.
+ * Migrates the embedded IPFS node's repository from format 1 (`old-repository.ts`) to the current format, by moving its
+ * blocks into packs and its pins into the index. Called by `prepare.ts` before the IPFS node starts.
  *
- * The migration stores no progress of its own. Whatever is still in an old folder has to be moved, and moving it twice does no harm. So the process may be
- * killed at any point. Pins are moved last, because a pin must not be stored without its blocks.
+ * The migration does not record its progress. Whatever is still in an old folder has to be moved, and moving it twice
+ * does no harm, so the process may be killed at any point. Pins are moved last, because a pin must not be stored
+ * without its blocks.
  */
 
 import { existsSync } from 'node:fs'
@@ -20,16 +22,18 @@ import { moveBlocks } from './move-blocks.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
 
 export interface MigrationInit {
-  /** The folder `ipfs/`. */
+  /** Path of the folder `ipfs/`. */
   readonly folder: string
-  /** Only sets the size of the packs: all blocks are moved, even if they exceed it. 0: no limit. */
+  /**
+   * The storage limit, or 0 for none. It only determines the pack size. All blocks are moved even if they exceed it.
+   */
   readonly storageMaxBytes: number
   readonly logger: Logger
-  /** Ends the migration after the current batch. */
+  /** Stops the migration after the current batch. */
   readonly signal: AbortSignal
 }
 
-/** @throws {StartError} if the disk is full or fails */
+/** Runs the migration, or continues an interrupted one. @throws {StartError} if the disk is full or fails */
 export async function migrateRepository(init: MigrationInit): Promise<void> {
   try {
     await migrate(init)
@@ -54,7 +58,7 @@ async function migrate(init: MigrationInit): Promise<void> {
   const blocks = new BlockStore({ folder, database, maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY })
   blocks.open()
   parts.defer(() => blocks.close())
-  // The new folders must survive a loss of power before the first old file is deleted.
+  // The new folders must be durable before the first old file is deleted, in case the power fails.
   await syncFolder(folder)
   const oldBlocks = join(folder, OLD_FOLDERS.blocks)
   if (existsSync(oldBlocks)) await moveBlocks({ from: oldBlocks, into: blocks, logger, signal })
@@ -68,7 +72,7 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
   const noteDamage = (): void => {
     isDamaged = true
   }
-  // Format 1 may have lost blocks of its pins. The IPFS node then looks for such pins.
+  // A format 1 repository may have lost blocks of its pins. Recording a loss makes the IPFS node check for such pins.
   await blocks.noteLoss()
   let count = 0
   const copyAll = async (): Promise<void> => {
@@ -77,7 +81,7 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
     for await (const page of scanPages(old, '/pin/', { signal })) {
       const readable = page.flatMap(([, value]) => decodePin(value) ?? [])
       if (readable.length < page.length) noteDamage()
-      // A pin in the index was made later than the old one.
+      // If the index already has a pin for the CID, that pin is newer and must not be overwritten.
       const missing = readable.filter(({ cid }) => pins.get(cid) === undefined)
       await Promise.all(missing.map(({ cid, mode }) => pins.put(cid, mode, blocks.mark)))
       const lost = missing.find(({ cid, mode }) => pins.get(cid) !== mode)
@@ -106,7 +110,7 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
   logger.info({ pins: count }, 'moved the pins of format 1 into the index')
 }
 
-/** Returns undefined if the value is damaged. */
+/** Decodes a pin record of format 1. Returns undefined if the record is damaged. */
 function decodePin(value: Uint8Array): StoredPin | undefined {
   const mode = ({ r: 'recursive', d: 'direct' } as const)[String.fromCharCode(value[0] ?? 0)]
   return mode && orUndefined(() => ({ mode, cid: CID.decode(value.slice(1)) }))

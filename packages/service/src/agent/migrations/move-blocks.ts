@@ -1,8 +1,10 @@
 /**
- * Moves blocks from one file each into packs. Called by `migrate-repository.ts`.
+ * Moves the blocks of a format 1 repository, which has one file per block, into packs. Called by
+ * `migrate-repository.ts`.
  *
- * Each batch is checked against its hashes, copied, synced, read back and compared. Only then are its files deleted, which frees the space for the next
- * batch. A file without a verified copy stays where it is, and each start reports it.
+ * Each batch is checked against its hashes, copied, synced, read back and compared. Only then are its files deleted,
+ * which frees the space for the next batch. A file without a verified copy stays where it is, and is reported at every
+ * start.
  */
 
 import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
@@ -16,17 +18,17 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 
 const EXTENSION = '.data'
-/** The limits of a batch, which is kept in memory. */
+/** Size limits of a batch. A whole batch is kept in memory. */
 const BATCH_BYTES = 16 * 1024 * 1024
 const BATCH_BLOCKS = 2048
-/** On a nearly full disk, a batch ends at this part of the free space. */
+/** Maximum fraction of the free disk space that one batch may use. This matters on a nearly full disk. */
 const BATCH_SHARE = 0.25
 const PROGRESS_INTERVAL_MS = 5_000
-/** Further damaged files are only counted. */
+/** Maximum number of damaged files that are logged individually. Any further ones are only counted. */
 const MAX_REPORTED = 100
 
 export interface MoveBlocksInit {
-  /** The folder with the old files. It is deleted if all of them were moved. */
+  /** The folder with the old block files. It is deleted if all files were moved. */
   readonly from: string
   readonly into: BlockStore
   readonly logger: Logger
@@ -71,7 +73,7 @@ export async function moveBlocks({ from, into, logger, signal }: MoveBlocksInit)
     }
     if (performance.now() - reportedAtMs < PROGRESS_INTERVAL_MS) continue
     reportedAtMs = performance.now()
-    // Hashes spread the blocks evenly over the folders.
+    // Hashes spread the blocks evenly over the folders, so the fraction of folders read is a good estimate of progress.
     logger.info({ ...totals, percent: Math.floor((100 * shardsRead) / shards.length) }, 'moving blocks')
   }
   for (const folder of [...shards, from]) removeIfEmpty(folder)
@@ -83,7 +85,7 @@ export async function moveBlocks({ from, into, logger, signal }: MoveBlocksInit)
   )
 }
 
-/** Skips files that are not named like a block. */
+/** Reads the block files of one folder. Files whose names are not block names are skipped. */
 function* filesIn(shard: string): Generator<BlockFile> {
   for (const name of readdirSync(shard)) {
     const cid = cidOf(name)
@@ -103,7 +105,11 @@ function cidOf(name: string): CID | undefined {
   }
 }
 
-/** Returns undefined if the content is wrong or in a bad sector. @throws other errors of the system, because the file may be intact */
+/**
+ * Reads a block file. Returns undefined if its content does not match the CID, or if it lies in a bad sector.
+ *
+ * @throws any other file system error, because the file may be intact in that case
+ */
 function readVerified(path: string, cid: CID): Uint8Array | undefined {
   try {
     if (statSync(path).size > MAX_BLOCK_BYTES) return undefined
@@ -115,7 +121,10 @@ function readVerified(path: string, cid: CID): Uint8Array | undefined {
   }
 }
 
-/** Reads the free space at the beginning of each batch, when the files of the previous one are deleted. */
+/**
+ * Groups files into batches. The free space is measured at the start of each batch, after the files of the previous
+ * batch were deleted.
+ */
 function* batchesOf(files: Iterable<BlockFile>, folder: string): Generator<readonly BlockFile[]> {
   let batch: BlockFile[] = []
   let leftBytes = 0
@@ -125,7 +134,7 @@ function* batchesOf(files: Iterable<BlockFile>, folder: string): Generator<reado
       leftBytes = Math.min(BATCH_BYTES, freeBytes * BATCH_SHARE)
     }
     batch.push(file)
-    // The header of a block and its entry in the index need space, too.
+    // The 256 bytes allow for the block's header and its index entry.
     leftBytes -= (file.bytes?.length ?? 0) + 256
     if (leftBytes > 0 && batch.length < BATCH_BLOCKS) continue
     yield batch
@@ -134,17 +143,20 @@ function* batchesOf(files: Iterable<BlockFile>, folder: string): Generator<reado
   if (batch.length > 0) yield batch
 }
 
-/** Resolves when the blocks are durable. */
+/** Writes the intact blocks of a batch to the store, and resolves when they are durable. */
 async function copy(batch: readonly BlockFile[], into: BlockStore): Promise<void> {
   const { mark } = into
   for (const { cid, bytes } of batch) {
-    // `get` makes the store forget a damaged copy, which `put` would otherwise keep.
+    // If the store has a damaged copy, `get` drops it. Without that, `put` would keep the damaged copy.
     if (bytes !== undefined && into.get(cid) === undefined) await into.put(cid, bytes)
   }
   await into.commit([], mark)
 }
 
-/** A damaged file has a copy if the node has fetched the block since an earlier start. */
+/**
+ * Returns whether the store has an intact copy of the block. That can be true even for a damaged file, if the node has
+ * fetched the block from the network since an earlier start.
+ */
 function hasVerifiedCopy({ cid, bytes }: BlockFile, store: BlockStore): boolean {
   const stored = store.get(cid)
   if (stored === undefined) return false
@@ -155,6 +167,6 @@ function removeIfEmpty(folder: string): void {
   try {
     rmdirSync(folder)
   } catch {
-    // It contains damaged or foreign files, or it is a link or a mount point.
+    // The folder still contains damaged or unrelated files, or it is a link or a mount point.
   }
 }

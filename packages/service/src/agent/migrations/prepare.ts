@@ -1,4 +1,7 @@
-/** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
+/**
+ * Migrates a data folder to the formats of this release. The daemon calls it after locking the folder and before
+ * opening any store.
+ */
 
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,20 +14,23 @@ import { refuseNewerStores } from '../../state/stored-versions.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
 
 /**
- * @throws {NewerFormatError} before anything is changed
+ * Checks the format versions, writes the format markers, and runs any pending migration.
+ *
+ * @throws {NewerFormatError} if a newer release wrote the folder. Nothing is changed in that case
  * @throws {StartError} if a migration cannot finish. The next start continues it
  */
 export async function prepareDataFolder(config: ServiceConfig, logger: Logger, signal: AbortSignal): Promise<void> {
   const { folder, ipfsConnector } = config
   await refuseNewerStores(config)
-  // A peer must also start on a full disk. The next start writes the marker then.
+  // A peer must be able to start on a full disk, so a failed write is only logged. The next start tries again.
   const warn = (error: unknown): void => logger.warn({ error: errorMessage(error) }, 'cannot write formats.json')
   await writeMarker(folder, 'peer').catch(warn)
   if (config.replacingKubo !== undefined && config.replacingKubo !== (await readUsedNode(folder, {})).kubo)
     await replaceFile(kuboAddressFile(folder), `${config.replacingKubo}\n`, { mode: 0o600 })
   if (ipfsConnector.kind !== 'embedded') return
   await writeMarker(folder, 'ipfs').catch(warn)
-  // If the operator has switched by hand after an unfinished copy, the node is in use all the same.
+  // The operator may have switched to the embedded node by hand after an unfinished `migrate leave-kubo`. The node is
+  // in use all the same, so the marker of the unfinished copy is removed.
   if ((await readFile(leavingKuboFile(folder), 'utf8').catch(() => LEFT_KUBO)) !== LEFT_KUBO)
     await rm(leavingKuboFile(folder))
   const { ipfs } = folderLayout(folder)

@@ -1,4 +1,7 @@
-/** Implements what callers ask about this node and the nodes around it, as long as its network is open. */
+/**
+ * Implements the API operations that concern this node and the other nodes known by gossip, such as `members`, `join`
+ * and `leave`. It is available while the node's network is open, even before the node has a cluster.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import {
@@ -33,15 +36,15 @@ export interface LocalAgentComponents {
   readonly invite: (validMs: number, terms: InvitationTerms) => Invitation
   readonly openApis?: AgentInfo['openApis']
   readonly anonymousApis?: readonly string[]
-  /** Stops the process after it has left. */
+  /** Stops the process. Called after the node has left. */
   readonly stop: () => void
 }
 
-/** What a member of a cluster does in addition. */
+/** The operations that are available only once the node is a member of a cluster. */
 export interface MemberActions {
-  /** This node leaves the cluster, and its process ends. */
+  /** Removes this node from the cluster, and ends its process. */
   leave(options: AbortOptions): Promise<void>
-  /** Removes a member that does not run. */
+  /** Removes a member that is not running. */
   remove(peer: PeerIdString, options: AbortOptions): Promise<void>
   admit(request: AdmissionRequest, options: AbortOptions): Promise<void>
   members(): readonly Member[]
@@ -121,7 +124,8 @@ export class LocalAgent implements HttpAgent {
         return (this.#member?.members() ?? []).flatMap(({ id, role }) => (role === 'server' ? [id] : []))
       }
     })
-    // Makes the cluster invitation-only before the invitation is returned, because the invited machine will get the secret.
+    // The invited machine will learn the cluster secret. So the cluster must become invitation-only before the
+    // invitation is returned.
     if (storing !== undefined) await this.admit({ storing }, call)
     return invitation
   }
@@ -159,7 +163,10 @@ export class LocalAgent implements HttpAgent {
     return this.#parts.reload(options)
   }
 
-  /** A member that starts cannot change the voters yet. Only a node that waits for a cluster acts by gossip alone. */
+  /**
+   * Refuses to leave or force-leave while a member is still starting, because it cannot change the set of voters yet.
+   * Only a node that is waiting for a cluster may perform these operations through gossip alone.
+   */
   #refuseWhileStarting(): void {
     if (this.#member === undefined && this.#parts.pool.waitingFor() === '') throw stillStarting()
   }

@@ -1,4 +1,7 @@
-/** `quorate-ctl reload` and SIGHUP: reads the configuration again, and applies the keys that can change while the node runs. */
+/**
+ * Implements `quorate-ctl reload` and SIGHUP: reads the configuration again, and applies the keys that can change while
+ * the node is running.
+ */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
@@ -7,7 +10,7 @@ import type { Network } from '../../cluster/network/network.ts'
 import type { Daemon } from '../daemon.ts'
 import { readConfig } from '../process/read-config.ts'
 
-/** Keys of which `reload` uses the new value at once. */
+/** The configuration keys whose new values take effect without a restart. */
 const RELOADED_KEYS: ReadonlySet<string> = new Set([
   'cluster.denylist_files',
   'cluster.peer_addresses',
@@ -19,7 +22,7 @@ const RELOADED_KEYS: ReadonlySet<string> = new Set([
 
 export interface Reloader {
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
-  /** The configuration with the keys that were reloaded so far. */
+  /** Returns the configuration in use, including the values that reloads have applied. */
   readonly current: () => ServiceConfig
 }
 

@@ -1,4 +1,7 @@
-/** Passes the disks of a reloaded configuration to the embedded IPFS node, which may start only later. Used by `reload.ts` and `start-role.ts`. */
+/**
+ * Passes the list of disks from a reloaded configuration to the embedded IPFS node. The list is remembered, because the
+ * node may not have started yet. Used by `reload.ts` and `start-role.ts`.
+ */
 
 import type { ServiceConfig } from '@quorate/config'
 import type { DiskInit, IpfsConnector } from '@quorate/ipfs'
@@ -7,20 +10,20 @@ export class ReloadedDisks {
   #disks: readonly DiskInit[] | undefined
   #connector: IpfsConnector | undefined
 
-  /** Returns the configuration with the disks that were set last. */
+  /** Returns the given configuration with its disks replaced by the most recently reloaded list. */
   in(config: ServiceConfig): ServiceConfig {
     const { ipfsConnector } = config
     if (this.#disks === undefined || ipfsConnector.kind !== 'embedded') return config
     return { ...config, ipfsConnector: { ...ipfsConnector, disks: this.#disks } }
   }
 
-  /** @throws if the IPFS node refuses the list */
+  /** Remembers the list, and applies it if the IPFS node is running. @throws if the IPFS node refuses the list */
   async set(disks: readonly DiskInit[]): Promise<void> {
     await this.#connector?.embedded?.setDisks?.(disks)
     this.#disks = disks
   }
 
-  /** This node gets the changes until the result is disposed. */
+  /** Applies later changes of the list to the given IPFS node, until the returned object is disposed. */
   follow(connector: IpfsConnector): Disposable {
     this.#connector = connector
     return {

@@ -1,9 +1,10 @@
 /**
- * Turns Consul's keys in `--config-file` and `--config-dir` into options of the command line, so that a key and its option have one meaning. Called by
- * `cli/daemon-command.ts` before anything is written.
+ * Translates the Consul keys in the files of `--config-file` and `--config-dir` into command-line options, so that a
+ * key and its option mean the same. Called by `cli/daemon-command.ts` before anything is written.
  *
- * The command line and the environment go before these keys. So does a data folder whose node is in a cluster: release 0.2.0 ignores the keys, and an
- * upgrade must not move a node to another folder, role, datacenter, name, port or secret.
+ * The command line and the environment take precedence over these keys. So does the data folder of a node that is
+ * already in a cluster. Release 0.2.0 ignored the keys, and an upgrade must not change a node's folder, role,
+ * datacenter, name, port or secret.
  */
 
 import { resolve } from 'node:path'
@@ -22,11 +23,13 @@ import {
 import { configFolder, folderLayout } from '../../node/data-folder/paths.ts'
 
 export interface ConsulSettings {
-  /** By long name. It lacks the options that the command line has, except for `node-meta`. */
+  /** The resulting options, by long name. Options that are on the command line are omitted, except for `node-meta`. */
   readonly options: Record<string, OptionValue>
-  /** For messages about each option, such as `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
+  /** Where each option was set, for messages. An example is `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
   readonly origins: Record<string, string>
-  /** About keys that lose against the data folder. `loadConfig` returns the other warnings about the files. */
+  /**
+   * Warnings about keys that were overridden or have no effect. `loadConfig` reports all other problems in the files.
+   */
   readonly warnings: string[]
 }
 
@@ -36,11 +39,11 @@ export interface CommandLine {
   readonly env?: Environment
   /** The options that the user typed, by long name. */
   readonly given?: Given
-  /** Whether the command creates its folder. @default true */
+  /** True for the `agent` command, which creates its data folder if necessary. @default true */
   readonly isAgent?: boolean
 }
 
-/** The variables that go before a key. */
+/** For each option, the environment variable that overrides its Consul key. */
 const VARIABLES: Readonly<Record<string, string>> = {
   datacenter: 'CLUSTER_DATACENTER',
   node: 'CLUSTER_PEERNAME',
@@ -57,16 +60,18 @@ const VARIABLES: Readonly<Record<string, string>> = {
 const BOOTSTRAP_OPTIONS = ['bootstrap-single', 'bootstrap-expect']
 const SERVER_OPTIONS = ['server', ...BOOTSTRAP_OPTIONS]
 
-/** The settings that are left, and why others are not. */
+/** The settings that still apply, and warnings that explain why other settings were dropped. */
 interface Choice {
   readonly settings: Map<string, Setting>
   readonly warnings: string[]
 }
 
 /**
+ * Reads the configuration files, and returns the options that their Consul keys stand for.
+ *
  * @param paths - files and folders, in the order in which they are merged
  * @throws {ConfigFolderError} if a file cannot be read
- * @throws {ConfigError} if a value is invalid, or a key must not be ignored
+ * @throws {ConfigError} if a value is invalid, or if a key is unsupported and cannot safely be ignored
  */
 export async function readConsulSettings(
   paths: readonly string[],
@@ -76,7 +81,7 @@ export async function readConsulSettings(
   const choice: Choice = { settings: new Map(consul.settings), warnings: [] }
   yieldToCommandLine(choice, given, env)
   yieldToSecret(choice, consul)
-  // `-dev` has no folder that could contradict.
+  // `-dev` uses a temporary folder, so no existing data can contradict the keys.
   const folder = given.dev === true ? undefined : await chooseFolder(choice, given, env, isAgent)
   const role = folder === undefined ? undefined : await roleIn(folder)
   choice.warnings.push(...(await checkConsulKeys(consul, folder)).warnings)
@@ -97,8 +102,11 @@ export async function readConsulSettings(
 }
 
 /**
- * @returns the refused keys that do not stop the node of this folder, and a warning for each
- * @throws {ConfigError} for the other refused keys
+ * Checks the Consul keys that Quorate refuses. An existing node may tolerate some of them, so that it still starts
+ * after an upgrade.
+ *
+ * @returns the refused keys that the node in this folder tolerates, and a warning for each
+ * @throws {ConfigError} if there are other refused keys
  */
 export async function checkConsulKeys(
   { files, refusals }: ConsulFiles,
@@ -116,7 +124,7 @@ export async function checkConsulKeys(
 }
 
 function yieldToCommandLine({ settings, warnings }: Choice, given: Given, env: Environment) {
-  // yargs gives false for a switch that is absent.
+  // yargs returns false for a switch that was not given.
   const has = (option: string): boolean => given[option] !== undefined && given[option] !== false
   const drop = (options: readonly string[]): void => {
     for (const option of options) settings.delete(option)
@@ -174,7 +182,7 @@ const NOUNS = { datacenter: 'datacenter', node: 'name', 'serf-lan-port': 'port' 
 async function keepIdentity(choice: Choice, folder: string, files: readonly string[], env: Environment): Promise<void> {
   const { settings, warnings } = choice
   if (!['encrypt', ...KEPT_OPTIONS].some((option) => settings.has(option))) return
-  // The configuration without Consul's keys. The start itself reports if it is invalid.
+  // Loads the configuration without Consul's keys. If it is invalid, the daemon reports that later.
   const own = await loadConfig(folder, env, { files }).catch(() => undefined)
   if (own === undefined) return
   const last = await readLastStart(folder)
@@ -197,7 +205,10 @@ async function keepIdentity(choice: Choice, folder: string, files: readonly stri
   )
 }
 
-/** A `cluster.secret` beside `encrypt` also counts on new nodes. Otherwise they could not join the nodes that have ignored `encrypt`. */
+/**
+ * Drops `encrypt` if a file also sets `cluster.secret`. This applies to new nodes too. Otherwise they could not join
+ * existing nodes, which have been ignoring `encrypt`.
+ */
 function yieldToSecret({ settings, warnings }: Choice, { files }: ConsulFiles): void {
   const encrypt = settings.get('encrypt')
   const file = files.findLast(({ document }) => objectAt(document, ['cluster'])?.secret)

@@ -1,4 +1,7 @@
-/** Reads the configuration of a daemon, and applies the options that choose its addresses. Called by `run.ts` at the start and at each reload. */
+/**
+ * Reads the configuration of a daemon, and applies the command-line options that choose its addresses. Called at the
+ * start and at each reload.
+ */
 
 import {
   chooseAddresses,

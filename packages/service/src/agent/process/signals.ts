@@ -1,6 +1,9 @@
-/** The signals of a daemon. The first signal to stop starts an orderly shutdown, the second prints a warning, and the third ends the process at once. */
+/**
+ * Handles the process signals of a daemon. The first stop signal begins an orderly shutdown, the second prints a
+ * warning, and the third ends the process immediately.
+ */
 
-/** Reloads the configuration on SIGHUP. A signal that arrives too early is remembered. */
+/** Reloads the configuration on SIGHUP. If the signal arrives before the node can reload, the reload happens later. */
 export class SighupHandler {
   #reload: (() => void) | undefined
   #isMissed = false
@@ -10,7 +13,11 @@ export class SighupHandler {
     else this.#reload()
   }
 
-  /** @param reload - undefined: the next one will be set later */
+  /**
+   * Sets the function that reloads the configuration, and calls it if a signal was missed.
+   *
+   * @param reload - undefined if reloading is not possible until the next call
+   */
   use(reload: (() => void) | undefined): void {
     this.#reload = reload
     if (reload === undefined || !this.#isMissed) return
@@ -19,7 +26,7 @@ export class SighupHandler {
   }
 }
 
-/** @returns removes the handlers */
+/** Installs the handlers that stop the daemon on the given signals. @returns a function that removes the handlers */
 export function hookSignals(stopping: AbortController, signals: readonly NodeJS.Signals[]): () => void {
   let count = 0
   const onSignal = (): void => {

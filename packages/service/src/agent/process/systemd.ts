@@ -1,8 +1,9 @@
 /**
- * Tells systemd when the peer is ready, and what it waits for. Called by `agent/run.ts`.
+ * Tells systemd when the peer is ready, and what it is waiting for until then. Called by `agent/run.ts`.
  *
- * The messages are datagrams on a Unix socket, which Node cannot send. `systemd-notify`, a part of systemd, sends them. The unit therefore needs
- * `NotifyAccess=all`. Since systemd 246, that program waits until systemd has read the message, so systemd can tell which unit it came from.
+ * systemd expects datagrams on a Unix socket, which Node cannot send. The program `systemd-notify` sends them instead,
+ * so the unit needs `NotifyAccess=all`. Since systemd 246, that program waits until systemd has read the message, which
+ * lets systemd identify the unit that sent it.
  *
  * @see https://www.freedesktop.org/software/systemd/man/latest/systemd-notify.html
  */
@@ -11,10 +12,13 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { errorMessage, type Logger, Tasks, Wakeup } from '@quorate/base'
 
-/** How often the status is compared with the one that systemd has. A message that failed is repeated then. */
+/**
+ * Interval at which the status is checked and, if it has changed, sent to systemd. Failed messages are retried at this
+ * interval.
+ */
 const LOOK_INTERVAL_MS = 2_000
 const SEND_TIMEOUT_MS = 10_000
-/** systemd drops a message of more than 4096 bytes. */
+/** Maximum length of the status text. systemd drops messages of more than 4096 bytes. */
 const MAX_STATUS_CHARACTERS = 500
 
 export interface SystemdNotifier extends AsyncDisposable {
@@ -23,9 +27,11 @@ export interface SystemdNotifier extends AsyncDisposable {
 }
 
 /**
- * @param env - loses `NOTIFY_SOCKET`, so that the scripts of health checks do not inherit it
- * @param problem - why the peer cannot read and write pins; undefined if it can
- * @returns undefined unless systemd waits for messages
+ * Starts reporting the status of the peer to systemd.
+ *
+ * @param env - the environment. `NOTIFY_SOCKET` is deleted from it, so that child processes do not inherit the variable
+ * @param problem - returns the reason why the peer cannot read and write pins, or undefined if it can
+ * @returns undefined if systemd does not expect notifications from this process
  */
 export function notifySystemd(
   env: NodeJS.ProcessEnv,
@@ -40,7 +46,8 @@ export function notifySystemd(
   let isReady = false
 
   const message = (): string[] => {
-    // A line break would begin another assignment, and the reason may contain the names of other nodes.
+    // Control characters are removed because the reason may contain names that other nodes chose, and systemd would
+    // read the text after a line break as another variable assignment.
     const status = (problem() ?? 'ready').replace(/\p{Cc}+/gu, ' ').slice(0, MAX_STATUS_CHARACTERS)
     return [...(isReady ? ['--ready'] : []), `--status=${status}`]
   }

@@ -1,4 +1,4 @@
-/** Decides what a server does with a state that does not match its checksums, and what it tells the operator. */
+/** Decides what a server does when its replicated state fails its checksums, and what it tells the operator. */
 
 import { StartError } from '@quorate/config/errors'
 import { inspectGroup } from '@quorate/raft'
@@ -9,7 +9,11 @@ export const RESTORE_ADVICE =
   'No other peer has the pins. To restore them from a file of `state export`, run `quorate-service state cleanup`, then `state import FILE`, then ' +
   '`daemon --bootstrap-single`. The content in ipfs/ is kept'
 
-/** @throws {StartError} if neither the log nor another peer can rebuild the state. It then is the only copy of the pins */
+/**
+ * Checks that a damaged state can be discarded and rebuilt from the Raft log or from another server.
+ *
+ * @throws {StartError} if it cannot. The damaged state is then the only copy of the pinset
+ */
 export async function requireRebuildable({ config, group, logger }: RaftNodeInit, damage: Error): Promise<void> {
   const stored = await inspectGroup(config.consensus.raft.dataFolder, { seedContext: seedOf(group) })
   if (

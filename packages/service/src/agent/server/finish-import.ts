@@ -1,4 +1,7 @@
-/** Brings the pins that `quorate-service state import` left in the folder into the cluster. This happens before the peer says that it is READY. */
+/**
+ * Commits the pins that `quorate-service state import` has staged in the data folder. A server does this before it logs
+ * READY.
+ */
 
 import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
@@ -9,14 +12,18 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 import { hashOfCid } from '../../state/stored-denial.ts'
 
 export interface FinishImportInit {
-  /** Where the command left them. */
+  /** The folder in which `state import` staged the pins. */
   readonly folder: string
   readonly state: Pick<PinsetState, 'recordsWithoutOwners' | 'denials'>
   readonly consensus: Pick<RaftConsensus, 'logImport'>
   readonly logger: Logger
 }
 
-/** Goes on for as long as it takes to find a leader. @throws the reason of the signal */
+/**
+ * Replaces the cluster's pins with the staged pins, if there are any. It waits for a leader without a time limit.
+ *
+ * @throws the signal's reason if it aborts
+ */
 export async function finishImport(
   { folder, state, consensus, logger }: FinishImportInit,
   signal: AbortSignal
@@ -47,7 +54,8 @@ export async function finishImport(
   }
   const outcome = await commitStagedPins(
     folder,
-    // A replaced pin that the import has must be pinned again, although its record has not changed.
+    // Pins that were replaced by a successor are left out of the comparison. If the import contains such a pin, it must
+    // be pinned again although its record is unchanged.
     { records: (options) => state.recordsWithoutOwners(options, false), commit },
     { signal }
   )

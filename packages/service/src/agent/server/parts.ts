@@ -1,4 +1,7 @@
-/** Creates the parts that only a server has: the replicated state, allocation, alerts, and the background workers of a leader. */
+/**
+ * Creates the parts that only a server has: the replicated state, the allocator, the alerts, and the background workers
+ * that run on the leader.
+ */
 
 import { flushCompileCache } from 'node:module'
 import type { BackgroundWorker, Logger } from '@quorate/base'
@@ -33,10 +36,14 @@ import { finishImport } from './finish-import.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
 import { createRepair, createReplacements, createRetirement, createSweepers } from './workers.ts'
 
-/** Before the members are known. */
+/** Stands in for the list of members until the replicated state is open. */
 const NO_PEERS: readonly PeerIdString[] = []
 
-/** @param parts - stops what this starts */
+/**
+ * Opens the replicated state, and creates the parts of the server role.
+ *
+ * @param parts - receives the cleanup of everything that this function starts
+ */
 export async function openServerParts(
   node: OpenNode,
   joined: JoinedServer,
@@ -88,7 +95,8 @@ export async function openServerParts(
     ofFeatures: () => features.all.flatMap((feature) => feature.problems?.() ?? []),
     logger: logger('alerts')
   })
-  // The tracker releases purged content by itself when it starts.
+  // The tracker does not exist until `start`. Releases before then can be skipped, because the tracker releases purged
+  // content by itself when it starts.
   let tracker: LocalPinTracker | undefined
   const releaseHere = async (): Promise<void> => await tracker?.releaseKept()
   const content = new KeptContent({ ...server, id, rpc, connector, releaseHere, logger: logger('cluster') })
@@ -149,7 +157,7 @@ export async function openServerParts(
       server.announce()
       const openFeeds = () => features.all.flatMap((feature) => feature.openFeed?.() ?? [])
       server.answerClients({ monitor, peer: peer.api, trash, openFeeds })
-      // The background workers of a server, without those of the features. `quorate-ctl workers` lists them.
+      // The features start their own workers. `quorate-ctl workers` lists both kinds.
       const workers: readonly BackgroundWorker[] = [
         repair,
         ...createSweepers(node, server),
@@ -173,7 +181,7 @@ export async function openServerParts(
   }
 }
 
-/** Keeps the cluster's clock set. */
+/** Keeps `clusterClock` in step with the clocks of the servers. */
 function watchClocks(network: Network, { raft, consensus }: ReplicatedState, parts: AsyncDisposableStack): void {
   const watch = parts.use(
     new ClockWatch({
@@ -189,12 +197,15 @@ function watchClocks(network: Network, { raft, consensus }: ReplicatedState, par
   parts.defer(raft.on('role', () => watch.wake()))
 }
 
-/** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */
+/**
+ * Returns a function that tells whether a peer is responsive. A connection alone is not enough, because a hung process
+ * keeps its connections. The peer must also have sent a recent `ping` metric.
+ */
 function answersNow(network: Pick<Network, 'id' | 'connected'>, monitor: MetricStore): (peer: PeerIdString) => boolean {
   return (peer) => peer === network.id || (network.connected().has(peer) && monitor.current('ping', peer) !== undefined)
 }
 
-/** After a recovery from this peer, lists the peers that have not rejoined yet. */
+/** If the cluster was recovered from this server, logs a warning that lists the peers that have not rejoined yet. */
 function remindOfAwaited({ awaited = [] }: Group, { consensus }: ReplicatedState, log: Logger): void {
   const missing = awaited.filter((id) => !consensus.peers().includes(id))
   if (missing.length === 0) return

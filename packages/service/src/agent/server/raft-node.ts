@@ -1,4 +1,4 @@
-/** Opens the consensus data of a server and takes part in consensus. */
+/** Opens the Raft log and snapshots of a server, and starts its Raft node. */
 
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
@@ -27,13 +27,16 @@ import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
-/** What this peer knows of the logs of the others (`PeersSeen` of `@quorate/raft`). */
+/** The file that stores what this server has seen of the other servers' logs (`PeersSeen` of `@quorate/raft`). */
 const SEEN_FILE = 'peers-seen.json'
 
-/** A folder in that of the consensus data, with the inputs that led to a halt, for a replay. */
+/**
+ * Subfolder of the consensus data for flight records. A flight record contains the inputs that led to a halt, so that
+ * they can be replayed.
+ */
 const FLIGHT_RECORDS = 'flight-records'
 
-/** How long a leader that stops may take to hand over. */
+/** Maximum time that a stopping leader spends on handing its leadership to another server. */
 const HAND_OVER_MS = 1_000
 
 type FlightRecords = ReturnType<typeof openFlightRecordFiles>
@@ -45,9 +48,12 @@ const withoutKeys = (files: FlightRecords): FlightRecords => ({
 export interface RaftNodeInit extends Pick<JoinedServer, 'group' | 'nodeStart' | 'bootstrap' | 'knownPeers'> {
   readonly config: ServiceConfig
   readonly network: Network
-  /** The peers whose addresses are on disk. They are asked for data that is damaged here, and not trusted otherwise. */
+  /**
+   * The peers listed in the peerstore file. They are asked for Raft data that is damaged on this server, but are not
+   * trusted for anything else.
+   */
   readonly peerstorePeers: readonly PeerIdString[]
-  /** Ends the start. */
+  /** Aborts the start of the Raft node. */
   readonly signal: AbortSignal
   readonly logger: (component: string) => Logger
 }
@@ -57,15 +63,21 @@ export interface RaftNode extends AsyncDisposable {
   readonly transport: Libp2pTransport
   readonly seen: SeenFile['seen']
   readonly grants: Grants
-  /** Aborts when the start must end, also because other nodes refuse this one. */
+  /** Aborts when the start is cancelled, or when another server refuses this one during the start. */
   readonly starting: AbortSignal
-  /** Whether another node refuses this one, because it has seen newer data of it. */
+  /**
+   * Returns whether another server refuses this one because this server's data is older than what it had before, for
+   * example after a restore from a disk backup.
+   */
   isOlderCopy(): boolean
-  /** From now on `listener` is called when another node refuses this one, because it has seen newer data of it. */
+  /**
+   * Sets the listener that is called when another server refuses this one as an older copy. Throws if such a refusal
+   * has already aborted the start.
+   */
   onRefused(listener: () => void): void
 }
 
-/** What was opened is closed again if a part fails. */
+/** Opens the Raft node. If a part fails to open, the parts opened before it are closed again. */
 export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Promise<RaftNode> {
   const { config, network, group } = init
   const { dataFolder } = config.consensus.raft
@@ -76,7 +88,8 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
 
   const joined = group.joined && { ...group.joined, proof: Buffer.from(group.joined.proof, 'base64') }
   const grants = new Grants(network.privateKey, group.clusterId, joined?.proof)
-  // Aborts the start of a node that is refused while it still repairs its log, because no peer would help it.
+  // If this server is refused while it is still repairing its log, the start is aborted, because no peer would help
+  // with the repair.
   const refused = new AbortController()
   const starting = AbortSignal.any([init.signal, refused.signal])
   let listener: (() => void) | undefined
@@ -112,7 +125,8 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     },
     {
       id: nameIn(group, network.id),
-      // A node that is damaged repairs itself from its peers first, and may have to wait for them.
+      // Opening can take long, because a node with damaged data first repairs it from its peers and may have to wait
+      // for them.
       signal: starting,
       supportedLevel: SUPPORTED_LEVEL,
       knownPeers: [...init.knownPeers, ...init.peerstorePeers],
@@ -124,7 +138,8 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
   )
   parts.defer(() => raft.close({ handOverMs: HAND_OVER_MS }))
   raft.on('alarm', ({ code, detail, peer }) => {
-    // That node is refused from now on, and finds out why (`membership-watch.ts`).
+    // A peer that has lost part of its log is refused from now on. It then finds out why
+    // (`cluster/members/membership-watch.ts`).
     if (code === 'peer-lost-log' && peer !== undefined) transport.refuseNode(peer, detail)
   })
   logRoles(raft, init.logger)

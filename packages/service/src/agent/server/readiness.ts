@@ -1,7 +1,10 @@
 /**
- * Decides when a peer is READY: it is a voter, there is a leader with a majority, and the replicated state contains everything that was
- * committed before. Until then the API answers with the reason. A voter that is restarted and finds no
- * leader answers from its own state instead, as it would if it had lost the majority while it ran.
+ * Decides when a server is READY. That requires that the server is a voter, that there is a leader with a majority, and
+ * that the local state contains everything that was committed before the start. Until then, the API refuses requests
+ * and gives the reason.
+ *
+ * There is one exception. A restarted voter that finds no leader answers from its own, possibly stale, state. It would
+ * do the same if it had lost the majority while running.
  */
 
 import { type AbortOptions, type Logger, pause, Wakeup } from '@quorate/base'
@@ -13,12 +16,18 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { OpResult } from '../../state/ops.ts'
 
 const CHECK_TIMEOUT_MS = 1_000
-/** Pause after a failed check. A stopped node fails at once, and checks without a pause would block the event loop. */
+/**
+ * Pause after a failed check. On a stopped Raft node each check fails immediately, so checks without a pause would
+ * block the event loop.
+ */
 const PAUSE_MS = 20
-/** Pause between two log lines while waiting. */
+/** Interval between the log lines that report what the server is waiting for. */
 const REPORT_INTERVAL_MS = 5_000
 
-/** How long a restarted voter looks for a leader before it answers from its own state. Its connections open within this time. */
+/**
+ * Time that a restarted voter looks for a leader before it answers from its own state. This is long enough for its
+ * connections to open.
+ */
 const STALE_AFTER_MS = 2_000
 
 const RESTORED =
@@ -28,19 +37,22 @@ const RESTORED =
 export interface ReadinessComponents {
   readonly raft: Raft<OpResult>
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Whether other peers refuse the data of this one as an older copy. */
+  /** Returns whether other servers refuse this one because its data is an outdated copy. */
   readonly isOlderCopy: () => boolean
-  /** Says how to join if another server has been recovered. @default none has */
+  /**
+   * If another server has recovered the cluster, returns a message that says how to join it. By default, no recovery is
+   * assumed.
+   */
   readonly recovery?: () => { readonly message: string } | undefined
   readonly logger: Logger
 }
 
 export interface ReadinessInit {
-  /** This node's name in the configuration. */
+  /** This server's name in the Raft configuration. */
   readonly name: NodeId
-  /** The start fails after this time without a leader; undefined: no limit. */
+  /** The start fails if there is no leader within this time. Undefined means no limit. */
   readonly timeoutMs: number | undefined
-  /** Whether the replicated state is that of an earlier run. @default false */
+  /** Whether the replicated state has content from an earlier run. @default false */
   readonly hasState?: boolean
 }
 
@@ -48,7 +60,10 @@ export class Readiness {
   readonly #parts: ReadinessComponents
   readonly #init: ReadinessInit
   #done = false
-  /** Stays set when a leader appears, so that reads do not fail while the peer catches up. */
+  /**
+   * Whether the server answers from its own state. It stays true when a leader appears, so that reads do not fail while
+   * the server catches up.
+   */
   #answersStale = false
   readonly #answers = Promise.withResolvers<void>()
 
@@ -57,29 +72,36 @@ export class Readiness {
     this.#init = init
   }
 
-  /** Why the peer is not ready; undefined once it was. */
+  /** Returns the reason why the server is not ready yet. Always returns undefined once the server has become ready. */
   reason(): string | undefined {
     return this.#done ? undefined : `this peer is not ready yet: ${this.#waitingFor()}`
   }
 
-  /** Why the peer answers no requests about pins; undefined if it does. Until it is ready, the answers may be stale, and writes need a leader. */
+  /**
+   * Returns the reason why the server refuses requests about pins, or undefined if it answers them. A server may answer
+   * before it is ready. Its reads may then be stale, and writes still need a leader.
+   */
   refusal(): string | undefined {
     return this.#answersStale && !this.#parts.isOlderCopy() ? undefined : this.reason()
   }
 
-  /** Resolves when `refusal` ends for the first time. */
+  /** Resolves as soon as the server answers requests about pins for the first time. */
   answers(): Promise<void> {
     return this.#answers.promise
   }
 
-  /** What keeps the peers from electing a leader, and what to do. Empty if this peer knows nothing of it. */
+  /**
+   * Returns a known obstruction to electing a leader, with advice for the operator. Returns an empty string if none is
+   * known.
+   */
   electionProblem(): string {
     return this.#parts.isOlderCopy() && this.#parts.recovery?.() === undefined ? RESTORED : ''
   }
 
   /**
-   * Resolves when the peer is ready.
-   * @throws {StartError} at the time limit, with the quorum arithmetic
+   * Resolves when the server is ready.
+   *
+   * @throws {StartError} if the timeout passes. The message says how many voters are needed and how many are reachable
    */
   async wait(options: AbortOptions = {}): Promise<void> {
     const { raft, logger } = this.#parts
@@ -117,7 +139,10 @@ export class Readiness {
     }
   }
 
-  /** A joiner starts as a learner, and the leader makes it a voter when it has caught up. */
+  /**
+   * Waits until this server is a voter, and returns false if the signal aborts first. A joining server starts as a
+   * learner, and the leader promotes it when it has caught up.
+   */
   async #becomesVoter(signal: AbortSignal): Promise<boolean> {
     const { raft } = this.#parts
     const isVoter = (): boolean => raft.status().config.voters.includes(this.#init.name)

@@ -1,6 +1,6 @@
 /**
- * Opens the replicated state of a server, with consensus and membership. The rest of the process uses them only through the returned
- * `ReplicatedState`.
+ * Opens the replicated state of a server, together with consensus and membership. The rest of the process uses them
+ * only through the returned `ReplicatedState`.
  */
 
 import { Deadline } from '@quorate/base'
@@ -39,21 +39,24 @@ import { requireRebuildable } from './damaged-state.ts'
 import { openRaftNode, type RaftNode, type RaftNodeInit } from './raft-node.ts'
 import { Readiness } from './readiness.ts'
 
-/** How long a peer that is to be added may take to say which cluster it belongs to. */
+/** Timeout for asking a peer which cluster it belongs to, before that peer is added. */
 const CLUSTER_ID_TIMEOUT_MS = 5_000
-/** How long a list waits for the newest changes, before this peer sends what it has. */
+/**
+ * Maximum time that a listing of pins waits for this server to apply the newest changes. After that, the server sends
+ * the pins that it has.
+ */
 const PINSET_TIMEOUT_MS = 1_000
 
 export interface ReplicatedStateInit extends RaftNodeInit {
-  /** The start fails after this time without a leader; undefined: no limit. */
+  /** The start fails if there is no leader within this time. Undefined means no limit. */
   readonly readyTimeoutMs: number | undefined
-  /** The peer cannot go on as it is. Called once, or more often if several things come together. */
+  /** Called when the server cannot continue in its role. It may be called several times if several causes coincide. */
   readonly onEnd: (end: RoleEnd) => void
-  /** Knows the nodes around this one. */
+  /** Provides the nodes that are known by gossip, in this datacenter and in others. */
   readonly agent: HttpAgent
-  /** Chooses the peers of a pin that does not go everywhere. */
+  /** Chooses the holders of a pin that is not replicated to all peers. */
   readonly allocate: AllocatePin
-  /** Reads the shard lists of IPFS Cluster. */
+  /** The IPFS node, which is used to read the shard lists of content that IPFS Cluster has sharded. */
   readonly connector: ShardClaimsComponents['connector']
 }
 
@@ -65,23 +68,26 @@ export interface ReplicatedState extends AsyncDisposable, Pick<ServerParts, Offe
   readonly pinset: ReplicatedPinset
   readonly membership: Membership
   readonly readiness: Readiness
-  /** See `MembershipWatch`. */
+  /** Returns a server of this cluster that has started a recovered cluster, if one is known. See `MembershipWatch`. */
   readonly recovery: () => Recovery | undefined
-  /** Resolves once the state holds what was committed before the start. Until then pins are missing in it, and the tracker must not see it. */
+  /**
+   * If the state is being rebuilt from the log, resolves once it contains everything that was committed before the
+   * start. Until then it lacks pins, and the pin tracker must not read it.
+   */
   stateComplete(): Promise<void>
-  /** Tells the members where this node listens, from now on. */
+  /** Starts publishing this server's addresses to the members. */
   announce(): void
-  /** Lets clients join, read and write through this server, from now on. */
+  /** Starts answering clients, so that they can join, read and write through this server. */
   answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash' | 'openFeeds'>): void
 }
 
-/** What was started is stopped again if a part fails. */
+/** Opens the state and starts consensus. If a part fails to start, the parts started before it are stopped again. */
 export async function openReplicatedState(init: ReplicatedStateInit): Promise<ReplicatedState> {
   const { config, network, group, logger } = init
   const { id } = network
   await using parts = new AsyncDisposableStack()
 
-  // The state publishes nothing before it is open.
+  // The state reports no changes until it is open, so the feed can be created afterwards.
   let changes: ChangeFeed | undefined
   const state = await openPinsetState({
     folder: folderLayout(config.folder).state,
@@ -179,7 +185,7 @@ async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal 
   }
 }
 
-/** Gives the cluster its founding ID, and notes that ID in the folder of this server. */
+/** Starts the recorder that gives the cluster its founding ID, and saves that ID in this server's data folder. */
 function keepFounding(
   { config, bootstrap, logger }: ReplicatedStateInit,
   { raft, state, consensus }: ConsensusParts,
@@ -200,7 +206,7 @@ function keepFounding(
   return recorder
 }
 
-/** The members, and the operations that change them. */
+/** Creates the list of members, and the operations that admit members and manage the servers. */
 function startMembers(
   init: ReplicatedStateInit,
   { raft, state, consensus }: ConsensusParts,
@@ -217,7 +223,8 @@ function startMembers(
     },
     { id, peername: config.cluster.peername }
   )
-  // After a restart, gossip does not know the members that are down.
+  // Messages get the names of peers from the state, because after a restart gossip does not know the members that are
+  // down.
   parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
   const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
   const admissions = new Admissions({
@@ -231,7 +238,8 @@ function startMembers(
     sharedSecret: () => sharedSecretProblem(config.cluster, init.agent.datacenters.members()),
     logger: logger('cluster')
   })
-  // A first server brings the setting of its former cluster, for example after `state import`, because the secret is the same.
+  // A server that has formed a new cluster carries over the invitation-only setting of its former cluster, for example
+  // after `state import`. The secret is unchanged, so former storing members still know it.
   if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
     parts.defer(admissions.recordSetting())
   const servers = new Leadership(
@@ -243,7 +251,7 @@ function startMembers(
 
 type ConsensusParts = Pick<ReplicatedState, 'raft' | 'state' | 'membership' | 'consensus'>
 
-/** Lets this peer propose changes, and gives the network the test for members. */
+/** Creates the parts with which this server proposes changes, and tells the network how to recognize members. */
 function startConsensus(
   { config, network, group, logger }: ReplicatedStateInit,
   { raft, transport, grants }: RaftNode,
@@ -288,7 +296,7 @@ function startConsensus(
 const isClientIn = (state: PinsetState, peer: PeerIdString): boolean =>
   state.peerRecords.get(peer)?.session !== undefined
 
-/** Watches whether this peer is still a member, and answers peers that are none yet. */
+/** Starts watching whether this server is still a member, and answers peers that are not members yet. */
 function startMembership(
   init: ReplicatedStateInit,
   node: RaftNode,

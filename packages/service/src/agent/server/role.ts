@@ -1,4 +1,4 @@
-/** The role of a server: how it starts, and what it does with its data when it ends. */
+/** Implements the server role: how a server starts, and what it does with its data when it ends. */
 
 import { errorCode } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
@@ -10,7 +10,7 @@ import type { Outcome, Role } from '../role.ts'
 import { RESTORE_ADVICE } from './damaged-state.ts'
 import { openServerParts } from './parts.ts'
 
-/** The codes of a `RaftStartError` after which `quorate-service recover` helps. */
+/** The codes of `RaftStartError` that mean damage which `quorate-service recover` can get past. */
 const LOG_DAMAGES: ReadonlySet<unknown> = new Set(['log-damaged', 'state-ahead-of-log'])
 
 export function serverRole(node: OpenNode, joined: JoinedServer): Role {
@@ -18,7 +18,7 @@ export function serverRole(node: OpenNode, joined: JoinedServer): Role {
   return {
     open: (ipfs, parts, features, control) => openServerParts(node, joined, control, ipfs, parts, features),
     onError(error, { end }) {
-      // The node rejected its own data while it opened. Nothing in the folder has changed.
+      // The Raft node found its own data unusable while opening it. Nothing in the folder has been changed.
       if (error instanceof Error && error.name === 'QuarantineNeededError') return { lost: error.message }
       if (error instanceof Error && LOG_DAMAGES.has(errorCode(error))) {
         const advice = 'No other peer can repair it. To go on with what this peer has, run `quorate-service recover`'
@@ -26,7 +26,7 @@ export function serverRole(node: OpenNode, joined: JoinedServer): Role {
       }
       if (error instanceof Error && errorCode(error) === 'state-behind-log')
         throw new StartError(`${error.message}. ${RESTORE_ADVICE}`, { cause: error })
-      // If `end` is set, the error only says that the start was aborted, and `end` has the reason.
+      // If `end` is set, the error only means that the start was aborted. The real reason is in `end`.
       if (end === undefined) throw error
       return undefined
     },
@@ -35,7 +35,8 @@ export function serverRole(node: OpenNode, joined: JoinedServer): Role {
         case 'removed':
           return await concludeRemoval(node, group.clusterId)
         case 'quarantined':
-          // The data stays until the peer has rejoined. If the process ends before that, the next start must not use it.
+          // The data is kept until the peer has rejoined. It is marked as quarantined, so that the next start does not
+          // use it if the process ends before then.
           await writeGroup(node.config.consensus.raft.dataFolder, { ...group, quarantined: end.reason.slice(0, 1000) })
           return { lost: end.reason }
         case 'halted':
@@ -52,7 +53,11 @@ export function serverRole(node: OpenNode, joined: JoinedServer): Role {
   }
 }
 
-/** Records that this server was removed, and moves its data to a backup. @param clusterId - the cluster of which it was a member, if known */
+/**
+ * Records that this server was removed from its cluster, and moves its consensus data to a backup folder.
+ *
+ * @param clusterId - the cluster from which it was removed, if known
+ */
 export async function concludeRemoval(
   { config, pool, logger }: OpenNode,
   clusterId: string | undefined

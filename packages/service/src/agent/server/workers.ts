@@ -24,7 +24,7 @@ export interface Server extends ReplicatedState, Pick<ServerParts, 'allocate' | 
   readonly pausedFor: () => string | undefined
 }
 
-/** Moves pins away from peers that are gone, while this peer leads. */
+/** Creates the worker that reallocates the pins of peers that are down or were removed. */
 export function createRepair({ config, logger }: OpenNode, server: Server): Repair {
   const { pins, consensus, allocate } = server
   return new Repair(
@@ -78,7 +78,8 @@ export function createReplacements(
       if ((await view.copiesOf(cid, call)).type !== 'reached') return false
       const pin = await pins.get(cid)
       if (pin?.type !== 'pin') return pin !== undefined
-      // A peer that has not seen the change yet reports an earlier direct pin of the same CID as pinned.
+      // The pin's mode is checked at a holder, because a peer that has not seen the change yet reports an earlier
+      // direct pin of the same CID as pinned.
       for (const { id } of members.list().filter(({ id, status }) => status === 'alive' && concerns(pin, id)))
         if ((await pinnedAt(id, [pin], call).catch(() => []))[0] === true) return true
       return false
@@ -103,14 +104,15 @@ export function createRetirement(
       isHeard: (peer) => network.connected().has(peer) || pool.isAlive(peer),
       isVoter(member) {
         const { config } = raft.status()
-        // A server that rejoins without its data is a voter under its old name, and a learner under the one that it uses.
+        // A server that rejoins without its data has two Raft names: the old one is a voter and the new one is a
+        // learner. The server counts as a voter only when all its names do.
         return namesOf(config, member).every((name) => config.voters.includes(name))
       },
       hasCaughtUp(member) {
         const { peers, lastIndex } = raft.status()
         return member === network.id || peers.some((peer) => peerOf(peer.id) === member && hasCaughtUp(peer, lastIndex))
       },
-      // This is not forwarded to another leader, which has not seen the grace period pass.
+      // The removal is never forwarded to a new leader, because that leader has not observed the whole grace period.
       async remove(peer, options) {
         await membership.removePeer(peer, options)
         pool.forget(peer)

@@ -1,4 +1,7 @@
-/** Creates the checks that a node makes for `doctor` and `add`. */
+/**
+ * Creates the diagnostic checks that a node runs for the commands `doctor` and `add`, such as probing the ports of
+ * other members.
+ */
 
 import { browserHosts } from '@quorate/config'
 import { anonymousApis } from '@quorate/http'

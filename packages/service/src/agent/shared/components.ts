@@ -1,4 +1,4 @@
-/** What the parts that every peer has need from the open node and from the role. */
+/** Defines the inputs of the parts that servers and clients share. They come from the open node and from the role. */
 
 import type { Logger } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -13,55 +13,63 @@ import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import type { CopyCallsComponents } from './copy-calls.ts'
 
-/** How long a peer may be down before its pins move to others; undefined: they never do. */
+/** Returns how long a peer may be down before its pins are reallocated, or undefined if repinning is disabled. */
 export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
   cluster.disableRepinning ? undefined : cluster.repinGracePeriodMs
 
 /** Time to live of the metrics that a peer sends at each ping interval. A value survives one missed ping. */
 export const metricTtlMs = ({ cluster }: ServiceConfig): number => 2 * cluster.monitorPingIntervalMs
 
-/** What a peer needs of the open node. */
+/** What the shared parts need from the open node. */
 export interface PeerComponents {
   readonly config: ServiceConfig
   readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & {
     readonly trust: Pick<Network['trust'], 'rightsOf'>
   }
   readonly agent?: Agent | undefined
-  /** See `OpenNode`. @default never */
+  /** See `OpenNode.isFirstJoin`. By default it always returns false. */
   readonly isFirstJoin?: () => boolean
-  /** `registry` has the services of this node. */
+  /** The parts that outlive the role: the registry of this node's services, and the denylists. */
   readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles'>
   readonly version: string
   readonly logger: (component: string) => Logger
 }
 
-/** What a peer gets from its role. */
+/** What the shared parts need from the role. A server provides these from its own state, and a client asks a server. */
 export interface PeerSources
   extends Pick<PeerParts, 'clusterId' | 'members' | 'leader' | 'pins' | 'ownPins' | 'trash'> {
   readonly servers: Servers
-  /** See `ClusterPeerInit`. */
+  /** Returns whether this peer has learned that it was removed from the cluster. */
   readonly isRemoved?: () => boolean
   readonly trashPages?: CopyCallsComponents['trashPages']
-  /** By the state of this peer. Missing on a client. */
+  /** Returns the cluster's founding ID according to this server's state. Not provided by a client. */
   readonly foundingId?: () => string | undefined
   readonly holdsPins: boolean
-  /** Missing on a client. */
+  /** Direct access to the replicated pinset. Not provided by a client. */
   readonly pinset?: ReplicatedPinset | undefined
   readonly monitor: MetricStore
   readonly report: ClusterHealth['report']
-  /** Those that only a server has. */
+  /** Informers in addition to the ones that every peer has. */
   readonly informers?: readonly Informer[]
-  /** Pins with fewer copies than they should have; undefined on a peer that does not lead. */
+  /** Returns the number of pins that have too few copies, or undefined if this peer is not the leader. */
   readonly missingCopiesCount: () => number | undefined
-  /** Follows the whole pinset. @default `follow` of `pins`, which on a client has only some of the changes */
+  /**
+   * Subscribes to the changes of the whole pinset. The default is `pins.follow`, which on a client reports only some of
+   * the changes.
+   */
   readonly followPins?: EventHubComponents['followPins']
-  /** How `rebalance` moves pins, or what does all of it on a node without consensus. */
+  /**
+   * On a server, the operations with which `rebalance` moves pins. On a client, a function that has a server do the
+   * whole rebalance.
+   */
   readonly mover: PinMover | ClusterPeer['peers']['rebalance']
 }
 
+/** Returns how the copies of a storing member are counted, or undefined if the peer is not a storing member. */
 export function storingIn({ trust }: PeerComponents['network'], peer: PeerIdString): StoringCopies | undefined {
   const rights = trust.rightsOf(peer)
   return rights === 'full' ? undefined : rights
 }
 
+/** Returns the option that adds advice to out-of-space errors. It is set only if removed pins are kept in the trash. */
 export const adviceOf = ({ cluster }: ServiceConfig) => (cluster.keepRemovedMs > 0 ? { advise: withSpaceAdvice } : {})

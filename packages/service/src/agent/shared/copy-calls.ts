@@ -1,4 +1,7 @@
-/** Connects the checks of copies with the calls between peers: answers them, and makes them at any member. Called by `peer.ts`. */
+/**
+ * Lets a peer ask any member, including itself, about that member's copies, and answers the same RPC calls from other
+ * peers. Called by `holder.ts`.
+ */
 
 import { type AbortOptions, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -12,7 +15,10 @@ import { covers } from '../../pins/tracker/decide.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { CHECK_MS, checkContent } from '../../pins/trash/check-content.ts'
 
-/** A server may read a long trash before it has something to say. */
+/**
+ * Maximum silence in a server's stream of trashed roots. The server may scan a large trash before it finds a root to
+ * send.
+ */
 const TRASH_SILENCE_MS = 120_000
 
 export interface CopyCallsComponents {
@@ -23,7 +29,7 @@ export interface CopyCallsComponents {
   readonly connector: IpfsConnector
   readonly tracker: () => LocalPinTracker
   readonly storingOf: (peer: PeerIdString) => StoringCopies | undefined
-  /** All entries of the trash. Missing on a client. */
+  /** Lists all entries of the trash. Undefined on a client. */
   readonly trashPages?: ((options: AbortOptions) => AsyncIterable<readonly TrashEntry[]>) | undefined
 }
 
@@ -32,7 +38,7 @@ export type AllCopyCalls = Omit<HandOverComponents, 'members' | 'pins' | 'lookUp
 export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
   const { id, rpc, pins, connector, tracker, storingOf, trashPages } = parts
   const check: AllCopyCalls['checkAt'] = async (caller, request, options) => {
-    // The entry of the trash may be newer than this peer's state.
+    // The caller may know a trash entry that this peer has not seen yet, so this peer catches up first.
     if (request.reason === 'removed' && storingOf(caller) === undefined) await pins.refresh('linearizable', options)
     return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
   }
@@ -66,11 +72,14 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
   }
 }
 
-/** A client asks a server. It gets nothing if all that answer run a release without the call. */
+/**
+ * Lists the roots of the removed pins whose content the trash still retains. A server reads its own state, and a client
+ * asks a server. The list is empty if all servers that respond run a release without this call.
+ */
 async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<PinRoot[]> {
   const { rpc, members, pins, trashPages } = parts
   if (trashPages !== undefined) {
-    // A collection asks too, and must work without a majority.
+    // The read is not linearizable, because garbage collection uses this list too and must work without a majority.
     await pins.refresh('default', options)
     for await (const page of trashPages(options)) {
       const roots = page

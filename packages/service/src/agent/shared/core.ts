@@ -1,3 +1,5 @@
+/** Assembles the core of a peer: the operations and parts that do not belong to a feature. Called by `peer.ts`. */
+
 import type { PeerIdString } from '@quorate/client/api'
 import { savedServicesOf } from '@quorate/discovery'
 import type { ClusterPeer, RefusedUpload } from '@quorate/ports'
@@ -13,7 +15,10 @@ import { adviceOf, metricTtlMs, type PeerComponents, type PeerSources, repinGrac
 import type { Holder } from './holder.ts'
 import type { ResolvingIpfsNode } from './ipfs-node.ts'
 
-/** Creates the operations that need no feature, and collects what the features build on. */
+/**
+ * Creates the core of a peer, which is the operations that need no feature. Returns them together with the other parts
+ * that the features build on.
+ */
 export function createCore(
   node: PeerComponents,
   ipfs: ResolvingIpfsNode,

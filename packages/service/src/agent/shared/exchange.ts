@@ -1,3 +1,5 @@
+/** Chooses the metrics that a peer measures, and connects them to the metrics exchange. Called by `peer.ts`. */
+
 import { createPredecessorsInformer } from '../../cluster/members/predecessors.ts'
 import { MetricsExchange } from '../../cluster/monitor/exchange.ts'
 import { createCollectionInformer } from '../../cluster/monitor/informers/collection.ts'
@@ -15,6 +17,10 @@ import { metricTtlMs, type PeerComponents, type PeerSources, storingIn } from '.
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
+/**
+ * Creates the metrics exchange, which measures this peer's metrics, sends them to the servers, and stores the metrics
+ * that it receives.
+ */
 export function createExchange(
   { config, network, endpoints: { registry }, logger, isFirstJoin = () => false }: PeerComponents,
   { connector, swarm }: IpfsNode,
@@ -53,7 +59,7 @@ export function createExchange(
       put: (peer, { ttlMs, ...given }) => {
         const isStoring = storingIn(network, peer) !== undefined
         const metric = isStoring ? limitStoringMetric(given) : given
-        // The sender would repeat all its metrics after a refusal.
+        // The metric is dropped but reported as stored. After a refusal, the sender would send all its metrics again.
         if (metric === undefined) return true
         const isStored = monitor.put(peer, metric, ttlMs)
         noteMetric(swarm, peer, metric, isStoring)

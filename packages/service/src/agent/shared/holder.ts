@@ -1,4 +1,7 @@
-/** Creates the tracker of a peer, and tells it and the IPFS node which copies must stay. */
+/**
+ * Creates the parts with which a peer stores its copies, and connects them to the rules that decide when a copy may be
+ * deleted.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -18,13 +21,13 @@ import { adviceOf, type PeerComponents, type PeerSources, storingIn } from './co
 import { type AllCopyCalls, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
-/** What holds the copies of this peer. */
+/** The pin tracker of this peer, and the calls that ask members about their copies. */
 export interface Holder {
   readonly tracker: LocalPinTracker
   readonly calls: AllCopyCalls
 }
 
-/** Creates the tracker, and tells it and the IPFS node which copies must stay. */
+/** Creates the pin tracker, and tells the tracker and the IPFS node which copies must be kept. */
 export function createHolder(
   { config, network, logger }: PeerComponents,
   { connector, swarm }: IpfsNode,
@@ -50,7 +53,8 @@ export function createHolder(
   ): Promise<string | Retention | undefined> =>
     hooks.pausedFor() ??
     (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
-  // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
+  // This is the rule for garbage collection, which never starts a check of other peers' copies. It keeps a copy until
+  // the tracker has removed it, even if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Retention | undefined> =>
     keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
   connector.embedded?.setEmbedder({
@@ -100,20 +104,20 @@ export function createHolder(
   return { tracker, calls }
 }
 
-/** The removed pins whose content a collection must leave alone. */
+/** Returns a function that lists the removed pins whose content garbage collection must keep. */
 function keptPinsOf(
   pins: Pins,
   { embedded }: IpfsNode['connector'],
   calls: AllCopyCalls,
   tracker: () => LocalPinTracker
 ): LocalPinTracker['keptPins'] {
-  /** Whether the tracker has got the changes that were committed before this peer started. */
+  /** Whether the tracker has received all changes that were committed before this peer started. */
   let isFollowed = false
   return async function* (signal) {
     if (!isFollowed) await pins.allFollowed({ signal })
     isFollowed = true
     yield* tracker().keptPins(signal)
-    // The notes of the tracker may be lost together with the pins of the node.
+    // The trash is consulted too, because the tracker's records may have been lost together with the IPFS node's pins.
     for await (const page of calls.keptRoots({ signal })) {
       const areHere = await Promise.all(page.map(({ cid }) => embedded?.hasStored?.(parseCid(cid), { signal })))
       yield page.filter((_root, at) => areHere[at] !== false)

@@ -1,4 +1,4 @@
-/** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. */
+/** Starts the IPFS node that the configuration selects: either the embedded node, or a connection to a Kubo daemon. */
 
 import { errorMessage, type Logger } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
@@ -12,11 +12,14 @@ import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/me
 
 export interface IpfsNode extends AsyncDisposable {
   readonly connector: IpfsConnector
-  /** Keeps it connected with the IPFS nodes of the other members. */
+  /** Keeps this IPFS node connected to the IPFS nodes of the other members. */
   readonly swarm: SwarmPeering
-  /** Calls so far. */
+  /** Returns the counters of the calls that were made to the IPFS node. */
   readonly counts: () => IpfsCounts
-  /** Resolves when the node answers or fails to start. After a failure the connector tries again, and the tracker waits for it. */
+  /**
+   * Resolves when the IPFS node has started or has failed to start. After a failure the connector keeps retrying, and
+   * the pin tracker waits for it.
+   */
   readonly started: Promise<void>
 }
 
@@ -45,7 +48,10 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
   }
 }
 
-/** Loads only the libraries of the connector that is used. */
+/**
+ * Creates the configured connector. The imports are dynamic, so that the libraries of the other connector are not
+ * loaded.
+ */
 async function createConnector(config: ServiceConfig, logger: Logger): Promise<IpfsConnector> {
   const section = config.ipfsConnector
   if (section.kind === 'embedded') {
@@ -80,8 +86,9 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
   return createKuboConnector({ ...section, logger })
 }
 
+/** An IPFS node together with the resolver for `/ipns/` names. */
 export type ResolvingIpfsNode = IpfsNode & {
   readonly names: NameResolver
-  /** `connector` for the callers of the APIs, which refuses denied blocks. */
+  /** A wrapper around `connector` that refuses denied blocks. Requests from callers of the APIs use it. */
   readonly refusing: IpfsConnector
 }

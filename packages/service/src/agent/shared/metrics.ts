@@ -1,15 +1,15 @@
-/** Serves the metrics of a server or client, as long as it runs. */
+/** Serves the Prometheus metrics of a server or client while that role is running. */
 
 import { ownHostNames } from '@quorate/config'
 import type { MetricsServerComponents } from '../../api/metrics/metrics-server.ts'
 import type { PeerComponents } from './components.ts'
 
 export interface MetricsInit extends Pick<PeerComponents, 'config' | 'network' | 'logger'> {
-  /** `stats`: serves metrics, even if the configuration does not enable them. */
+  /** If `stats` is set, metrics are served even if the configuration does not enable them. */
   readonly options: { readonly stats: boolean }
 }
 
-/** @returns undefined if they are not enabled */
+/** Starts the metrics server. @returns an object that stops the server, or undefined if metrics are not enabled */
 export async function serveMetrics(
   { config, network, options, logger }: MetricsInit,
   observed: Omit<MetricsServerComponents, 'logger'>

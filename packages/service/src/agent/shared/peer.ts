@@ -1,4 +1,7 @@
-/** What a peer does whatever its role is: it holds its copies, measures itself, and answers callers and members. */
+/**
+ * Assembles the parts that servers and clients share. They store the peer's copies, measure its metrics, and answer
+ * callers and other members.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { noteCluster } from '@quorate/ipfs'
@@ -18,19 +21,26 @@ import { createHolder, type Holder } from './holder.ts'
 import type { ResolvingIpfsNode } from './ipfs-node.ts'
 
 export interface Peer extends Holder {
-  /** What the endpoints call. */
+  /** The operations that the HTTP APIs call. */
   readonly api: ClusterPeer
   readonly events: ClusterEvents
-  /** Starts and lists background work. */
+  /** Starts background workers, and lists them for `quorate-ctl workers`. */
   readonly workers: Workers
-  /** Begins to pin, and to tell the members about this node. @returns stops it */
+  /**
+   * Starts the pin tracker, the metrics exchange and the features.
+   *
+   * @returns an object that stops the tracker, the exchange and the workers when it is disposed
+   */
   start(): Promise<AsyncDisposable>
 }
 
 /** Creates the parts of one feature for the role of this peer. */
 export type OpenFeature = (feature: Feature, peer: PeerParts) => FeatureParts | Promise<FeatureParts>
 
-/** The features before they are open. No copy is removed meanwhile, because a feature may have a reason to keep it. */
+/**
+ * Returns the placeholder that is used until the features have opened. It forbids removing any copy, because a feature
+ * may turn out to have a reason to keep it.
+ */
 export const unopenedFeatures = (): OpenFeatures => ({
   all: [],
   hooks: { pausedFor: () => 'this peer is starting', ownRecord: () => undefined, onRefused: () => undefined }
@@ -39,8 +49,9 @@ export const unopenedFeatures = (): OpenFeatures => ({
 /**
  * Creates the core of the peer, and then opens the features on top of it.
  *
- * @param features - is filled in here. The role has it too, because its parts ask the features later
- * @param stack - stops the features
+ * @param features - the placeholder from `unopenedFeatures`, which this function fills in. The role has the same
+ *   object, so that its parts can consult the features later
+ * @param stack - receives the cleanups that stop the features
  */
 export async function createPeer(
   node: PeerComponents,
@@ -55,7 +66,8 @@ export async function createPeer(
   const folders = folderLayout(config.folder)
   const { connector, swarm } = ipfs
   void swarm.follow({ id, members, leader: sources.leader, folder: config.folder })
-  // The exchange needs the informers of the features. It measures every metric when it starts.
+  // The exchange is created later, because it needs the informers of the features. A refresh before then can be
+  // skipped, since the exchange measures every metric when it starts.
   let exchange: MetricsExchange | undefined
   const refreshMetric = (informer: string): void => exchange?.refresh(informer)
   const { tracker, calls } = createHolder(node, ipfs, sources, features, () => refreshMetric('pin_problems'))
@@ -71,7 +83,7 @@ export async function createPeer(
   const informers = [...(sources.informers ?? []), ...opened.flatMap((parts) => parts.informers ?? [])]
   const metrics = createExchange(node, ipfs, { ...sources, informers }, tracker)
   exchange = metrics
-  // Begins with the latest changes, which are in memory.
+  // Following from index 0 first replays the recent changes that are still in memory.
   const { leader, foundingId, followPins = async (listener) => pins.follow(listener, 0) } = sources
   const ownerEvents = features.hooks.ownerEvents!
   const events = new EventHub(

@@ -1,11 +1,15 @@
-/** Decides which IPFS nodes the callers of `/routing/v1` may learn of. Called by `start-role.ts`. */
+/** Decides which IPFS nodes of the cluster may be revealed to callers of `/routing/v1`. Called by `start-role.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { Members, PublicNode } from '@quorate/ports'
 import type { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 
-/** None unless this peer announces its content. A Kubo may be in a private network, which this peer cannot tell. */
+/**
+ * Returns the IPFS nodes that may be revealed. The list is empty unless this peer's embedded node announces its content
+ * on the public network. With Kubo it is always empty, because this peer cannot tell whether Kubo is in a private
+ * network.
+ */
 export function publicNodes(
   { ipfsConnector: section }: Pick<ServiceConfig, 'ipfsConnector'>,
   own: PeerIdString,
@@ -14,7 +18,7 @@ export function publicNodes(
 ): PublicNode[] {
   if (section.kind !== 'embedded' || section.network !== 'public' || section.announce === 'none') return []
   return members.list().flatMap(({ id: member, status, storing }) => {
-    // A member that only stores could send clients to any address.
+    // Storing members are left out, because they are not trusted and could direct callers to any address.
     if (status !== 'alive' || storing !== undefined) return []
     const isOwn = member === own
     const id = isOwn ? swarm.id()?.id : swarm.nodeOf(member)

@@ -1,4 +1,7 @@
-/** Tells `cluster/swarm/swarm-peering.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
+/**
+ * Passes the addresses of other IPFS nodes to `cluster/swarm/swarm-peering.ts`. A server learns these addresses from
+ * metrics, and a client learns them from the member list that its server sends.
+ */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { FollowedMember } from '../../client-role/client-members.ts'

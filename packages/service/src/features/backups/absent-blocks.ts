@@ -1,4 +1,7 @@
-/** Finds out which erased blocks of a backup no member has. `features/takedown/deny/saved-denials.ts` says why. */
+/**
+ * During a restore, finds out which of the blocks that a backup marks as erased are absent from all members. Only those
+ * are restored as erased. `features/takedown/deny/saved-denials.ts` explains why.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { isDenialsLine, linesOfDenials } from '@quorate/client/api'
@@ -6,7 +9,9 @@ import { parseCid } from '@quorate/ipfs/dag'
 import type { BackupState, BlockReader } from '@quorate/ports'
 import { readSavedDenials } from '../takedown/index.ts'
 
-/** Restores a line of `/backup/series`, which may have denials. */
+/**
+ * Restores one line of `/backup/series`. If the line contains denials, the list of absent blocks is added to it first.
+ */
 export async function restoreLine(
   { backupState, blocks }: { readonly backupState: BackupState; readonly blocks: BlockReader },
   ...[json, isPartial, signal]: Parameters<BackupState['restoreSeries']>

@@ -1,4 +1,7 @@
-/** The calls with which a client reads and restores the replicated state at a server, and any peer the services of another. */
+/**
+ * Declares the RPC methods for backups. A client uses them to read and restore the replicated state at a server. Any
+ * peer uses them to read and restore the registered services of another peer.
+ */
 
 import { backupLimits } from '@quorate/client/api'
 import * as z from 'zod'
@@ -11,18 +14,24 @@ const savedClaim = z.object({ owner: z.string().max(64), pin: pinRecord, bytes: 
 
 const restoreResult = z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()])
 
-/** `BackupState`, for clients (`features/backups/remote-state.ts`), and the services of each node. */
+/** The remote form of `BackupState` (see `remote-state.ts`), and the two methods for a node's services. */
 export const backupMethods = {
-  /** The head, then the records, then the claims of owners. A client up to 0.10.0 fails at the first claim. */
+  /**
+   * Streams a header, then the pin records, then the claims of owners. A client of release 0.10.0 or older fails at the
+   * first claim.
+   */
   pinset: stream(
     'Backup.pinset',
     'member',
     nothing,
     z.union([pinRecord, savedClaim, z.object({ cluster: z.string(), index: count, count, version: z.string() })])
   ),
-  /** Those of the pins that exist. */
+  /** Streams the pins for the given CIDs, and skips the CIDs that are not pinned. */
   pins: stream('Backup.pins', 'member', { cids: z.array(cid).max(MAX_CIDS) }, pinRecord),
-  /** For each pin, the one that the cluster has or why it was refused. Safe to repeat. */
+  /**
+   * Restores pins. For each one, it returns the resulting pin of the cluster or the reason for a refusal. The call is
+   * idempotent.
+   */
   restorePins: stream(
     'Backup.restorePins',
     'member',

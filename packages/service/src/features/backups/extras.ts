@@ -1,4 +1,7 @@
-/** The JSON of access tokens and registered services in a backup, and their restore. A restore replaces nothing that the cluster has. */
+/**
+ * Converts access tokens and registered services to the JSON of a backup, and restores them from it. A restore never
+ * replaces a token or service that the cluster already has.
+ */
 
 import { each, errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
@@ -17,7 +20,10 @@ import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/a
 import { backupMethods } from './calls.ts'
 
 const VERSION = 1
-/** If a token has an owner or names. Releases up to 0.10.0 would not read these, and refuse this version. */
+/**
+ * The format version that is written if any token is limited to an owner or to names. Releases up to 0.10.0 would
+ * ignore these limits, so they must refuse the file, which they do for this version.
+ */
 const WITH_LIMITS = 2
 const TOKENS_AT_ONCE = 16
 const MAX_LISTED_TOKENS = 1000
@@ -35,7 +41,7 @@ const savedNodes = z.object({
     backupMethods.restoreServices.request.extend({
       id: z.string(),
       name: z.string(),
-      /** Why the node has not told its services. */
+      /** Set if the node did not report its services during the backup. It contains the reason. */
       error: z.string().optional()
     })
   )
@@ -111,7 +117,10 @@ export class Extras {
     return { version: VERSION, nodes: nodes.flat() }
   }
 
-  /** The services of a node return to the node with the same ID, or else to the only one with the same name. */
+  /**
+   * Restores the services of each saved node at the member with the same ID. If there is none, the member with the same
+   * name is used, provided that the name is unique.
+   */
   async restoreServices(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
     const { rpc, services } = this.#parts
     const notes: string[] = []
@@ -135,11 +144,14 @@ export class Extras {
   }
 
   #ownServices(): { services: unknown[]; checks: unknown[] } {
-    // Leaves out the members that are undefined.
+    // The round trip through JSON drops properties whose value is undefined.
     return JSON.parse(JSON.stringify(this.#parts.services.save()))
   }
 
-  /** Members that only store publish no services, and must not learn the definitions of others. */
+  /**
+   * Returns the members that can have services. Storing members publish none, and must not learn the service
+   * definitions of other nodes.
+   */
   #nodes(): readonly Member[] {
     return this.#parts.members.list().filter(({ storing }) => storing === undefined)
   }
@@ -150,10 +162,13 @@ const reasonOf = (error: unknown): string =>
     ? 'it refuses the call. If it runs a release without backups, upgrade it'
     : errorMessage(error)
 
-/** Encodes and decodes the record, which checks it. */
+/** Converts a saved token to a record. Encoding and decoding the record validates it. */
 const tokenOf = (json: { readonly sha256: string }): StoredToken =>
   decodeTokenRecord(encodeTokenRecord({ ...accessTokenCodec.decode(json), hash: Buffer.from(json.sha256, 'hex') }))
 
+/**
+ * Calls `parse` for one kind of a backup's data, and turns its failure into a `BadRequestError` that names the kind.
+ */
 export function readExtra<T>(kind: string, parse: () => T): T {
   try {
     return parse()

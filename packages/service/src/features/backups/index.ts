@@ -1,6 +1,7 @@
 /**
- * The peer's side of backups. The package `@quorate/backup` makes and restores them through the routes `/backup/…`,
- * which read the whole cluster and write to it. In `scheduled/`, the servers take turns in running that package.
+ * The peer's side of backups. The package `@quorate/backup` creates and restores backups through the routes
+ * `/backup/…`, which read from and write to the whole cluster. `scheduled/` runs that package on a schedule, on one
+ * server at a time.
  */
 
 import type { BackupState, RefusedUpload } from '@quorate/ports'
@@ -12,7 +13,7 @@ import { answerBackupState, remoteBackupState } from './remote-state.ts'
 import { backupRoutes } from './routes.ts'
 import { openSchedule } from './scheduled/on-server.ts'
 
-// For `quorate-service state export`.
+// Used by `quorate-service state export`.
 export { readLine } from './saved-pins.ts'
 
 export const backups: Feature = {

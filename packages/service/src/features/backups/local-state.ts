@@ -1,4 +1,7 @@
-/** Reads and restores the replicated state of a server for backups. `api/backup/` calls it, and so do clients (`features/backups/remote-state.ts`). */
+/**
+ * Reads a server's replicated state for a backup, and writes restored data to it. `operations.ts` calls it directly,
+ * and clients call it through `remote-state.ts`.
+ */
 
 import { createHash } from 'node:crypto'
 import { asError, orUndefined, threadTurns } from '@quorate/base'
@@ -50,7 +53,10 @@ export interface LocalBackupStateComponents {
 export class LocalBackupState implements BackupState {
   readonly #parts: LocalBackupStateComponents & SavedSeriesComponents & SavedOwnersComponents
   readonly #cluster: string
-  /** Of the last view. The log index identifies a pinset only within one cluster, so it is not the version itself. */
+  /**
+   * Cached summary of the pinset that was read last. `version` is a hash of the content, because a log index identifies
+   * a pinset only within one cluster.
+   */
   #known: { readonly index: number; readonly count: number; readonly version: string } | undefined
 
   constructor(components: LocalBackupStateComponents, cluster: string) {
@@ -81,11 +87,15 @@ export class LocalBackupState implements BackupState {
 
   async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
     await this.#parts.pins.refresh('linearizable', { signal })
-    // Content that only a version or a mirror keeps may go at any time, so a restore must not skip it. Neither may it skip what is below a direct pin.
+    // A pin is reported only if a restore may skip it. That excludes content that only a version or a mirror claims,
+    // which may be removed at any time. It also excludes direct pins, which keep nothing below the root.
     return (await this.#read(cids)).map((claimed) => (lastingOf(claimed).some(isWhole) ? claimed!.pin : undefined))
   }
 
-  /** The state reads everything that is asked for in one turn together. */
+  /**
+   * Reads the claims of many CIDs. The reads are issued in groups, because the state batches all reads of one event
+   * loop turn.
+   */
   async #read(cids: readonly CidString[]): Promise<readonly (ClaimedPin | undefined)[]> {
     const found: (ClaimedPin | undefined)[] = []
     for (let from = 0; from < cids.length; from += PINS_PER_TURN)
@@ -107,13 +117,14 @@ export class LocalBackupState implements BackupState {
       if (at % PINS_PER_TURN === 0) await threadTurns.next()
       const existing = before[at]
       const own = claimOf(existing, OPERATORS)
-      // A root that has lost shards gets those of the backup.
+      // If the root of sharded content has lost some of its shards, it is pointed at the shards of the backup.
       const hasOthers = saved.type === 'meta-pin' && own?.type === 'meta-pin' && own.reference !== saved.reference
       if (hasOthers && !(await this.#parts.shards.isWhole(own, { signal })))
         records.set(saved.cid, encodePin({ ...own, reference: saved.reference }))
       if (isPresent(saved, existing) || records.has(saved.cid)) continue
       const root = saved.type === 'shard-pin' ? saved.metadata[SHARD_OF] : undefined
-      // The leader would remove an old shard without a root at once (`placement/expiry.ts`).
+      // A shard whose root is not restored yet gets the current time. The leader would immediately remove an old shard
+      // without a root (`pins/placement/expiry.ts`).
       const lacksRoot = root !== undefined && !roots.has(root) && (await state.get(root)) === undefined
       const wanted = own === undefined || isExpired(own) ? saved : widened(own, saved)
       try {
@@ -130,7 +141,7 @@ export class LocalBackupState implements BackupState {
       const some = [...records].flatMap(([cid, record]) => (known.has(cid) === onlyNew ? [] : [record]))
       await consensus.logPins(some, { signal, onlyNew })
     }
-    // Another caller may have pinned the same CID first, with other allocations.
+    // The pins are read back, because another caller may have pinned the same CID first, with different allocations.
     return (await this.#read(cids)).map(
       (claimed, at) =>
         refusals.get(at) ??
@@ -160,7 +171,10 @@ export class LocalBackupState implements BackupState {
     return await restoreOwners(this.#parts, json, { signal })
   }
 
-  /** Prefers the earlier holders that are still members. The replication factors stay, so that the leader adds copies when more peers join. */
+  /**
+   * Validates a saved pin and allocates it, preferring its former holders if they are still members. The replication
+   * factors are kept even if there are too few peers, so that the leader adds copies when more peers join.
+   */
   #allocated(saved: Pin): Pin {
     checkPin(saved)
     checkFactors(saved.replicationFactorMin, saved.replicationFactorMax)
@@ -180,7 +194,8 @@ export class LocalBackupState implements BackupState {
   async tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
     const { pins, raft, state } = this.#parts
     await pins.refresh('linearizable', { signal })
-    // Otherwise the cluster would not remember a revocation after this backup.
+    // Below this feature level, the cluster does not remember revocations. A token that is revoked after the backup
+    // would become valid again in a restore.
     if (raft.status().level < FEATURE_LEVELS.revokedTokens)
       throw new ApiError(
         'bad-request',
@@ -212,29 +227,42 @@ export class LocalBackupState implements BackupState {
   }
 }
 
-/** The claims of the operators and of roots. An expired claim only waits for its removal. */
+/**
+ * Returns the unexpired claims of the operators and of sharded roots. An expired claim is ignored, because it is about
+ * to be removed.
+ */
 const lastingOf = (claimed: ClaimedPin | undefined): Pin[] =>
   (claimed?.claims ?? [])
     .filter(({ claimant, pin }) => (claimant === OPERATORS || claimant.startsWith('root:')) && !isExpired(pin))
     .map(({ pin }) => pin)
 
-/** The parts of sharded content keep all that they stand for, whatever their mode. */
+/**
+ * Returns whether a pin keeps all of its content. That is true for recursive pins, and for the pins of sharded content
+ * regardless of their mode.
+ */
 const isWhole = ({ type, mode }: Pin): boolean => type !== 'pin' || mode === 'recursive'
 
-/** Whether the cluster needs no claim for a saved pin. The mark of a version or a copy says that the operators had none when it was saved. */
+/**
+ * Returns whether the cluster already keeps what a saved pin stands for, so that the restore needs to add no claim. If
+ * the saved pin is marked as a version or as a mirror's copy, the operators had no claim on it at the time of the
+ * backup. In that case a claim of any claimant is enough.
+ */
 const isPresent = (saved: Pin, claimed: ClaimedPin | undefined): boolean =>
   (claimed !== undefined && isMarked(saved) ? [claimed.pin] : lastingOf(claimed)).some(
     (pin) => !isExpired(pin) && (isWhole(pin) || !isWhole(saved))
   )
 
-/** A direct pin keeps its name and metadata, and from then on also all that the saved pin has kept. */
+/**
+ * Widens the cluster's direct pin so that it also keeps all the content of the saved pin. The direct pin's name and
+ * metadata are preserved.
+ */
 function widened(own: Pin, saved: Pin): Pin {
   const { type, reference, mode, maxDepth } = saved
   const metadata = type === 'pin' ? own.metadata : { ...own.metadata, ...saved.metadata }
   return { ...merge([own, saved]), type, reference, mode, maxDepth, metadata }
 }
 
-/** No page is empty. */
+/** Lists the pin records of a view, followed by the claims of owners. It never yields an empty page. */
 async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
   for await (const page of view.pagesWithoutOwners({ signal }))
     if (page.length > 0) yield page.map(({ record }) => record)
@@ -244,7 +272,10 @@ async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<
   }
 }
 
-/** Records delimit themselves, so different pinsets never give the same bytes to hash. */
+/**
+ * Counts and hashes the pinset of a view. Records are self-delimiting, so two different pinsets never produce the same
+ * input for the hash.
+ */
 async function summaryOf(view: StateView, signal: AbortSignal) {
   const hash = createHash('sha256')
   const bytesOf = (saved: Uint8Array | SavedClaim): Uint8Array =>

@@ -1,4 +1,7 @@
-/** Finds out which peers have copies of many pins, and waits for these copies. One call asks a peer about a thousand pins. */
+/**
+ * Finds out which peers have copies of a large number of pins, and waits for missing copies. For efficiency, one RPC
+ * call asks a peer about up to `MAX_CIDS` pins.
+ */
 
 import { pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
@@ -14,9 +17,9 @@ import { holderIds, holdersOf, leastCopies } from '../../pins/holders.ts'
 const FIRST_PAUSE_MS = 10
 const PAUSE_GROWTH = 1.25
 const LONGEST_PAUSE_MS = 200
-/** If a peer completes no copy for this time, it is asked how far it is with one of them. */
+/** If a peer completes no copy for this long, it is asked for the detailed status of one pending copy. */
 const IDLE_MS = 1000
-/** A peer is given up after so many of these copies have failed in a row. */
+/** The wait for a peer is abandoned after this many of its copies have failed in a row. */
 const MAX_FAILURES = 3
 const CALL_TIMEOUT_MS = 30_000
 const CONCURRENT_CALLS = 16
@@ -28,20 +31,24 @@ export interface ManyCopiesComponents {
   readonly rpc: PeerRpc
 }
 
-/** The copies of one pin that are confirmed so far. */
+/** Counts the copies of one pin that have been confirmed so far. */
 export interface CopyCount {
   readonly pin: Pin
-  /** The holders whose copies count, and that have not confirmed theirs. */
+  /** The holders that have not confirmed their copy yet. Holders whose copies are not counted are left out. */
   readonly open: Set<PeerIdString>
-  /** The minimum of the pin, or the number of its holders if that is lower. */
+  /** Number of copies to wait for: the pin's minimum, or the number of its holders if that is lower. */
   readonly wanted: number
   copies: number
-  /** Members that only store may claim copies that they do not have, so a pin that has other holders needs a copy of these. */
+  /**
+   * True until a holder that is not a storing member has confirmed its copy, if the pin has such holders. Storing
+   * members are not trusted, and could report copies that they do not have.
+   */
   needsFullMember: boolean
-  /** Why a holder has no copy. */
+  /** The reason why a holder has no copy, for messages. */
   cause: string
 }
 
+/** Returns whether at least one trustworthy copy of the pin is confirmed. */
 export const hasCopy = ({ copies, needsFullMember }: CopyCount): boolean => copies > 0 && !needsFullMember
 
 export class ManyCopies {
@@ -54,7 +61,7 @@ export class ManyCopies {
     components.rpc.handle(rpcMethods.ipfs.pinned, ({ cids, retry }, { signal }) => this.#here(cids, retry, signal))
   }
 
-  /** Whether each pin has a copy at a peer that answers. */
+  /** Returns for each pin whether a responding peer has a copy of it. */
   async exist(pins: readonly Pin[], signal: AbortSignal): Promise<readonly boolean[]> {
     const counts = await this.#count(pins, hasCopy, signal, async (peer, open, call) => {
       await this.#ask(peer, open(), false, call)
@@ -63,9 +70,10 @@ export class ManyCopies {
   }
 
   /**
-   * Resolves when each pin has its minimum of copies, or no holder makes progress with it.
+   * Resolves when each pin either has its minimum number of copies, or has no holder that is still making progress.
    *
-   * @param retried - pins that the holders may have tried in vain. They try again at once
+   * @param retried - pins that the holders may already have failed to fetch. The holders are told to retry them
+   *   immediately
    */
   wait(pins: readonly Pin[], retried: ReadonlySet<CidString>, signal: AbortSignal): Promise<readonly CopyCount[]> {
     const isDone = (count: CopyCount): boolean => hasCopy(count) && count.copies >= count.wanted
@@ -76,7 +84,12 @@ export class ManyCopies {
     })
   }
 
-  /** @param follow - called for each holder, with a function that returns the pins for which it is still needed */
+  /**
+   * Counts the copies of the pins by querying all their holders concurrently.
+   *
+   * @param follow - queries one holder. Its argument `open` returns the pins that still need a confirmation from that
+   *   holder
+   */
   async #count(
     pins: readonly Pin[],
     isDone: (count: CopyCount) => boolean,
@@ -98,7 +111,7 @@ export class ManyCopies {
     await Promise.allSettled(
       [...peers].map(async (peer) => {
         await follow(peer, () => counts.filter((count) => count.open.has(peer) && !isDone(count)), either)
-        // A peer that is slow or down is not awaited if the others have made enough copies.
+        // Once there are enough copies, the remaining peers are not awaited, because they may be slow or down.
         if (counts.every(isDone)) finished.abort()
       })
     )
@@ -119,7 +132,8 @@ export class ManyCopies {
         pauseMs = Math.min(PAUSE_GROWTH * pauseMs, LONGEST_PAUSE_MS)
         continue
       }
-      // The content may be large, the peer may be down, or its release may not know the call for many pins.
+      // There is no progress, so one copy is watched in detail. Its content may be large, the peer may be down, or the
+      // peer's release may lack the call for many pins.
       const [first] = open()
       if (first === undefined) return
       const cause = await awaitCopy(peer, copyStatusOf(first.pin.cid, this.#self, this.#parts), signal)
@@ -145,7 +159,11 @@ export class ManyCopies {
     }
   }
 
-  /** @returns the number of copies that the peer has confirmed; undefined if it does not answer */
+  /**
+   * Asks a peer which of the pins it has, and updates the counts.
+   *
+   * @returns the number of copies that the peer confirmed, or undefined if it did not respond
+   */
   async #ask(
     peer: PeerIdString,
     counts: readonly CopyCount[],
@@ -169,14 +187,16 @@ export class ManyCopies {
     return confirmed
   }
 
-  /** The answer to `Ipfs.pinned`. */
+  /**
+   * Answers `Ipfs.pinned` with one character per CID: `r` for a recursive pin, `d` for a direct pin, and `-` for none.
+   */
   async #here(cids: readonly CidString[], retry: boolean, signal: AbortSignal): Promise<string> {
     const { connector, tracker } = this.#parts
     const modes: readonly (PinMode | undefined)[] =
       (await connector.embedded?.pinLsMany(cids, { signal })) ??
       (await inGroups(cids, signal, (cid) => connector.pinLsCid(cid, { signal })))
     const missing = retry ? cids.filter((_cid, at) => modes[at] === undefined) : []
-    // A pin that this peer has not learned of yet needs no retry.
+    // Errors are ignored, because a pin that this peer has not learned of yet needs no retry.
     await inGroups(missing, signal, (cid) => tracker.recover(cid, { signal }).catch(() => undefined))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
   }

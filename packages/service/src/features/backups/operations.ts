@@ -1,4 +1,4 @@
-/** The operations of the API through which a backup reads and restores the cluster. */
+/** Implements the API operations through which a backup reads the cluster and a restore writes to it. */
 
 import { threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
@@ -12,7 +12,10 @@ import { ManyCopies, type ManyCopiesComponents } from './many-copies.ts'
 import { type RestorePinsComponents, restorePins } from './restore-pins.ts'
 import { findSaved, lineOf } from './saved-pins.ts'
 
-/** The restores that may run at a time, because each holds megabytes. Documented in `docs/reference/http-api.md`. */
+/**
+ * Maximum number of concurrent restore requests, each of which buffers megabytes. Documented in
+ * `docs/reference/http-api.md`.
+ */
 const MAX_RESTORES = 8
 
 export type BackupOperationsComponents = ChainComponents &
@@ -49,7 +52,8 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       const exist = (await manyCopies.exist(held, signal)).values()
       const stored: boolean[] = []
       for (const pin of pins) {
-        // Its shards are pins, for which the caller asks too.
+        // For sharded content, only the chain of shard pins is checked here. The shards are pins of their own, and the
+        // caller asks about them separately.
         if (pin?.type === 'meta-pin') stored.push((await chainOf(pin, parts, { signal })).gap === undefined)
         else stored.push(pin !== undefined && exist.next().value === true)
       }

@@ -1,4 +1,7 @@
-/** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
+/**
+ * Implements `BackupState` on a client by calling a server, and answers those calls on the server. Each call is
+ * idempotent, so it can be retried at another server.
+ */
 
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
@@ -13,11 +16,11 @@ import { splitBatch } from '../../state/ops.ts'
 import { decodePin, encodePin } from '../../state/pin-codec.ts'
 import { backupMethods as backup } from './calls.ts'
 
-/** The server reads all pins before it sends the head. */
+/** Timeout for the pinset stream. It is long because the server reads all pins before it sends the header. */
 const PINSET_TIMEOUT_MS = 120_000
 const PAGE_PINS = 256
 
-/** @param writeTimeoutMs - how long a server may take for a write */
+/** Returns the `BackupState` of a client. @param writeTimeoutMs - the timeout for a write at a server */
 export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number): BackupState {
   const terms: Terms = { timeoutMs: writeTimeoutMs }
   const call = <M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
@@ -60,7 +63,8 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
       return results
     },
     async *owners(signal) {
-      // Servers that do not know the call have no owners, and `pinset` fails if they refuse this client.
+      // A server that lacks this call runs a release without owners, so the list is empty. If the servers refuse this
+      // client for another reason, `pinset` reports that.
       const rows = link.collect('read the owners', backup.owners, null, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF })
       yield* await rows.catch((error: unknown) => (error instanceof FeatureOffError ? [] : Promise.reject(error)))
     },
@@ -86,7 +90,10 @@ const decodeResult = (row: ResultRow): RestoreResult =>
 const encodeResult = (result: RestoreResult): ResultRow =>
   result instanceof Error ? result.message : { pin: encodePin(result.pin), isNew: result.isNew }
 
-/** The list fails with its server, because the next one would have another index. */
+/**
+ * Opens the stream of the pinset. If its server fails midway, the stream fails too. It cannot continue at another
+ * server, whose pinset would be at a different log index.
+ */
 function openPinset(rpc: PeerRpc, link: ServerLink, signal: AbortSignal): Promise<PinsetRecords> {
   const what = 'read the pinset'
   const opening = link.ask(what, { signal }, async (server, inUse) => {
@@ -124,6 +131,7 @@ function explainRefusal(what: string): (error: unknown) => never {
   }
 }
 
+/** Registers the RPC handlers through which clients use the `BackupState` of this server. */
 export function answerBackupState(rpc: PeerRpc, state: BackupState): void {
   rpc.handleStream(backup.pinset, async function* (_request, { signal }) {
     await using pinset = await state.pinset(signal)

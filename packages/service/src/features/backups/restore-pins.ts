@@ -1,6 +1,7 @@
 /**
- * Restores pins with their content. The blocks are stored in this peer's IPFS node, as those of an upload are, and are safe from its garbage collection
- * until the holders have their copies. No pin is committed before all blocks have arrived.
+ * Restores pins together with their content. As in an upload, the blocks are stored in this peer's IPFS node, and are
+ * protected from its garbage collection until the holders have their copies. No pin is committed before all blocks have
+ * arrived.
  */
 
 import { asError, errorMessage, threadTurns } from '@quorate/base'
@@ -27,7 +28,9 @@ import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts
 
 const PINS_PER_TURN = 128
 const CONCURRENT_WALKS = 16
-/** If the pins that exist have at most so many holders, each of them gets all blocks. */
+/**
+ * If the pins that already exist have at most this many holders in total, all blocks are sent to each of these holders.
+ */
 const FEW_PEERS = 4
 const LEFT_OUT_WITH_BYTES = 8
 
@@ -37,11 +40,14 @@ export interface RestorePinsComponents {
   readonly members: Members
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly manyCopies: ManyCopies
-  /** The ID of a member's IPFS node; undefined if unknown. */
+  /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly self: PeerIdString
   readonly denyList?: DenyListSource | undefined
-  /** A restore had this erased block, and may have left the blocks below it on disks. */
+  /**
+   * Called for each erased block that the request contained. The blocks that it links to may have been stored, and need
+   * to be cleaned up.
+   */
   readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
 }
 
@@ -50,19 +56,21 @@ export interface RestoreRequest {
   readonly blocks: AsyncIterable<{ readonly cid: CID; readonly bytes: Uint8Array }>
 }
 
-/** A line of the request that can be read. */
+/** A pin from the request whose line was parsed successfully. */
 interface Entry extends SavedPin {
   readonly at: number
-  /** The pin of the cluster, if it has one. */
+  /** At first the saved pin. After the commit, the pin that the cluster has. */
   pin: Pin
   exists: boolean
-  /** Why its content is not complete. */
+  /** The reason why the pin's content is incomplete. Undefined if it is complete. */
   gap?: string | undefined
-  /** It lacks a block because that is erased, so it is refused in any case. */
+  /**
+   * True if the missing block was erased by the operators. Such a pin is refused even if incomplete pins are allowed.
+   */
   isErased?: boolean
 }
 
-/** The erased blocks of a request, the first ones with their bytes. */
+/** The erased blocks that were left out of a request. The bytes are kept only for the first few. */
 type LeftOut = Map<CidString, Uint8Array | undefined>
 
 export async function restorePins(
@@ -75,7 +83,7 @@ export async function restorePins(
   const results: RestoredPin[] = []
   const entries: Entry[] = []
   const left: LeftOut = new Map()
-  // At the end, when the blocks below them have arrived.
+  // The erased blocks are reported when the request ends, because the blocks that they link to have arrived by then.
   using _erasing = { [Symbol.dispose]: () => left.forEach((bytes, cid) => void parts.onRefused?.({ cid, bytes })) }
   for (const [at, line] of lines.entries()) {
     if (at % PINS_PER_TURN === 0) await threadTurns.next()
@@ -118,7 +126,8 @@ export async function restorePins(
       const result = committed[position]!
       if (result instanceof Error) results[entry.at] = refused(result.message)
       else {
-        // The cluster's pin may need more content than this line, for example for another holder.
+        // Copies are awaited only if this request brought all the content. The cluster's pin may need more, for example
+        // if another claimant pins the CID recursively.
         const isWhole = entry.gap === undefined && (result.pin.mode === entry.pin.mode || result.pin.mode === 'direct')
         Object.assign(entry, { pin: result.pin, exists: !result.isNew })
         const note = entry.gap === undefined ? '' : WITHOUT_CONTENT
@@ -153,8 +162,9 @@ function withCopies({ outcome }: RestoredPin, count: CopyCount): RestoredPin {
 }
 
 /**
- * Chooses the IPFS nodes that get all blocks while they arrive. The other holders fetch what they need when the pins are committed. A single new pin
- * is allocated here, because it may be large.
+ * Chooses the IPFS nodes to which all blocks are forwarded as they arrive. The other holders fetch what they need after
+ * the pins are committed. If the request has only one new pin, that pin may be large, so it is allocated here in
+ * advance.
  */
 async function chooseReceivers(
   { members, pins, ipfsNodeOf, self }: RestorePinsComponents,
@@ -169,11 +179,12 @@ async function chooseReceivers(
   if (entries.every(({ pin }, at) => isOnAll(existing[at] ?? pin))) peers = all
   else if (entries.length === 1 && first?.exists === false) {
     const options = { ...first.pin, userAllocations: first.pin.allocations }
-    // `restorePins` of the state deals with a pin that cannot be planned.
+    // If the pin cannot be allocated here, `BackupState.restorePins` handles that later.
     peers = (await pins.plan(options, { signal }).catch(() => undefined))?.allocations ?? []
     if (peers.length > 0) first.pin = { ...first.pin, allocations: peers }
   } else {
-    // A holder that has looked for a block in vain asks again only after a pause.
+    // The blocks are pushed to the holders of existing pins, because a holder that has failed to find a block retries
+    // only after a pause.
     const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, all))))
     if (holders.size <= FEW_PEERS) peers = [...holders]
   }
@@ -182,11 +193,17 @@ async function chooseReceivers(
 
 const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList?.get().block(cid) === 'erased'
 
-/** The mark may be any text. */
+/**
+ * Returns the root to which a shard belongs. The metadata value is validated, because a backup may contain any text
+ * there.
+ */
 const rootOfShard = ({ type, metadata }: Pin): CidString | undefined =>
   type === 'shard-pin' && isCid(metadata[SHARD_OF] ?? '') ? metadata[SHARD_OF] : undefined
 
-/** Leaves the erased blocks out, so that the other pins of the request are restored. */
+/**
+ * Passes the blocks on and records them in `dag`. Erased blocks are skipped and recorded in `left`, so that the other
+ * pins of the request can still be restored.
+ */
 async function* noted(
   parts: RestorePinsComponents,
   blocks: RestoreRequest['blocks'],
@@ -202,7 +219,8 @@ async function* noted(
       continue
     }
     dag.add(cid, bytes)
-    // Small blocks share their memory with others, and the connector copies these.
+    // Small blocks share a buffer with other blocks. The connector copies such blocks instead of transferring the
+    // buffer.
     yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isTransferable: true }
   }
 }

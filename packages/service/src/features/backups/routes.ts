@@ -1,4 +1,7 @@
-/** `/backup/…`: the routes through which a backup reads and restores the cluster. `client/src/api/block-frames.ts` defines their binary bodies. */
+/**
+ * The routes `/backup/…`, through which a backup reads the cluster and a restore writes to it.
+ * `packages/client/src/api/block-frames.ts` defines their binary bodies.
+ */
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -38,15 +41,22 @@ import { CID } from 'multiformats/cid'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
 
-/** A reader of blocks that takes nothing for this time loses its connection, because the number of such requests is limited. */
+/**
+ * A caller that reads no blocks for this long is disconnected, because the number of concurrent block requests is
+ * limited.
+ */
 const STALL_MS = 60_000
-/** An answer with blocks waits for its reader when so much is not sent yet. */
+/** When this many bytes of a response with blocks are buffered, sending pauses until the caller has read them. */
 const UNSENT_BYTES = 1024 * 1024
-/** An unfinished list of CIDs holds up to 6 MB. */
+/** Maximum number of CID lists that are being received at a time. Each takes up to 6 MB of memory. */
 const MAX_LISTS = 32
 
 export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiComponents): void {
-  /** A backup has the limits of the owners and the names and metadata of their pins. It is refused, because a filtered one would look complete. */
+  /**
+   * Refuses the request if the cluster has owners and the caller is not an admin of this datacenter. A backup contains
+   * the owners' limits and the names and metadata of their pins. Filtering these out instead would produce a backup
+   * that only looks complete.
+   */
   async function refuseIfOwners(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
     if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners(signal)) throw ownersRefusal(sender)
   }
@@ -69,7 +79,8 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
 
   server.raw(routes.backupBlocks, async ({ sender, signal }, request, reply) => {
     const cids = await readCids(request.raw, sender, (bytes) => CID.decode(bytes))
-    // An admin could remove the denial anyway. For all others the block is missing, so that the rest is still backed up.
+    // An admin gets denied blocks, because an admin could remove the denial anyway. For other callers a denied block is
+    // reported as missing, so that the rest is still backed up.
     const guard = new ReadGuard(isOwnAdmin(sender) ? undefined : denyList)
     const response = reply.raw
     const start = (): void => {
@@ -82,7 +93,7 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
       } catch (error) {
         if (!response.headersSent || signal.aborted) throw error
         server.report(request, error)
-        // Not a trailer, because proxies drop those.
+        // The error is sent as a frame and not as an HTTP trailer, because proxies drop trailers.
         yield textFrame(JSON.stringify({ code: codeOf(error), message: errorMessage(error) }))
       }
     }
@@ -138,7 +149,7 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
   )
 }
 
-/** An admin of this datacenter. */
+/** Returns whether the caller is an admin of this datacenter, as opposed to a request from another datacenter. */
 const isOwnAdmin = (sender: Sender | undefined): boolean => sender?.role === 'admin' && sender.datacenter === undefined
 
 function ownersRefusal(sender: Sender | undefined): ApiError {
@@ -154,7 +165,10 @@ function ownersRefusal(sender: Sender | undefined): ApiError {
   )
 }
 
-/** Lets the next reads use the memory of a block once it is sent. */
+/**
+ * Writes one part of a response, and waits if the caller is slow. Once the part is sent, its buffer is returned for
+ * reuse by later reads.
+ */
 async function send(response: ServerResponse, part: Uint8Array, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
   markOnlyUse(part)
@@ -166,7 +180,7 @@ async function send(response: ServerResponse, part: Uint8Array, signal: AbortSig
   await threadTurns.next()
 }
 
-/** The client would otherwise block while it sends. */
+/** Drains the rest of a request body. Otherwise the caller would block while sending it. */
 const discardRest = (request: IncomingMessage): void => void request.resume()
 
 async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
@@ -194,10 +208,14 @@ function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   }
 }
 
-/** The lists of CIDs that are arriving. */
+/** Number of CID lists that are currently being received. */
 let listCount = 0
 
-/** @param owners - if given, it gets the content of each frame, which is the name of an owner */
+/**
+ * Reads a request body that is a list of CIDs.
+ *
+ * @param owners - if given, each frame may carry the name of an owner, and this array receives the name for each CID
+ */
 async function readCids<T>(
   request: IncomingMessage,
   sender: Sender | undefined,
@@ -222,7 +240,7 @@ async function readCids<T>(
   return cids
 }
 
-/** Reads the pins, which precede the blocks. */
+/** Reads the pins at the start of a restore request, and returns them with an iterator over the blocks that follow. */
 async function readRestore(
   request: IncomingMessage,
   sender: Sender | undefined,

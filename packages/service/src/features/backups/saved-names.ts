@@ -1,4 +1,7 @@
-/** The JSON of the cluster's names and their keys in a backup, and their restore. A restore replaces no name that the cluster has. */
+/**
+ * Converts the cluster's IPNS names and their keys to the JSON of a backup, and restores them from it. A restore never
+ * replaces a name that the cluster already has.
+ */
 
 import { ApiError } from '@quorate/client/api'
 import type { OwnNames } from '@quorate/ports'
@@ -29,10 +32,13 @@ export async function saveNames(names: Pick<OwnNames, 'saved'>, signal: AbortSig
   return { version: VERSION, names: saved }
 }
 
-/** Each name may wait for the network, which is asked for its newest record. */
+/**
+ * Number of names that are restored concurrently. Each restore may wait for a lookup of the name's newest record in the
+ * network.
+ */
 const AT_A_TIME = 8
 
-/** @returns sentences about the names that were restored or left out */
+/** Restores the names of a backup. @returns messages for the user about the names that were restored or left out */
 export async function restoreNames(
   names: Pick<OwnNames, 'restore'>,
   value: unknown,

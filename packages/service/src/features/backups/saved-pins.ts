@@ -1,6 +1,7 @@
 /**
- * The lines of a backup. That of an owner's pin also has `owner` and `bytes`, and is looked up and restored as the claim of that owner. It has a type of
- * its own, because releases up to 0.10.0 ignore unknown fields, and would give the pin to the operators.
+ * Converts pins to and from the JSON lines of a backup. The line for an owner's pin has the extra fields `owner` and
+ * `bytes`, and is restored as a claim of that owner. It also has a distinct `type`, because releases up to 0.10.0
+ * ignore unknown fields and would give the pin to the operators.
  */
 
 import {
@@ -18,7 +19,7 @@ import { decodePin } from '../../state/pin-codec.ts'
 
 export interface SavedPin {
   readonly pin: Pin
-  /** Undefined for a pin of the operators. */
+  /** The owner of the pin. Undefined for a pin of the operators. */
   readonly owner?: string | undefined
   readonly bytes?: number | undefined
 }
@@ -39,7 +40,11 @@ export function readLine(line: string): SavedPin {
   return { pin: completePin({ ...rest, type: 'pin' }), owner: parseOwnerName(owner), bytes }
 }
 
-/** Makes one call for the items of the operators, then one for those of owners. @returns the results in the order of the items */
+/**
+ * Splits the items by claimant, and makes one call for the operators' items and then one for the owners' items.
+ *
+ * @returns the results in the order of the items
+ */
 async function byClaimant<T extends { readonly owner?: string | undefined }, R>(
   items: readonly T[],
   ofOperators: (items: readonly T[]) => Promise<readonly R[]>,
@@ -51,7 +56,10 @@ async function byClaimant<T extends { readonly owner?: string | undefined }, R>(
   return items.map(({ owner }) => (owner === undefined ? first : second).next().value as R)
 }
 
-/** For each CID, the cluster's pin if this holder has it. */
+/**
+ * Returns for each CID the cluster's pin if the given owner has a claim on it. Without an owner, the operators' claim
+ * is checked.
+ */
 export const findSaved = (
   state: BackupState,
   asked: readonly { readonly cid: CidString; readonly owner?: string | undefined }[],
@@ -67,6 +75,7 @@ export const findSaved = (
     (some) => state.claimed(some, signal)
   )
 
+/** Commits saved pins, each as a claim of its owner or of the operators. The results are in the order of the pins. */
 export const commitSaved = (
   state: BackupState,
   saved: readonly SavedPin[],

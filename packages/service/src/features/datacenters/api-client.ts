@@ -1,4 +1,7 @@
-/** The typed client of the API, for another datacenter. Used by both implementations of `Datacenters`. */
+/**
+ * Creates a typed REST API client whose requests go to another datacenter. Used by `wide-area.ts` and
+ * `through-server.ts`.
+ */
 
 import { Readable } from 'node:stream'
 import { QuorateClient, type Transport } from '@quorate/client'

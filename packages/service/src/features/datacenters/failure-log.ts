@@ -1,9 +1,14 @@
-/** Logs when a server of the wide-area pool fails and when it is back, once for each change. Used by `wide-area.ts`. */
+/** Logs once when a server of the wide-area pool fails, and once when it is back. Used by `wide-area.ts`. */
 
 import type { Logger } from '@quorate/base'
 import type { Member } from '@quorate/gossip'
 
-/** @param placeOf - the host and port of a server @returns a follower of the pool's members */
+/**
+ * Creates the listener that writes these log lines.
+ *
+ * @param placeOf - returns the host and port of a server
+ * @returns a listener for changes of the pool's members
+ */
 export function logFailures(
   log: Logger,
   placeOf: (member: Member) => string

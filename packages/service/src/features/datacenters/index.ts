@@ -1,7 +1,7 @@
 /**
- * Links between datacenters (`docs/operate/datacenters.md`). Their servers find each other in a wide-area gossip pool.
- * A request with `dc=NAME` is passed on as HTTP, so every route works there. `mirrors/` copies the pins of another
- * datacenter to this one.
+ * Connects datacenters (`docs/operate/datacenters.md`). The servers of all datacenters find each other in one gossip
+ * group, the wide-area pool. A request with `dc=NAME` is forwarded to that datacenter as HTTP, so every route works
+ * there. `mirrors/` copies the pins of another datacenter to this one.
  */
 
 import type { MirrorsApi } from '@quorate/ports'
@@ -15,11 +15,11 @@ import { roleOfDatacenter } from './policy.ts'
 import { RemoteIpfsNodes } from './remote-ipfs-nodes.ts'
 import { mirrorRoutes } from './routes.ts'
 
-// `agent/` passes these decisions on to the metrics, to the expiry of pins and to the admission of members.
+// `agent/` passes these functions to the metrics server, to the expiry of pins and to the admission of members.
 export { MIRRORS_METRIC, mirrorsIn } from './mirrors/mirrors-metric.ts'
 export { followsSource } from './mirrors/plan.ts'
 export { sharedSecretProblem } from './shared-secret.ts'
-// A node joins the wide-area pool before it has a role, so `agent/` creates the link.
+// `agent/` creates the link, because a node joins the wide-area pool before it has a role.
 export { WideAreaLink } from './wide-area-link.ts'
 
 export const datacenters: Feature = {

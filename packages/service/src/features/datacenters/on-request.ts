@@ -1,6 +1,7 @@
 /**
- * The datacenters on a server whose configuration mentions none. It keeps its wide-area port closed until the operator tells it to join another
- * datacenter. Created by `features/datacenters/wide-area-link.ts`.
+ * Implements `HttpDatacenters` for a server whose configuration mentions no other datacenter. Such a server keeps its
+ * wide-area port closed, and opens it when the operator first tells it to join another datacenter. Created by
+ * `wide-area-link.ts`.
  */
 
 import { type AnswerRequest, type DatacenterApi, forwardTo, type HttpDatacenters } from '@quorate/ports'

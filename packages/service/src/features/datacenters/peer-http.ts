@@ -1,6 +1,7 @@
 /**
- * HTTP between peers: requests and answers as those of the API, over streams of a libp2p host, which has proved who the other side is. Connections stay
- * open for the next request. Used by a server for other datacenters, and by a client for its server.
+ * Carries HTTP requests between peers over libp2p streams, on which both sides are already authenticated. A stream is
+ * kept open for the next request. A server uses this to reach other datacenters, and a client uses it to reach them
+ * through its server.
  */
 
 import { Agent, createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http'
@@ -17,19 +18,25 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 
 const PROTOCOL = '/quorate/http/1'
 
-/** Limits of incoming streams, of one peer and of all. */
+/** Maximum number of incoming streams from one peer, and from all peers together. */
 const MAX_STREAMS_OF_PEER = 64
 const MAX_STREAMS = 512
 const MAX_IDLE_STREAMS = 8
-/** The side that asks closes an idle connection first, so that no request meets a connection that is being closed. */
+/**
+ * Idle timeouts of the requesting side and of the serving side. The requesting side closes first, so that it never
+ * sends a request on a connection that the other side is closing.
+ */
 const IDLE_HERE_MS = 30_000
 const IDLE_THERE_MS = 60_000
 const HEADERS_TIMEOUT_MS = 10_000
 const DIAL_TIMEOUT_MS = 5_000
-/** More than the listeners of the API accept by default, because they have admitted the requests. */
+/**
+ * Maximum size of the request headers. It exceeds the default of the API listeners, because a forwarded request was
+ * already accepted by one of them.
+ */
 const MAX_HEADER_BYTES = 128 * 1024
 
-/** The peer cannot be reached, so it has nothing of the request. */
+/** The peer could not be reached, so no part of the request was sent. Retrying at another peer is safe. */
 export class NotSentError extends Error {
   static override readonly name = 'NotSentError'
   override readonly name = NotSentError.name
@@ -47,7 +54,11 @@ export class PeerHttp {
     this.#agent = new StreamAgent((peer) => this.#connect(peer))
   }
 
-  /** Lets other peers ask. @param mayAsk - rejects a stream before anything is read from it */
+  /**
+   * Starts accepting requests from other peers.
+   *
+   * @param mayAsk - returns whether a peer may send requests. If not, its stream is rejected before anything is read
+   */
   async serve(answer: Answer, mayAsk: (peer: PeerIdString) => boolean): Promise<void> {
     const server = createServer(
       {
@@ -60,7 +71,8 @@ export class PeerHttp {
     )
     limitPipelining(server)
     server.on('clientError', (_error, socket: Duplex) => socket.destroy())
-    // Without it, Node does not check its timeouts, because this server listens on no port.
+    // Node enforces the timeouts only after the `listening` event, which this server would never emit because it has no
+    // port.
     server.emit('listening')
     this.#server = server
     let open = 0
@@ -80,9 +92,11 @@ export class PeerHttp {
   }
 
   /**
-   * @param body - read only once there is a connection
-   * @returns the answer, whose body must be read or destroyed
-   * @throws {NotSentError}
+   * Sends a request to a peer.
+   *
+   * @param body - is not read until a connection exists
+   * @returns the response, whose body must be read or destroyed
+   * @throws {NotSentError} if the peer cannot be reached
    */
   request(peer: PeerIdString, asked: DatacenterRequest, body?: Readable): Promise<IncomingMessage> {
     const { method, target: path, signal } = asked
@@ -119,13 +133,14 @@ export class PeerHttp {
       signal,
       maxOutboundStreams: MAX_STREAMS_OF_PEER
     })
-    // The socket would close before the request listens to it, and the request would never end.
+    // Without this check, the socket would close before the request has attached its listeners, and the request would
+    // hang.
     if (stream.status !== 'open') throw new Error('it has refused the stream')
     return new StreamSocket(stream, peer, { allowHalfOpen: false })
   }
 }
 
-/** Keeps connections by the name of the host, which is a peer ID here. */
+/** An HTTP agent that pools libp2p streams. It uses the peer ID as the host name. */
 class StreamAgent extends Agent {
   readonly #connect: (peer: PeerIdString) => Promise<Duplex>
 
@@ -145,7 +160,7 @@ class StreamAgent extends Agent {
   }
 }
 
-/** Ends the connection too, because the rest of the request is not read. */
+/** Responds with an error, and closes the connection because the rest of the request body is not read. */
 export function answerError(response: ServerResponse, error: unknown): void {
   if (response.headersSent) {
     response.destroy()

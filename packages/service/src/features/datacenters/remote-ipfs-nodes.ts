@@ -1,8 +1,11 @@
 /**
- * Finds the IPFS nodes of the other datacenters, while this server leads. All servers learn them through two metrics (`cluster/swarm/swarm-peering.ts`):
+ * Finds the IPFS nodes of the other datacenters while this server is the leader. The leader publishes them in two
+ * metrics, which `cluster/swarm/swarm-peering.ts` applies:
  *
- * - The nodes of the datacenters in which this one may read. The own nodes connect with them, so a pin finds content that only another datacenter has.
- * - The nodes of the datacenters that may read here. A private node gives blocks only to them and to the members.
+ * - The nodes of the datacenters that this one may read from. The IPFS nodes of this cluster connect to them, so that a
+ *   pin can fetch content that only another datacenter has.
+ * - The nodes of the datacenters that may read from this one. A private IPFS node sends blocks only to these nodes and
+ *   to the nodes of members.
  */
 
 import { pause, readUpTo } from '@quorate/base'
@@ -15,21 +18,30 @@ import { nodeIn } from '../../cluster/swarm/swarm-peering.ts'
 
 const METRIC_TTL_MS = 10_000
 
-/** Where a server tells the IDs of the IPFS nodes of its datacenter, as a JSON array. Releases up to 0.2.0 do not. */
+/**
+ * The path at which a server returns the IDs of its datacenter's IPFS nodes, as a JSON array. Releases up to 0.2.0 do
+ * not serve it.
+ */
 export const IPFS_NODES_PATH = '/ipfs-nodes'
 
-/** How often each datacenter is asked for its peers: until it has told its nodes, and afterwards. */
+/**
+ * Intervals for requesting a datacenter's list of peers. The shorter one applies until the datacenter has reported its
+ * IPFS nodes.
+ */
 const FIRST_INTERVAL_MS = 10_000
 const INTERVAL_MS = 60_000
-/** How many nodes of each datacenter this one connects with. */
+/** Maximum number of IPFS nodes per datacenter to which this cluster connects. */
 const MAX_NODES = 32
-/** How often this server looks for other datacenters, which costs it little. */
+/** Interval at which this server checks for other datacenters. The check is cheap. */
 const LOOK_INTERVAL_MS = 2_000
-/** How often each datacenter is asked for its IDs. A new node there gets no blocks until then. */
+/**
+ * Interval for requesting the IDs of a datacenter's IPFS nodes. A new node in that datacenter gets no blocks from
+ * private nodes until the next request.
+ */
 const IDS_INTERVAL_MS = 5_000
 const IDS_TIMEOUT_MS = 5_000
 const MAX_ANSWER_BYTES = 1024 * 1024
-/** So many IDs fit into a metric. The datacenters get equal shares. */
+/** Maximum number of IDs that fit into a metric. It is divided equally among the datacenters. */
 const MAX_READERS = 1100
 
 const idsSchema = z.array(z.string().regex(/^[0-9A-Za-z]{1,56}$/))
@@ -37,18 +49,21 @@ const idsSchema = z.array(z.string().regex(/^[0-9A-Za-z]{1,56}$/))
 export interface RemoteIpfsNodesComponents {
   readonly datacenters: Pick<HttpDatacenters, 'local' | 'list' | 'client' | 'request' | 'answerWith'>
   readonly isLeader: () => boolean
-  /** Whether a datacenter may read here. */
+  /** Returns whether the named datacenter may read from this one. */
   readonly mayRead: (datacenter: string) => boolean
-  /** The IDs of the nodes that this server knows: those of its cluster, and those that may read here. */
+  /**
+   * The IDs of the IPFS nodes that this server knows: the nodes of its own cluster, and the remote nodes that may read
+   * from it.
+   */
   readonly known: { memberNodes(): readonly PeerIdString[]; readers(): readonly PeerIdString[] }
 }
 
-/** What is known of one datacenter. */
+/** What this server has learned about the IPFS nodes of one other datacenter. */
 interface Found {
-  /** The addresses of each node, from the list of its peers. */
+  /** The addresses of each IPFS node, taken from the datacenter's list of peers. */
   nodes: readonly (readonly MultiaddrString[])[]
   nodesAtMs: number
-  /** Undefined unless it has answered at `IPFS_NODES_PATH`. */
+  /** The IDs of the IPFS nodes. Undefined until the datacenter has responded at `IPFS_NODES_PATH`. */
   ids: readonly PeerIdString[] | undefined
   idsAtMs: number
 }
@@ -56,7 +71,7 @@ interface Found {
 export class RemoteIpfsNodes {
   readonly #parts: RemoteIpfsNodesComponents
   readonly #stopping = new AbortController()
-  /** By datacenter. Undefined until this leader has asked all of them once. */
+  /** The findings by datacenter name. Undefined until this server, as leader, has asked every datacenter once. */
   #found: ReadonlyMap<string, Found> | undefined
 
   constructor(components: RemoteIpfsNodesComponents) {
@@ -101,7 +116,7 @@ export class RemoteIpfsNodes {
         if (ipfs.addresses.length > 0 && nodes.length < MAX_READERS) nodes.push(ipfs.addresses)
       }
     } catch {
-      // It does not answer, or does not let this datacenter read.
+      // The datacenter did not respond, or does not allow this one to read. The previous list is kept.
     }
     if (nodes.length > 0) found.nodes = nodes
   }
@@ -115,11 +130,11 @@ export class RemoteIpfsNodes {
       const bytes = await readUpTo(await this.#parts.datacenters.request(name, request), MAX_ANSWER_BYTES)
       if (bytes !== undefined) found.ids = idsSchema.parse(JSON.parse(bytes.toString()))
     } catch {
-      // It does not answer, or runs an older release.
+      // The datacenter did not respond, or runs an older release. The previous list is kept.
     }
   }
 
-  /** The metrics of the leader. */
+  /** Returns the informer for the two metrics. It reports values only on the leader. */
   informer(): Informer {
     return {
       name: REMOTE_NODES_METRIC,
@@ -129,7 +144,7 @@ export class RemoteIpfsNodes {
         const addresses = [...this.#found.values()].flatMap(({ nodes }) => nodes.slice(0, MAX_NODES).flat())
         const permitted = [...this.#found].filter(([name]) => this.#parts.mayRead(name))
         const readers = permitted.flatMap(([, found]) => idsOf(found).slice(0, MAX_READERS / permitted.length))
-        // An empty list ends the permissions that the members remember.
+        // An empty list is published too, because it revokes the permissions that the members still remember.
         const hasReaders = this.#found.size > 0 || this.#parts.known.readers().length > 0
         return [
           ...(addresses.length > 0 ? [measured(REMOTE_NODES_METRIC, JSON.stringify(addresses))] : []),

@@ -1,4 +1,7 @@
-/** The state of the mirrors and the operator's decisions about them (`/mirrors`), and the IDs by which they know a cluster (`/identity`). */
+/**
+ * The routes `/mirrors`, which report the state of the mirrors and take the operator's decisions about them, and
+ * `/identity`, which returns the IDs by which a mirror recognizes this cluster.
+ */
 
 import { routes } from '@quorate/client/api'
 import type { RouteServer } from '@quorate/http'

@@ -1,6 +1,7 @@
 /**
- * Members that only store know `cluster.secret`. It must not let them into the wide-area pool, or into the cluster of another datacenter, whose
- * servers have rights here.
+ * Checks that `cluster.secret` gives no access to other datacenters. Storing members know that secret but are not
+ * trusted. It must not admit them to the wide-area pool, or to the cluster of another datacenter whose servers have
+ * rights in this one.
  */
 
 import { createHmac } from 'node:crypto'
@@ -13,18 +14,29 @@ type Secrets = Pick<ClusterSection, 'secret' | 'previousSecret' | 'datacenter'> 
 
 export const WAN_SECRET_ADVICE = 'Set cluster.wan.secret to another key on all servers of all datacenters'
 
-/** Whether the wide-area pool has a key that only servers know. */
+/**
+ * Returns whether the wide-area pool has its own secret, which differs from the cluster secret and is known only to
+ * servers.
+ */
 export const hasOwnWanSecret = ({ secret, previousSecret, wan }: Secrets): boolean =>
   wan.secret !== undefined && ![secret, previousSecret].some((key) => key && Buffer.compare(key, wan.secret!) === 0)
 
 const markOf = (secret: Uint8Array): string =>
   createHmac('sha256', secret).update('quorate secret mark').digest('hex').slice(0, 16)
 
-/** The tag by which datacenters see that they have the same `cluster.secret`. It does not reveal the secret. */
+/**
+ * Returns the gossip tag by which two datacenters can detect that they use the same `cluster.secret`. The tag does not
+ * reveal the secret.
+ */
 export const secretTag = (cluster: Secrets): Record<string, string> =>
   hasOwnWanSecret(cluster) && cluster.secret !== undefined ? { secret_mark: markOf(cluster.secret) } : {}
 
-/** @param servers - of the wide-area pool. @returns why `cluster.secret` gives rights in another datacenter; undefined if it gives none */
+/**
+ * Checks whether knowing `cluster.secret` gives rights in another datacenter.
+ *
+ * @param servers - the servers of the wide-area pool
+ * @returns the reason why it does, or undefined if it does not
+ */
 export function sharedSecretProblem(
   cluster: Secrets,
   servers: readonly Pick<GroupMember, 'datacenter' | 'status' | 'tags'>[]

@@ -1,6 +1,7 @@
 /**
- * The datacenters on a node that is not in the wide-area pool itself: a client, or a server whose port is taken. It asks a server of its own datacenter,
- * which asks one there (`answerNeighbours`).
+ * Gives access to other datacenters on a node that is not in the wide-area pool, such as a client or a server whose
+ * wide-area port is in use. The node sends its requests to a server of its own datacenter, which forwards them
+ * (`answerNeighbours`).
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -53,7 +54,11 @@ export class ThroughServer implements HttpDatacenters {
     return createDatacenterClient(name, (...call) => this.request(...call))
   }
 
-  /** @param name - empty for what a server of this datacenter knows itself */
+  /**
+   * Sends a request to a datacenter through one of the local servers.
+   *
+   * @param name - the datacenter. If it is empty, the local server answers the request itself
+   */
   async request(name: string, request: DatacenterRequest, body?: Readable): Promise<IncomingMessage> {
     const asked = { ...request, target: withDatacenter(request.target, name) }
     let failure = 'this node knows no server of its own datacenter that is connected to others'
@@ -62,7 +67,8 @@ export class ThroughServer implements HttpDatacenters {
         const answer = await this.#http.request(id, asked, body)
         const code = answer.headers[errorCodeHeader.toLowerCase()]
         if (code !== 'unknown-datacenter' && code !== 'datacenter-unreachable') return answer
-        // The server found this error itself. Each API has its own format for it.
+        // The local server produced this error, not the other datacenter. It is thrown so that the calling API can
+        // render it in its own error format.
         const { message } = errorBodyCodec.decode(await json(answer))
         throw new ApiError(code, message)
       } catch (error) {
@@ -91,14 +97,14 @@ export class ThroughServer implements HttpDatacenters {
   }
 
   answerWith(): void {
-    // Other datacenters cannot reach this node.
+    // There is nothing to register, because other datacenters cannot reach this node.
   }
 
   async stop(): Promise<void> {
     await this.#http.stop()
   }
 
-  /** The servers that are in the wide-area pool. */
+  /** Returns the live servers of this datacenter that are in the wide-area pool. */
   #servers() {
     return this.#pool.members().filter(({ role, status, tags }) => {
       return role === 'server' && status === 'alive' && tags.wan !== undefined
@@ -106,7 +112,11 @@ export class ThroughServer implements HttpDatacenters {
   }
 }
 
-/** Lets the members of this datacenter ask others through this server. @returns stops it */
+/**
+ * Lets the members of this datacenter send requests to other datacenters through this server.
+ *
+ * @returns a function that stops accepting these requests
+ */
 export async function answerNeighbours(
   { libp2p, isMember }: Pick<Network, 'libp2p' | 'isMember'>,
   datacenters: HttpDatacenters

@@ -1,4 +1,7 @@
-/** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. */
+/**
+ * Connects this node to other datacenters. The node either joins the wide-area pool itself, or sends its requests
+ * through a server that has joined.
+ */
 
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'
@@ -16,7 +19,7 @@ const isDefault = (address: string): boolean => /^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\
 
 type ReadConfig = (options: RunDaemonOptions) => Promise<ServiceConfig>
 
-/** The place of one node in the wide-area pool. */
+/** Opens and closes one node's connection to other datacenters. */
 export class WideAreaLink {
   readonly #init: WideAreaInit
   readonly #options: RunDaemonOptions
@@ -31,9 +34,10 @@ export class WideAreaLink {
   }
 
   /**
-   * Opens the port of a server. A plain `daemon` whose configuration mentions no datacenter keeps it closed, unless it was in the pool before.
+   * Opens the wide-area port of a server. A plain `daemon` whose configuration mentions no other datacenter keeps the
+   * port closed, unless it was in the pool before.
    *
-   * @throws {Error} if it cannot listen where it was told to
+   * @throws {Error} if it cannot listen on an address that the operator has chosen
    */
   async open(): Promise<void> {
     this.#isServer = true
@@ -54,7 +58,12 @@ export class WideAreaLink {
     return this.#area?.addresses() ?? []
   }
 
-  /** @param parts - stops what this starts */
+  /**
+   * Returns the object through which this node reaches other datacenters, and starts joining the pool if the port is
+   * open.
+   *
+   * @param parts - receives the cleanup of everything that this method starts
+   */
   async connect(
     network: Network,
     pool: Pool,
@@ -95,7 +104,10 @@ export class WideAreaLink {
     await this.#area?.close()
   }
 
-  /** Without a secret, any server could join. */
+  /**
+   * Returns whether this server may open its wide-area port without being configured to. That requires a secret,
+   * because otherwise any server could join.
+   */
   #mayOpenLater(): boolean {
     const { wan, secret } = this.#init.config.cluster
     return this.#isServer && !this.#options.createFolder && wan.listenMultiaddress.length === 0 && secret !== undefined
@@ -106,17 +118,19 @@ export class WideAreaLink {
     const { config } = this.#init
     const { server, wideAreaPort } = this.#options
     const isLikeConsul = server || config.consensus.raft.bootstrapExpect > 0
-    // The wide-area pool admits every server with the secret, which would get around `trusted_peers`.
+    // The wide-area pool admits every server that has the secret. Opening it by default would bypass a restricted
+    // `trusted_peers`.
     const trustsAll = config.cluster.trustedPeers.includes('*')
     return (
       (isLikeConsul && trustsAll) || wideAreaPort !== undefined || (await exists(join(config.folder, 'gossip', 'wan')))
     )
   }
 
-  /** @returns undefined if the configuration turns the pool off */
+  /** Opens the pool on the default wide-area port. @returns undefined if the configuration turns the pool off */
   async #openWithDefaults(): Promise<WideArea | undefined> {
     const { config } = this.#init
-    // `agent` has the default addresses even if the configuration mentions no datacenter.
+    // The configuration is read as for the `agent` command, which gets the default addresses even if no other
+    // datacenter is mentioned.
     const asAgent = { ...this.#options, createFolder: true, needsOneAddress: false }
     const wan = onHostsOf(config.cluster, (await this.#readConfig(asAgent)).cluster.wan)
     if (wan.listenMultiaddress.length === 0) return undefined
@@ -126,7 +140,10 @@ export class WideAreaLink {
 
 type Cluster = ServiceConfig['cluster']
 
-/** The operator has not chosen these addresses, so they must not expose the node on more networks than its cluster network does. */
+/**
+ * Moves the wide-area listeners to the IP addresses on which the cluster network listens. The operator has not chosen
+ * the default addresses, so they must not expose the node on additional networks.
+ */
 function onHostsOf({ listenMultiaddress }: Cluster, wan: Cluster['wan']): Cluster['wan'] {
   const moved = wan.listenMultiaddress.flatMap((address) =>
     listenMultiaddress.map((own) => own.replace(/\d+$/, address.split('/')[4] ?? ''))

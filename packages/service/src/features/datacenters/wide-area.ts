@@ -1,8 +1,10 @@
 /**
- * The wide-area pool on a server: the servers of all datacenters, which find each other by gossip on a network of their own. Each has the name
- * `NODE.DATACENTER`. Requests for another datacenter go to one of its servers, as HTTP. Opened by `features/datacenters/wide-area-link.ts`.
+ * Implements a server's membership in the wide-area pool. The pool consists of the servers of all datacenters, which
+ * find each other by gossip on a separate network, under the names `NODE.DATACENTER`. A request for another datacenter
+ * is sent to one of its servers as HTTP. Opened by `wide-area-link.ts`.
  *
- * One successful join is enough: the pools of both sides merge, and each server lets the other servers of its datacenter join (`keepMeeting`).
+ * One successful join is enough to connect two datacenters. Their pools merge, and each server brings the other servers
+ * of its datacenter into the pool (`keepMeeting`).
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -46,16 +48,16 @@ const PROTOCOL = '/quorate/wan-gossip/1'
 const DEFAULT_PORT = 9196
 const PING_TIMEOUT_MS = 1_000
 const REACH_TIMEOUT_MS = 5_000
-/** How long a measured distance is used. */
+/** Time for which a measured round-trip time to a datacenter is cached. */
 const DISTANCE_MS = 60_000
 
 export interface WideAreaInit extends Pick<PoolInit, 'config' | 'version' | 'logger'> {
   readonly privateKey: PrivateKey
   /** The name of this server in its datacenter. */
   readonly name: string
-  /** Its name if another server has the same. */
+  /** The name to use instead if another server already has `name`. */
   readonly alternativeName?: string
-  /** The port of the servers to join whose address has none. @default 9196 */
+  /** The port to use for a join address that has none. @default 9196 */
   readonly joinPort?: number | undefined
   readonly trust: Pick<Trust, 'isInviteOnly'>
 }
@@ -69,7 +71,7 @@ export class WideArea implements HttpDatacenters {
   readonly #filter: DatacenterFilter
   readonly #report: ReturnType<typeof createReporter>
   readonly #distances = new Map<string, { readonly ms: number | undefined; readonly atMs: number }>()
-  /** The server of each datacenter that answered last. */
+  /** For each datacenter, the server that responded most recently. It is tried first. */
   readonly #preferred = new Map<string, PeerIdString>()
   readonly #joinErrors: JoinErrors
   readonly #forgetNames: () => void
@@ -88,7 +90,7 @@ export class WideArea implements HttpDatacenters {
     this.#report = createReporter(init.logger('datacenters'), Number.POSITIVE_INFINITY)
   }
 
-  /** @throws {Error} if it cannot listen */
+  /** Opens the wide-area network and starts gossip on it. @throws {Error} if it cannot listen */
   static async open(init: WideAreaInit): Promise<WideArea> {
     const { config, privateKey, name, alternativeName, version, logger } = init
     const { wan, datacenter, secret, previousSecret, connectionManager, dialPeerTimeoutMs } = config.cluster
@@ -139,7 +141,8 @@ export class WideArea implements HttpDatacenters {
         log: {
           debug: (message) => log.debug(message),
           info: (message) => log.info(message),
-          // A node that is refused tries again and again. The filter reports it once.
+          // A refused node keeps retrying, so these messages are logged only at debug level. The filter reports the
+          // refusal once.
           warn: (message) => (message.includes(': refused ') ? log.debug(message) : report(message, '', message))
         },
         refuse: (member) => filter.refusal(member)
@@ -159,12 +162,16 @@ export class WideArea implements HttpDatacenters {
     }
   }
 
-  /** The addresses that the other servers of this datacenter use. */
+  /** Returns the wide-area addresses of this server, which it publishes to the other servers of its datacenter. */
   addresses(): readonly string[] {
     return this.#host.libp2p.getMultiaddrs().map(String)
   }
 
-  /** Joins what the configuration names, and lets the other servers of this datacenter join too. @returns stops it */
+  /**
+   * Joins the configured servers, and brings the other servers of this datacenter into the pool.
+   *
+   * @returns a function to stop this, and a signal that aborts if joining is given up
+   */
   follow(pool: Pool, isMember = false): { readonly failed: AbortSignal; stop(): Promise<void> } {
     const log = this.#init.logger('datacenters')
     const joinPool = {
@@ -181,7 +188,7 @@ export class WideArea implements HttpDatacenters {
     }
     const stopMeeting = keepMeeting({
       pool: joinPool,
-      // A datacenter alone needs no wide-area pool.
+      // As long as no other datacenter is known, the local servers need not meet in the wide-area pool.
       members: () => (this.#knowsOthers() ? pool.otherServers().map(({ id }) => id) : []),
       connected: () => new Set(pool.otherServers().flatMap(({ id }) => (addressesOf(id).length > 0 ? [id] : []))),
       addressesOf: async (peer) => addressesOf(peer).map((address) => withPeerId(address, peer)),
@@ -245,7 +252,7 @@ export class WideArea implements HttpDatacenters {
   }
 
   async reachability({ signal }: AbortOptions = {}): Promise<readonly ServerReach[]> {
-    // Callers share one round of requests, so that many of them cannot flood the other servers.
+    // Concurrent callers share one round of requests, so that they cannot flood the other servers.
     this.#reaching ??= this.#reachAll().finally(() => {
       this.#reaching = undefined
     })
@@ -260,14 +267,14 @@ export class WideArea implements HttpDatacenters {
     return Promise.all(others.map((server) => this.#reach(server)))
   }
 
-  /** Never rejects, and ends within `REACH_TIMEOUT_MS`. */
+  /** Tests whether a server answers HTTP requests. Never rejects, and finishes within `REACH_TIMEOUT_MS`. */
   async #reach({ name, datacenter, addresses, peerId }: Member): Promise<ServerReach> {
     const server = { name, datacenter, address: hostAndPort(addresses) }
     const startedMs = performance.now()
     const signal = AbortSignal.timeout(REACH_TIMEOUT_MS)
     const request = { method: 'GET', target: '/version', headers: {}, signal }
     try {
-      // Any answer will do, also a refusal.
+      // Any response proves that the server is reachable, even a refusal.
       const answer = await this.#http.request(peerId, request)
       answer.destroy()
       return { ...server, roundTripMs: Math.round(performance.now() - startedMs), error: '' }
@@ -311,7 +318,7 @@ export class WideArea implements HttpDatacenters {
     this.#answers.set(api, answer)
   }
 
-  /** Announces that this server stops. */
+  /** Announces to the pool that this server is stopping. */
   async leave(): Promise<void> {
     await this.#gossip.leave()
   }
@@ -323,13 +330,13 @@ export class WideArea implements HttpDatacenters {
     await this.#host.stop()
   }
 
-  /** The other datacenters, also those of which all servers have failed. */
+  /** Returns the names of the other datacenters, including datacenters whose servers have all failed. */
   #names(): readonly string[] {
     const names = this.#gossip.members().flatMap(({ datacenter, status }) => (status === 'left' ? [] : [datacenter]))
     return [...new Set(names)].filter((name) => name !== this.local).sort()
   }
 
-  /** The servers that are alive, the one that answered last first. */
+  /** Returns the live servers of a datacenter. The server that responded most recently comes first. */
   #serversOf(datacenter: string): readonly Member[] {
     const preferred = this.#preferred.get(datacenter)
     return this.#gossip
@@ -365,7 +372,7 @@ export class WideArea implements HttpDatacenters {
       const multiaddrs = member.addresses.map((address) => multiaddr(address))
       libp2p.peerStore.merge(id, { multiaddrs }).catch(() => undefined)
     } else if (member?.status === 'failed') {
-      // Requests that wait for an answer end.
+      // Closing the connections ends the requests that are still waiting for the failed server.
       for (const connection of libp2p.getConnections(id)) connection.abort(new Error(`${member.name} has failed`))
     }
   }
@@ -393,7 +400,7 @@ export class WideArea implements HttpDatacenters {
     if (role === undefined) {
       answerError(response, new ApiError('forbidden', `${name} may not read in datacenter '${this.local}'`))
     } else if (otherDatacenter(this, url) !== undefined) {
-      // The third datacenter would take it for a request of this one.
+      // The third datacenter would treat the request as coming from this one, and grant it this one's rights.
       answerError(response, new ApiError('forbidden', 'a datacenter passes no requests on to a third one'))
     } else if (answer === undefined) {
       answerError(
@@ -412,7 +419,10 @@ const isLive = (member: Member | undefined): boolean => member?.status === 'aliv
 const unknownDatacenter = (name: string, known: readonly string[]): ApiError =>
   new ApiError('unknown-datacenter', `there is no datacenter '${name.slice(0, 64)}'. Known: ${known.join(', ')}`)
 
-/** Keeps clients out, and a second datacenter with the name of another. */
+/**
+ * Decides which nodes may join the wide-area pool. It refuses clients, and servers of a different cluster that uses the
+ * name of an existing datacenter.
+ */
 export class DatacenterFilter {
   clusterId: string | undefined
   members: () => readonly Member[] = () => []
@@ -433,7 +443,7 @@ export class DatacenterFilter {
   #reason({ name, peerId, role, datacenter, tags }: Member): string | undefined {
     if (role !== 'server') return `'${name}' is a client, and only servers join the wide-area pool`
     if (!name.endsWith(`.${datacenter}`)) return `'${name}' must end in '.${datacenter}', the name of its datacenter`
-    // Servers that are gone do not keep the name. Otherwise a datacenter that was lost could not be set up again.
+    // Only live servers reserve a datacenter's name. Otherwise a lost datacenter could not be set up again.
     const ours = this.members().find(
       (other) =>
         other.datacenter === datacenter && other.peerId !== peerId && other.tags.cluster !== undefined && isLive(other)

@@ -1,7 +1,7 @@
 /**
- * Moves users in from other programs, with the commands of `quorate-service migrate`. `ipfs-cluster/` takes over a peer
- * of IPFS Cluster, `leave-kubo/` replaces Kubo with the embedded IPFS node, and `copy-pins/` copies the pins of a Kubo
- * or of a pinning service. The running peer finishes what the first two have begun.
+ * Helps users migrate from other programs, with the commands of `quorate-service migrate`. `ipfs-cluster/` takes over a
+ * peer of IPFS Cluster, `leave-kubo/` replaces Kubo with the embedded IPFS node, and `copy-pins/` copies the pins of a
+ * Kubo daemon or a pinning service. The first two prepare the data folder, and the running peer completes their work.
  */
 
 import { withoutOwners } from '../../state/claims.ts'
@@ -10,7 +10,7 @@ import { migrationMethods } from './calls.ts'
 import { type MigrationComponents, openMigration } from './ipfs-cluster/migration.ts'
 import { addKuboNames } from './leave-kubo/kubo-names.ts'
 
-/** Loads the commands, which the daemon does not need. */
+/** Loads the code of each command on demand, because the daemon does not need it. */
 export const commands = {
   ipfsCluster: () => import('./ipfs-cluster/command.ts'),
   leaveKubo: () => import('./leave-kubo/command.ts'),

@@ -1,4 +1,7 @@
-/** The process of one scheduled backup: it makes the backup, verifies a part of the target, prunes, and reports to the daemon. Started by `run-in-process.ts`, which also ends it. */
+/**
+ * The child process that runs one scheduled backup. It creates the backup, verifies a part of the target, prunes old
+ * backups, and reports to the daemon. `run-in-process.ts` starts and ends it.
+ */
 
 import { once } from 'node:events'
 import { stat, writeFile } from 'node:fs/promises'
@@ -21,28 +24,32 @@ import { hideTarget } from './hide-target.ts'
 import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
 const ALIVE_INTERVAL_MS = 1_000
-/** Of each step of a run. */
+/** Maximum number of warnings that one step of a run reports. */
 const MAX_WARNINGS = 10
-/** The time to notice that most pins were removed, before the last backup with them goes. */
+/**
+ * If most pins were removed from the cluster, the last backup that contains them is kept for this many days, so that
+ * the operator has time to notice the loss.
+ */
 const BEFORE_LOSS_DAYS = 14
 
 const send = (message: RunMessage): void => void process.send?.(message, () => undefined)
 
 const stopping = new AbortController()
 const { signal } = stopping
-// A terminal and systemd send their signals to this process too. Only the daemon knows whether the end is a failure.
+// A terminal and systemd send their signals to this process as well as to the daemon. SIGINT and SIGHUP are ignored,
+// because only the daemon knows whether ending the run is a failure.
 process.on('SIGINT', () => undefined).on('SIGHUP', () => undefined)
 process.on('SIGTERM', () => stopping.abort())
-// The daemon was killed. `exit` would wait for a disk that hangs.
+// A disconnect means that the daemon was killed. SIGKILL is used because `process.exit` would wait for a hung disk.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
 
 const [request] = (await once(process, 'message')) as [RunRequest]
 const { section } = request
-/** The secrets that were read from files. */
+/** Values to hide in messages in addition to those in the configuration, such as secrets that were read from files. */
 const secrets: string[] = []
 let progress: RunProgress = { done: 0, unit: 'pins read' }
 let steps = 0
-/** The copies of the key that cannot be read. */
+/** Number of copies of the target's encryption key that cannot be read. */
 let damagedKeys = 0
 
 function advance(next: RunProgress): void {
@@ -57,7 +64,10 @@ function warn(messages: readonly string[]): void {
 
 const reportAlive = (): void => send({ type: 'alive', memoryBytes: process.memoryUsage.rss(), steps, progress })
 
-/** The daemon comes first when the processor or the memory of the machine is short. A system may not offer this. */
+/**
+ * Lowers this process's priority, so that the daemon is preferred when CPU time or memory is short. Failures are
+ * ignored, because not every system supports this.
+ */
 async function yieldToDaemon(): Promise<void> {
   await Promise.allSettled([
     Promise.resolve().then(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL)),
@@ -65,7 +75,10 @@ async function yieldToDaemon(): Promise<void> {
   ])
 }
 
-/** Read at each run, so that a new secret needs no restart. */
+/**
+ * Returns a secret from its file if one is configured, and otherwise the given value. The file is read at each run, so
+ * a new secret needs no restart.
+ */
 async function secretOf(value: string, file: string | undefined): Promise<string> {
   if (file === undefined) return value
   const [line = ''] = (await readTextFile(file, () => undefined)).trim().split(/[\r\n]/, 1)
@@ -74,13 +87,18 @@ async function secretOf(value: string, file: string | undefined): Promise<string
   return line.trim()
 }
 
-/** The proxy, and for a bucket without a key in the section also what finds credentials. A section with a key does not depend on `AWS_*`. */
+/**
+ * Returns the environment variables that the target may use. The proxy variables are always included. `AWS_*` and
+ * `HOME` are included only if the `backup` section has no S3 access key, so that a configured key never depends on
+ * them.
+ */
 function inheritedVariables(): Record<string, string | undefined> {
   const hasKey = Boolean(section.s3AccessKeyId || section.s3AccessKeyIdFile)
   const inherited = Object.entries(process.env).filter(
     ([name]) => /^(?:https?|no)_proxy$/i.test(name) || (!hasKey && /^(?:AWS_|HOME$)/.test(name))
   )
-  // These may name the target, as `s3_endpoint` does.
+  // Like `s3_endpoint`, the `AWS_ENDPOINT_URL` variables reveal where the target is, so their hosts are hidden in
+  // messages.
   for (const [name, value = ''] of inherited) {
     const host = URL.parse(value.includes('://') ? value : `https://${value}`)?.hostname
     if (name.startsWith('AWS_ENDPOINT_URL') && host) secrets.push(host)
@@ -88,7 +106,10 @@ function inheritedVariables(): Record<string, string | undefined> {
   return Object.fromEntries(inherited)
 }
 
-/** A disk that is not mounted leaves no folder, or an empty one. The backup would then fill the disk below it. */
+/**
+ * Opens the target. A local target is initialized only if its folder exists and has never had a backup. An unmounted
+ * disk leaves a missing or empty folder, and the backup would otherwise fill the disk that contains the mount point.
+ */
 async function open(): Promise<Target> {
   const { target, passwordFile, identityFile, s3Addressing } = section
   const mayBeNew =
@@ -113,24 +134,32 @@ async function open(): Promise<Target> {
   }
   const opened = await openTarget(target, { ...options, create: mayBeNew })
   if (damagedKeys === 0) return opened
-  // Only `create` replaces a damaged copy of the key. The other copy proves that the disk is mounted.
+  // The target is opened again with `create`, because only that replaces a damaged copy of the key. This is safe, since
+  // the intact copy proves that the disk is mounted.
   await opened[Symbol.asyncDispose]()
   return await openTarget(target, { ...options, create: true })
 }
 
-/** Only the nodes know which of their services were registered, and which come from their configuration. */
+/**
+ * Reports to the daemon whether any node has services that were registered through the API. The nodes are asked,
+ * because only they can tell those services from the ones in their configuration.
+ */
 async function findServices(source: BackupSource): Promise<void> {
-  // An older peer may refuse the question, which must not cost a backup.
+  // An older peer may refuse the request. That must not make the backup fail.
   const saved = await source.extra('services', signal).catch(() => undefined)
   const nodes = (saved as { nodes?: readonly { error?: string }[] } | undefined)?.nodes
   const hasServices = nodes?.some(({ error }) => error === undefined) === true
-  // A node is listed if it has services or does not answer.
+  // The list contains the nodes that have services and the nodes that did not respond. If it has only the latter, the
+  // answer is unknown.
   if (hasServices || nodes?.length === 0) send({ type: 'found', findings: { hasServices } })
 }
 
 /**
- * @param repaired - the damaged files that the backup itself has met
- * @returns `blocker` says why no backup may be removed, and `unrecorded` why the next run must read the same part
+ * Verifies the next part of the target, and reports the result to the daemon.
+ *
+ * @param repaired - the damaged files that the backup itself has found
+ * @returns `blocker` is the reason why no backup may be pruned. `unrecorded` is the reason why the progress was not
+ *   saved, so that the next run must verify the same part
  */
 async function verify(target: Target, repaired: readonly string[]): Promise<{ blocker?: string; unrecorded?: string }> {
   const { verifyWithinMs: withinMs, intervalMs } = section
@@ -189,7 +218,8 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     },
     signal
   ).catch(async (error: unknown) => {
-    // Otherwise a full target would stay full, although the rules free space for the next run.
+    // If the target is full, it is pruned even though the backup failed. Otherwise it would stay full although the
+    // retention rules could free space for the next run.
     const isFull = error instanceof TargetError && error.code === 'full'
     if (isFull && hasRules && (await verify(target, [])).blocker === undefined)
       await prune(target).catch(() => undefined)
@@ -206,7 +236,8 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
     return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }
   }
-  // The rules could keep a damaged backup in place of an intact one. Older peers raise their alert for this failure.
+  // Pruning is skipped, because the retention rules could keep a damaged backup and remove an intact one. The failure
+  // has the kind `prune`, for which older peers raise an alert too.
   const message = blocker ?? unrecorded
   if (message !== undefined) return { kind: 'prune', message }
   await prune(target)

@@ -1,18 +1,28 @@
-/** Removes the target and the secrets from the message of an error, because every caller of the cluster can read it. Called by `backup-process.ts`. */
+/**
+ * Removes the location of the backup target and all secrets from an error message, because every caller of the
+ * cluster's API can read that message. Called by `backup-process.ts`.
+ */
 
 import type { BackupSection } from '@quorate/config'
 
-/** Of a message. The records of all servers must fit into one metric. */
+/** Maximum length of a message. The records of all servers, with their messages, must fit into one metric. */
 const MAX_CHARACTERS = 300
 
-/** URLs, absolute paths, and IP addresses. The system names the real path of a link, and the address of a host name. */
+/**
+ * Matches URLs, absolute paths and IP addresses. System errors can reveal the target in forms that the configuration
+ * does not contain, such as the real path behind a link or the address of a host name.
+ */
 const PLACES =
   /\b[a-z][a-z\d]*:\/\/[^\s'"]*[^\s'":,.)]|(?<![\w…>])(?:[A-Z]:\\|\/)[^\s'"]*[^\s'":,.)]|\b\d+(?:\.\d+){3}(?::\d+)?|[\da-f[]*:[\da-f:]*:[\da-f]+\]?(?::\d+)?/gi
 
 const asPattern = (text: string): string =>
   text.replace(/[^\w\s]/g, (character) => (character < '\x7f' ? `\\${character}` : character))
 
-/** @param read - the secrets that were read from files */
+/**
+ * Returns the message with the target and the secrets replaced by placeholders.
+ *
+ * @param read - further secrets to hide, such as those that were read from files
+ */
 export function hideTarget(message: string, section: BackupSection, read: readonly string[] = []): string {
   const { target, s3Endpoint } = section
   const [, bucket, prefix] = /^s3:\/\/([^/]*)\/*(.*?)\/*$/s.exec(target) ?? []
@@ -29,7 +39,8 @@ export function hideTarget(message: string, section: BackupSection, read: readon
     )
   ]
   const names = new Map(words.flatMap(([word, name]) => (word ? [[word, name] as const] : [])))
-  // A short word is only replaced where it stands alone, because the gaps in other words would give it away.
+  // A short secret is replaced only where it is a whole word. If it were replaced inside other words, a reader could
+  // guess it from the gaps.
   const patterns = [...names.keys()]
     .sort((a, b) => b.length - a.length)
     .map((word) => (word.length < 8 ? `(?<!\\w)${asPattern(word)}(?!\\w)` : asPattern(word)))

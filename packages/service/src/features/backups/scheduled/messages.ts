@@ -1,14 +1,19 @@
-/** What the daemon (`run-in-process.ts`) and the process of a backup (`backup-process.ts`) send each other. */
+/**
+ * The messages between the daemon (`run-in-process.ts`) and the child process that runs a backup (`backup-process.ts`).
+ */
 
 import type { BackupFailure, BackupVerification } from '@quorate/client'
 import type { BackupSection } from '@quorate/config'
 
-/** The only message of the daemon. Arguments and variables would show the secrets to other processes. */
+/**
+ * The only message that the daemon sends. It is a message because other processes could read secrets in arguments or
+ * environment variables.
+ */
 export interface RunRequest {
   readonly section: BackupSection
-  /** A REST API of the daemon. */
+  /** Address and credentials of a REST API that the daemon has opened for this run. */
   readonly api: { readonly multiaddr: string; readonly basicAuth: string }
-  /** Whether this server has made a good backup in the target before. */
+  /** Whether this server has completed a backup in the target before. */
   readonly hasBackups: boolean
 }
 
@@ -18,28 +23,28 @@ export interface RunProgress {
   readonly unit: string
 }
 
-/** What a run learns after its backup, also if that is incomplete. */
+/** What a run finds out after creating its backup, even if that backup is incomplete. */
 export interface RunFindings {
-  /** Whether a node has registered services. */
+  /** Whether any node has services that were registered through the API. */
   readonly hasServices?: boolean
   readonly verified?: BackupVerification
-  /** For the log. */
+  /** Warnings for the daemon's log. */
   readonly warnings?: readonly string[]
 }
 
-/** It names neither the target nor a secret. */
+/** The result of a run. Its messages contain neither the location of the target nor a secret. */
 export interface RunOutcome extends RunFindings {
   readonly isGood: boolean
-  /** With a good backup, only of the kind `prune`. */
+  /** Why the run failed. If the backup itself is good, the failure always has the kind `prune`. */
   readonly failure?: Pick<BackupFailure, 'kind' | 'message'>
-  /** For the log. */
+  /** Figures about the backup, for the daemon's log. */
   readonly summary?: Readonly<Record<string, string | number>>
 }
 
 export type RunMessage =
-  /** Sent each second. `steps` grows as long as the work advances. */
+  /** Sent every second. `steps` increases as long as the run makes progress. */
   | { readonly type: 'alive'; readonly memoryBytes: number; readonly steps: number; readonly progress: RunProgress }
-  /** The backup is good, and the verification and the prune begin. */
+  /** Sent when the backup is complete, before verification and pruning begin. */
   | { readonly type: 'good'; readonly summary: NonNullable<RunOutcome['summary']> }
   | { readonly type: 'found'; readonly findings: RunFindings }
   | { readonly type: 'warning'; readonly message: string }

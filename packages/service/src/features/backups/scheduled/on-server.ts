@@ -1,4 +1,4 @@
-/** Creates the parts of a server for scheduled backups. */
+/** Creates the worker, the informer and the alert that a server needs for scheduled backups. */
 
 import { type BackupSchedule, backupsFail, backupsMetric, describeBackups } from '@quorate/client'
 import { clusterClock } from '@quorate/ports'
@@ -48,7 +48,8 @@ export async function openSchedule(
     },
     { id, ttlMs }
   )
-  // The APIs close before the workers stop. A run would fail then, and raise an alert.
+  // The worker is stopped early, because at shutdown the APIs close before the workers stop. A running backup would
+  // then fail and raise an alert.
   signal.addEventListener('abort', () => void worker.stop(), { once: true })
   const informer = records.informer(ttlMs)
   return {
@@ -59,10 +60,11 @@ export async function openSchedule(
   }
 }
 
-/** Reports that the scheduled backups fail. @param schedule - undefined if no server has one */
+/** Returns a problem if the scheduled backups are failing. @param schedule - undefined if no server has a schedule */
 function backupProblems(schedule: BackupSchedule | undefined): Problem[] {
   if (schedule === undefined || !backupsFail(schedule)) return []
-  // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
+  // The problem always names the same server, although the servers take turns after a failure. A different peer would
+  // clear the alert and raise a new one.
   const { peer } = schedule.good ?? schedule.servers[0]!
   return [{ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) }]
 }

@@ -1,8 +1,10 @@
 /**
- * What a server knows of the scheduled backups: its own record, and the latest one of each other server. It publishes all of them as a metric, and keeps
- * them in `backups.json`. So every server knows the age of the last good backup, also after a restart and while the server that made it is down.
+ * Stores what a server knows about scheduled backups: its own record, and the latest record of each other server. The
+ * server publishes all these records as a metric, and saves them in `backups.json`. So every server knows the age of
+ * the last good backup, even after a restart and while the server that made it is down.
  *
- * Without the file, the next backup comes early at worst. A damaged file therefore counts as missing.
+ * If the file is lost, the worst result is that the next backup runs early. A damaged file is therefore treated as
+ * missing.
  */
 
 import { createHash } from 'node:crypto'
@@ -19,12 +21,12 @@ const FILE = 'backups.json'
 const schema = z.object({
   version: z.literal(1),
   clusterId: z.string(),
-  /** A hash of the target of the own record. It is not published. */
+  /** A hash of the target to which this server's own record refers. It is never published. */
   target: z.string(),
-  /** As in the metric. */
+  /** The records as JSON, in the same form as in the metric. */
   records: z.string()
 })
-/** More would not fit into a metric. */
+/** Maximum number of other servers' records. More would not fit into a metric. */
 const MAX_RECORDS = 32
 
 export interface RecordsComponents {
@@ -65,12 +67,13 @@ export class BackupRecords {
     records.#others = stored.filter(({ peer }) => peer !== id)
     const before = stored.find(({ peer }) => peer === id)
     if (section === undefined && before === undefined) return records
-    // A new target has no backup yet.
+    // If the target has changed, the old record is dropped, because the new target has no backup yet.
     const kept = section !== undefined && file?.target === records.#target ? before : undefined
     const { verified, ...rest } = { ...kept }
     records.#own = {
       ...{ peer: id, sinceMs: Date.now(), isRunning: false, ...rest },
-      // Without verification, no run would clear known damage.
+      // If verification is turned off, its last result is dropped. Otherwise no run would ever clear the damage that it
+      // reports.
       ...(verified && section?.verifyWithinMs !== 0 && { verified }),
       ...(section && { includes: includedBy(section) }),
       ...(kept?.failure && { failure: { ...kept.failure, count: 0 } }),
@@ -80,17 +83,26 @@ export class BackupRecords {
     return records
   }
 
-  /** Undefined if this server never had a schedule. */
+  /** This server's own record. Undefined if this server has never had a schedule. */
   get own(): BackupRecord | undefined {
     return this.#own
   }
 
-  /** @param publish - sends the metric to the other servers at once */
+  /**
+   * Sets the function that is called when a record changes.
+   *
+   * @param publish - sends the metric to the other servers immediately
+   */
   onChange(publish: () => void): void {
     this.#publish = publish
   }
 
-  /** What this server and the others publish, without the records of former servers. @param more - metrics that another server has */
+  /**
+   * Returns the backup metrics of this server and of the other servers. Records of peers that are not servers any more
+   * are removed.
+   *
+   * @param more - additional metrics that were read from another server
+   */
   metrics(more: readonly Pick<Metric, 'peer' | 'value'>[] = []): readonly Pick<Metric, 'peer' | 'value'>[] {
     const { id } = this.#init
     const received = [...this.#parts.monitor.latest(backupsMetric), ...more].filter(({ peer }) => peer !== id)
@@ -102,7 +114,7 @@ export class BackupRecords {
     }))
   }
 
-  /** Changes the own record. @returns resolves when it is saved and published */
+  /** Changes this server's own record, and resolves when the record is published and saved. */
   async update(change: (own: BackupRecord) => BackupRecord): Promise<void> {
     const own = this.#own!
     this.#own = { ...change(own), version: Math.max(Date.now(), own.version + 1) }
@@ -110,7 +122,11 @@ export class BackupRecords {
     await this.#save()
   }
 
-  /** Takes over what the other servers have published. @param more - metrics that another server has */
+  /**
+   * Adopts the latest records that the other servers have published.
+   *
+   * @param more - additional metrics that were read from another server
+   */
   async learn(more: readonly Pick<Metric, 'peer' | 'value'>[] = []): Promise<void> {
     const { id } = this.#init
     const metrics = this.metrics(more)
@@ -119,7 +135,8 @@ export class BackupRecords {
     const all = backupRecordsIn(metrics)
     const others = all.filter(({ peer }) => peer !== id).slice(0, MAX_RECORDS)
     this.#others = others.map((record) => ({ ...record, isRunning: false }))
-    // The others repeat a record that this server has lost with its file.
+    // If this server has lost its file, the other servers still publish its old record. The own record gets a higher
+    // version so that it replaces the old one.
     const repeated = all.find(({ peer }) => peer === id)
     if (repeated !== undefined && repeated.version > (this.#own?.version ?? -1)) {
       const own = this.#own ?? { peer: id, intervalMs: 0, sinceMs: Date.now(), isRunning: false }

@@ -1,6 +1,7 @@
 /**
- * Runs one backup in a process of its own (`backup-process.ts`). A thread would not do: it shares the memory of the daemon, and the few threads that
- * do file operations. A network disk that hangs would occupy these, and consensus could not write its log.
+ * Runs one backup in a child process (`backup-process.ts`). A worker thread would not be enough, because it shares the
+ * daemon's memory and its small thread pool for file operations. A hung network disk would occupy that pool, and
+ * consensus could then not write its log.
  */
 
 import { fork } from 'node:child_process'
@@ -9,12 +10,18 @@ import { fileURLToPath } from 'node:url'
 import { errorMessage } from '@quorate/base'
 import type { RunFindings, RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
-/** A run that does not advance for this long is ended. */
+/** A run that makes no progress for this long is ended. */
 const STALL_MS = 30 * 60_000
-/** The time for the process to remove its lock from the target, and the time to wait for its end after `SIGKILL`. */
+/**
+ * Time that the child process gets after SIGTERM to remove its lock from the target. The wait for its exit after
+ * SIGKILL is equally long.
+ */
 const EXIT_MS = 2_000
 
-/** Resolves when the process has ended, or hangs in the kernel. A failure is in the outcome. */
+/**
+ * Runs a backup, and resolves when the child process has exited or is stuck in the kernel. Failures are reported in the
+ * outcome.
+ */
 export async function runInProcess(
   request: RunRequest,
   onProgress: (progress: RunProgress) => void,
@@ -25,7 +32,7 @@ export async function runInProcess(
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
   const child = fork(fileURLToPath(new URL(`./backup-process.${extension}`, import.meta.url)), {
     execArgv: process.execArgv.filter((word) => word.startsWith('--conditions=')),
-    // The output of a crash could name the target.
+    // The child's output is discarded, because the output of a crash could reveal the target.
     stdio: ['ignore', 'ignore', 'ignore', 'ipc']
   })
   const ended = Promise.withResolvers<RunOutcome['failure']>()
@@ -62,7 +69,7 @@ export async function runInProcess(
   child.removeAllListeners('message').unref()
   clearTimeout(stall)
   if (summary === undefined) return { isGood: false, ...findings, ...(failure && { failure }) }
-  // A stop during the verification or the prune is no failure, because the next run continues them.
+  // Being stopped during verification or pruning is not a failure, because the next run continues that work.
   return {
     isGood: true,
     summary,

@@ -1,10 +1,12 @@
 /**
- * Makes backups on the schedule of the section `backup`. Runs on every server, because those without the section repeat what the others publish.
- * Created by `agent/server/parts.ts`.
+ * The worker that makes backups on the schedule in the configuration section `backup`. It runs on every server, because
+ * servers without that section still relay the records of the others. Created by `on-server.ts`.
  *
- * The servers with the section take their turn through the metrics of the leader, which therefore needs neither the section nor this release. A server
- * first publishes that it runs, and then reads the leader's metrics. It begins only if they have its claim and no other one. Of two servers that claim
- * at once, at least one sees the other. A claim ends with the metric, so a server that fails blocks the others only for the metric's time to live.
+ * The servers that have the section decide whose turn it is through the metrics that the leader stores. The leader
+ * itself needs neither the section nor a release with scheduled backups. A server first claims the turn by publishing
+ * that it is running, and then reads the leader's metrics. It begins only if they contain its own claim and no other.
+ * If two servers claim at the same time, at least one sees the other. A claim expires with its metric, so a failed
+ * server blocks the others only for the metric's time to live.
  */
 
 import { errorMessage, type Logger, LoopWorker, pause, retry, type WorkerStatus } from '@quorate/base'
@@ -28,16 +30,16 @@ const CHECK_INTERVAL_MS = 500
 export interface ScheduledBackupsComponents {
   readonly records: BackupRecords
   readonly isAlive: (peer: PeerIdString) => boolean
-  /** Whether this server can read the pinset, and knows a leader. */
+  /** Returns whether this server can read the pinset and knows a leader. */
   readonly isReady: () => boolean
-  /** Which of names and tokens the cluster has now. */
+  /** Returns which of the optional contents `names` and `tokens` the cluster currently has. */
   readonly contents: () => readonly BackupContent[]
-  /** The values of the metric that the leader has. */
+  /** Reads the backup metrics of all servers from the leader. */
   readonly metricsOfLeader: (signal: AbortSignal) => Promise<readonly Pick<Metric, 'peer' | 'value'>[]>
   /**
-   * Makes one backup, verifies and prunes. Undefined on a server without the section.
+   * Makes one backup, then verifies and prunes the target. Undefined on a server without the section `backup`.
    *
-   * @param hasBackups - whether this server has made a good backup in the target before
+   * @param hasBackups - whether this server has completed a backup in the target before
    */
   readonly run:
     | ((hasBackups: boolean, onProgress: (progress: RunProgress) => void, signal: AbortSignal) => Promise<RunOutcome>)
@@ -49,7 +51,7 @@ export interface ScheduledBackupsInit {
   readonly id: PeerIdString
   /** The time to live of the metric. */
   readonly ttlMs: number
-  /** @default 500 */
+  /** Average interval between two checks of the schedule. @default 500 */
   readonly checkIntervalMs?: number
 }
 
@@ -57,10 +59,10 @@ export class ScheduledBackups extends LoopWorker {
   readonly #parts: ScheduledBackupsComponents
   readonly #init: ScheduledBackupsInit
   #progress: RunProgress | undefined
-  /** Since when a backup is due and no server makes it, by the monotonic clock. */
+  /** Monotonic time since which a backup has been due while no server is making it. */
   #dueSinceMs: number | undefined
   #readyAtMs = 0
-  /** Ends the current run. */
+  /** Aborts the current run. Undefined between runs. */
   #run: AbortController | undefined
 
   constructor(components: ScheduledBackupsComponents, init: ScheduledBackupsInit) {
@@ -74,7 +76,7 @@ export class ScheduledBackups extends LoopWorker {
     return Promise.all([this.#repeat(() => this.#watch()), hasSection && this.#repeat(() => this.#check())])
   }
 
-  /** As this server knows it. Undefined if no server has a schedule. */
+  /** Returns the cluster's backup schedule as this server knows it, or undefined if no server has a schedule. */
   schedule(): BackupSchedule | undefined {
     return backupScheduleIn(this.#parts.records.metrics(), Date.now())
   }
@@ -99,7 +101,7 @@ export class ScheduledBackups extends LoopWorker {
         if (!signal.aborted)
           this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot check the schedule of backups')
       })
-      // The random part keeps two servers from claiming at the same moment again.
+      // The jitter keeps two servers from claiming the turn at the same moment again and again.
       const pauseMs = (this.#init.checkIntervalMs ?? CHECK_INTERVAL_MS) * (0.5 + Math.random())
       await pause(pauseMs, signal, { ref: false })
     }
@@ -112,13 +114,18 @@ export class ScheduledBackups extends LoopWorker {
       this.#readyAtMs = nowMs
       await records.learn()
       await this.#publishNeeded()
-      // The leader may have the claim for only half of its time to live, and another server would then begin.
+      // Without contact to the leader, the run is aborted early. The claim may expire there after only half of its time
+      // to live, and another server would then begin.
     } else if (nowMs - this.#readyAtMs > this.#init.ttlMs / 3) {
       this.#run?.abort(new Error('the server has lost contact with the leader'))
     }
   }
 
-  /** @param hasServices - as a run has found. By default, as the run before has */
+  /**
+   * Publishes which optional contents (names, tokens, services) the cluster has, and a backup therefore needs.
+   *
+   * @param hasServices - whether the latest run found registered services. If omitted, the previous finding is kept
+   */
   async #publishNeeded(hasServices?: boolean): Promise<void> {
     const { records, contents, run } = this.#parts
     if (run === undefined) return
@@ -138,7 +145,8 @@ export class ScheduledBackups extends LoopWorker {
       this.#dueSinceMs = undefined
       return
     }
-    // The servers before this one may be unable to begin, although they answer.
+    // The servers ahead in the order get one time to live each to begin. After that this server tries, because they may
+    // be unable to begin although they are alive.
     this.#dueSinceMs ??= performance.now()
     if (performance.now() - this.#dueSinceMs < this.#order(schedule).indexOf(this.#init.id) * this.#init.ttlMs) return
     try {
@@ -149,7 +157,9 @@ export class ScheduledBackups extends LoopWorker {
     }
   }
 
-  /** Whether the leader has the claim of this server and no other one, and a backup is still due. */
+  /**
+   * Returns whether this server may begin: the leader has this server's claim and no other, and a backup is still due.
+   */
   async #hasTurn(): Promise<boolean> {
     const { records, metricsOfLeader } = this.#parts
     const { id, ttlMs } = this.#init

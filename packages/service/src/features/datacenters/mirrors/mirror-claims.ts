@@ -1,4 +1,7 @@
-/** The pinset of this datacenter as one mirror sees it: it reads and changes only its own claims. Used by `mirrors.ts`. */
+/**
+ * Gives one mirror a view of this datacenter's pinset in which it reads and changes only its own claims. Used by
+ * `mirrors.ts`.
+ */
 
 import { errorCode } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
@@ -20,7 +23,8 @@ export function claimsOfMirror(
   { pins, state, consensus }: MirrorClaimsComponents
 ): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
   const claimant = mirrorClaimant(from)
-  // Below feature level 8, a copy would replace the pin of another holder, so the mirror must see that pin.
+  // Below feature level 8 there are no separate claims, and a copy would replace another claimant's pin. The mirror
+  // must then see that pin, so that it can leave it alone.
   const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
     consensus.hasClaims() ? claimOf(claimed, claimant) : claimed?.pin
   return {

@@ -1,7 +1,10 @@
 /**
- * Copies pins of another datacenter to this one, as `plan.ts` decides. It compares both pinsets once, and then follows the changes there. After an
- * interruption it continues from the log index that it has seen. If that is too long ago, it compares everything again. The leader runs one for each
- * datacenter (`mirrors.ts`).
+ * Copies the pins of another datacenter, the source, to this one, according to the decisions of `plan.ts`. In this
+ * folder, a *copy* is the pin that a mirror creates here for a pin of the source.
+ *
+ * A mirror compares both pinsets once, and then follows the changes of the source. After an interruption, it resumes
+ * from the last log index that it has seen. If the source cannot replay from that index, the mirror compares everything
+ * again. The leader runs one mirror per source (`mirrors.ts`).
  */
 
 import {
@@ -26,30 +29,31 @@ import { Source } from './source.ts'
 import type { SourceRecord, SourceRecordStore } from './source-record.ts'
 import { MAX_SUCCESSORS, Successors } from './successors.ts'
 
-/** Limit of changes that are committed together, and of those that wait for it. */
+/** Number of changes that a comparison commits together. `MAX_WAITING` limits the changes that are buffered. */
 const GROUP_PINS = 500
 const MAX_WAITING = 10 * GROUP_PINS
-/** Limit of pins that the other datacenter is asked for at a time. */
+/** Maximum number of concurrent requests to the source for single pins. */
 const MAX_ASKING = 100
-/** How often the latest log index of the other datacenter is read, to measure the lag. */
+/** Interval at which the source's latest log index is read, in order to measure the lag. */
 const PROBE_INTERVAL_MS = 2_000
 const PROBE_TIMEOUT_MS = 5_000
-/** The pause after a failure. It doubles with each further one. */
+/** Pause after the first failure. It roughly doubles with each further failure. */
 const PAUSE_FIRST_MS = 250
 const PAUSE_LONGEST_MS = 10_000
-/** Pins that this datacenter has refused, for example because no peer has room, are tried again after this time. */
+/** Interval for retrying changes that this datacenter has refused, for example because no peer had space. */
 const REFUSED_PAUSE_MS = 60_000
 
-/** What a mirror needs of the other datacenter. */
+/** The API calls that a mirror makes at the source. */
 export type MirroredPins = Pick<QuorateClient, 'agent' | 'identity' | 'events' | 'allocations' | 'allocation'>
 
 export interface MirrorComponents {
   readonly theirs: MirroredPins
   readonly ours: Pick<Pins, 'get' | 'list' | 'pinMany' | 'follow'>
   /**
-   * Removes a pin of this datacenter, unless it has changed or is protected. With a successor, the content stays until that has its copies here.
+   * Removes a pin of this datacenter, unless it has changed or is protected. If a successor is given, the content is
+   * kept until the successor is replicated here.
    *
-   * @returns whether it was removed
+   * @returns whether the pin was removed
    */
   readonly unpinUnchanged: (pin: Pin, options: AbortOptions, successor?: CidString) => Promise<boolean>
   readonly record: SourceRecordStore
@@ -58,7 +62,7 @@ export interface MirrorComponents {
   readonly onError?: (reason: string) => void
 }
 
-/** The cluster that one run of the mirror follows. */
+/** The source cluster that the mirror currently follows, with the record that identifies it. */
 interface Followed extends MirrorSource {
   readonly record: SourceRecord
 }
@@ -75,26 +79,34 @@ export class Mirror {
   #error = ''
   #copied = 0
   #removed = 0
-  /** CIDs whose change this datacenter does not accept. */
+  /** CIDs whose latest change this datacenter has refused. They are retried later. */
   readonly #refused = new Set<CidString>()
-  /** The latest pins there that are not copied yet. Undefined for those that were removed. */
+  /**
+   * Changes from the source that are not applied here yet. The value is the latest pin, or undefined if it was removed.
+   */
   #waiting = new Map<CidString, Pin | undefined>()
-  /** The position once `#waiting` is copied. */
+  /** The source's log index that the mirror will have reached once `#waiting` is applied. */
   #waitingIndex: number | undefined
-  /** Copies that this mirror removes at this moment. */
+  /** CIDs whose copies this mirror is removing at the moment. */
   readonly #removing = new Set<CidString>()
-  /** CIDs that were removed here, until the other datacenter has said whether it still pins them. */
+  /**
+   * CIDs for which the mirror is asking the source whether it still pins them, for example after they were unpinned
+   * here.
+   */
   readonly #asking = new Set<CidString>()
   #mustCompare = false
-  /** The record of the source may be out of date. */
+  /** True if the source must be identified again, because its record may be out of date. */
   #mustIdentify = false
-  /** There may be something to copy. */
+  /** Wakes the main loop when there may be something to copy. */
   readonly #news = new Wakeup()
-  /** The first time at which the other datacenter had changes that are not copied yet. */
+  /**
+   * Monotonic time since which the source has had changes that are not copied yet. Undefined if the mirror is up to
+   * date.
+   */
   #behindSinceMs: number | undefined = performance.now()
   #probed: { readonly index: number; readonly atMs: number } | undefined
 
-  /** @param position - where an earlier mirror has ended */
+  /** @param position - the position that the previous leader's mirror had reached, if known */
   constructor(components: MirrorComponents, rules: readonly MirrorRule[], position: MirrorPosition | undefined) {
     this.#parts = components
     this.#from = rules[0]!.from
@@ -104,7 +116,7 @@ export class Mirror {
     this.#ownIndex = position?.ownIndex ?? 0
   }
 
-  /** Undefined if the next leader has to compare everything. */
+  /** The position from which the next leader can resume. Undefined if it has to compare everything. */
   get position(): MirrorPosition | undefined {
     if (this.#position === undefined || this.#mustCompare || this.#refused.size > 0) return undefined
     return { ...this.#position, ownIndex: this.#ownIndex }
@@ -125,7 +137,10 @@ export class Mirror {
     }
   }
 
-  /** Records what the operator has decided about the orphaned copies. The next comparison removes those that are released. */
+  /**
+   * Records the operator's decision about the orphaned copies (see `source-record.ts`). If they are released, the next
+   * comparison removes them.
+   */
   async decide(decision: MirrorDecision, options: AbortOptions): Promise<void> {
     await this.#source.decide(decision, options)
     this.#identifyAgain()
@@ -136,7 +151,7 @@ export class Mirror {
     this.#news.wake()
   }
 
-  /** Resolves when the signal aborts. Never rejects. */
+  /** Runs the mirror until the signal aborts. It retries after failures, and never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { logger, ours } = this.#parts
     const unfollow = [
@@ -171,17 +186,18 @@ export class Mirror {
 
   #onOwnChange(change: PinsetChange, index: number, signal: AbortSignal): void {
     const isRestored = change.type === 'restored'
-    // Several changes may share an index.
+    // Several changes may share one log index, so only the previous index is known to be handled completely.
     if (this.#asking.size === 0) this.#ownIndex = isRestored ? index : index - 1
     if (isRestored) this.#mustCompare = true
     else if (change.type === 'unpin' && !this.#removing.has(change.cid)) void this.#ask(change.cid, signal)
   }
 
   /**
-   * This datacenter has pinned the CID itself while the copy was on its way, for example because somebody has pinned it in all datacenters at once. Its own
-   * pin must not depend on the other datacenter. This happens only below feature level 8, where a copy replaces the pin.
+   * Restores a pin of this datacenter that a copy has overwritten. That can happen if the CID was pinned here while the
+   * copy was being committed, for example because somebody pinned it in all datacenters at once. The local pin must not
+   * depend on the source. This only happens below feature level 8, where a copy replaces the pin.
    *
-   * @param pin - what the mirror has replaced
+   * @param pin - the pin that the copy replaced
    */
   #giveBack(pin: Pin | undefined, signal: AbortSignal): void {
     if (pin === undefined || pin.metadata[MIRRORED_FROM] !== undefined) return
@@ -217,25 +233,27 @@ export class Mirror {
     } finally {
       clearInterval(retrying)
       ending.abort()
-      // The reason why the stream has ended, if it was not this function.
+      // This rethrows the error of the event stream, if the stream failed by itself.
       await reading
     }
   }
 
-  /** Copies everything that is different. */
+  /** Compares both pinsets completely, and applies all differences. */
   async #compare(source: Followed, signal: AbortSignal): Promise<void> {
     const { theirs, ours } = this.#parts
     this.#state = 'comparing'
     this.#mustCompare = false
-    // If the comparison fails, the next attempt must compare again, and so must the next leader.
+    // The position is cleared so that, if the comparison fails, the next attempt or the next leader compares again.
     this.#position = undefined
-    // The comparison reads newer pins, and the changes between these and the earlier ones are not known.
+    // Buffered changes are dropped. The comparison reads newer pins, and the changes between the two points are
+    // unknown.
     this.#waiting = new Map()
     this.#waitingIndex = undefined
     const index = await this.#latestIndex(signal)
-    // A server without a quorum may not know the latest pins, and their copies would be removed.
+    // The read must be linearizable. A server without a quorum may lack the latest pins, whose copies would then be
+    // removed here.
     const list = theirs.allocations({ consistency: 'linearizable', signal })
-    // These come last, when their successors are known and pinned.
+    // Removals are applied last, when their successors are known and pinned.
     const removed: CidString[] = []
     let different = new Map<CidString, Pin | undefined>()
     for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
@@ -254,7 +272,7 @@ export class Mirror {
     this.#advance(source, index)
   }
 
-  /** Reads the changes into `#waiting`, until the signal aborts or changes are missing. */
+  /** Reads the source's changes into `#waiting`, until the signal aborts or the source reports a gap in its changes. */
   async #read(signal: AbortSignal): Promise<void> {
     const events = this.#parts.theirs.events({ types: ['state', 'pin', 'unpin'], after: this.#position!.index, signal })
     try {
@@ -278,12 +296,17 @@ export class Mirror {
     }
   }
 
-  /** @throws if a server of another cluster sends the events, for example one that has outlived the cluster before a rebuild */
+  /**
+   * Checks that the events come from the cluster that the mirror has identified.
+   *
+   * @throws if the sender has a different founding ID, for example because it is left over from before the source was
+   *   rebuilt
+   */
   #checkSender(foundingId: string | undefined): void {
     const known = this.#source.record?.foundingId
     if (foundingId === undefined || known === undefined || foundingId === known) return
     this.#identifyAgain()
-    // The source may have been upgraded just now.
+    // A source that had no founding ID may just have been upgraded, which is not an error.
     if (known !== '')
       throw new Error(`a server of datacenter '${this.#from}' has the founding ID ${foundingId} instead of ${known}`)
   }
@@ -301,7 +324,8 @@ export class Mirror {
     try {
       await this.#copy(source, changes, signal)
     } catch (error) {
-      // What has arrived since is newer.
+      // The changes are put back for the next attempt. Changes that arrived in the meantime are newer, and take
+      // precedence.
       this.#waiting = new Map([...changes, ...this.#waiting])
       this.#waitingIndex ??= index
       throw error
@@ -311,7 +335,8 @@ export class Mirror {
 
   #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
     const wanted = their && copyOf(their, source, this.#rules, clusterClock.now())
-    // The rule of this copy was removed or narrowed. The copy stays, whatever happens to the pin there.
+    // No rule selects this copy any more, because its rule was removed or narrowed. The copy is kept, whatever happens
+    // to the pin at the source.
     if (wanted === undefined && our !== undefined && !isSelected(our, this.#rules)) return []
     return planSteps(cid, source, wanted, our)
   }
@@ -325,7 +350,8 @@ export class Mirror {
     if (removed.length > 0) await this.#source.confirm(source.record, signal)
     const remove = (cid: CidString, successor?: CidString) => this.#remove(held.get(cid)!, successor, signal)
     const pinned = new Set(requests.map(({ cid }) => cid))
-    // A copy whose mode changes is removed before it is pinned again. Any other goes after the new pins, which may include its successor.
+    // A copy whose mode changes is removed before it is pinned again. All other removals happen after the new pins,
+    // which may include their successors.
     const early = await Promise.all(removed.map(({ cid }) => (pinned.has(cid) ? remove(cid) : undefined)))
     const ofRequests = await this.#pin(requests, signal)
     const lacking = new Set(requests.filter((_request, at) => ofRequests[at] !== undefined).map(({ cid }) => cid))
@@ -337,7 +363,7 @@ export class Mirror {
       if (pinned.has(cid)) return early[at]
       const successor = await this.#successors.find(held.get(cid)!, isWanted)
       if (successor === undefined || !isLacking(successor)) return await remove(cid, successor)
-      // For the next attempt, which may come after the comparison has ended.
+      // The successor is remembered for the retry, which may happen after the comparison has ended.
       this.#successors.noteRemoved(cid, successor)
       return new Error(`${cid} is kept, because its successor ${successor} could not be copied`)
     })
@@ -354,7 +380,12 @@ export class Mirror {
     if (refused[0] !== undefined) this.#parts.onError?.(`cannot copy ${refused[0].cid}: ${refused[0].reason}`)
   }
 
-  /** @returns why each request was refused. A copy whose expiry has passed by the clock of this cluster is made without an expiry */
+  /**
+   * Commits copies. If the expiry of a copy has already passed by this cluster's clock, the copy is made without an
+   * expiry.
+   *
+   * @returns for each request the reason why it was refused, or undefined if it succeeded
+   */
   async #pin(requests: readonly PinRequest[], signal: AbortSignal): Promise<readonly (Error | undefined)[]> {
     if (requests.length === 0) return []
     const refusals = await this.#parts.ours.pinMany(requests, { signal })
@@ -367,13 +398,14 @@ export class Mirror {
     return refusals.map((refusal, at) => (isLate(at) ? second.shift() : refusal))
   }
 
-  /** @returns why this datacenter keeps the copy */
+  /** Removes a copy. @returns an error if the copy is protected and therefore kept */
   async #remove(copy: Pin, successor: CidString | undefined, signal: AbortSignal): Promise<Error | undefined> {
     if (copy.protected === true) return new Error(`${copy.cid} is protected`)
     this.#removing.add(copy.cid)
     try {
       if (await this.#parts.unpinUnchanged(copy, { signal }, successor)) this.#removed++
-      // Somebody has changed it meanwhile, perhaps to a pin of this datacenter.
+      // Somebody changed the pin in the meantime, and may have made it a pin of this datacenter. The CID is evaluated
+      // again.
       else void this.#ask(copy.cid, signal)
       return undefined
     } finally {
@@ -385,7 +417,10 @@ export class Mirror {
     for (const cid of this.#refused) void this.#ask(cid, AbortSignal.timeout(PROBE_TIMEOUT_MS))
   }
 
-  /** Reads the pin of the other datacenter again, for example because the same pin was removed here, and a copy takes its place. */
+  /**
+   * Reads one pin from the source again, and queues the result as a change. This is needed, for example, when a local
+   * pin of the same CID was removed, and a copy must take its place.
+   */
   async #ask(cid: CidString, signal: AbortSignal): Promise<void> {
     try {
       if (this.#asking.size >= MAX_ASKING) throw new Error('too many at a time')
@@ -395,7 +430,7 @@ export class Mirror {
         (found) => found.pin,
         (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
       )
-      // If a change has arrived meanwhile, it is newer.
+      // If an event for this CID arrived in the meantime, the event is newer than this response.
       if (this.#asking.has(cid)) this.#put(cid, pin)
     } catch {
       this.#mustCompare = true
@@ -405,9 +440,9 @@ export class Mirror {
     }
   }
 
-  // --- lag --------------------------------------------------------------------------------------------------------------------
+  // --- Measuring the lag ---
 
-  /** The log index of the latest change in the other datacenter. */
+  /** Returns the log index of the latest change at the source. */
   async #latestIndex(signal: AbortSignal): Promise<number> {
     for await (const { event, index } of this.#parts.theirs.events({ types: ['state'], signal })) {
       if (event.type !== 'state' || index === undefined) continue

@@ -1,4 +1,4 @@
-/** `MirrorsApi` on a server, which also answers the same calls of other peers. Created by `agent/server/parts.ts`. */
+/** Implements `MirrorsApi` on a server, and answers the corresponding RPC calls of other peers. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'

@@ -1,4 +1,7 @@
-/** The metric in which the leader tells all servers how far the mirrors are. `mirrors.ts` writes it. */
+/**
+ * Defines the metric through which the leader reports the progress of the mirrors to all servers. `mirrors.ts` writes
+ * it.
+ */
 
 import { orUndefined } from '@quorate/base'
 import type { MirrorStatus, PeerIdString } from '@quorate/client/api'
@@ -10,16 +13,18 @@ export const MIRRORS_METRIC = 'mirrors'
 export interface MirrorReport {
   readonly status: MirrorStatus
   readonly position?: MirrorPosition
-  /** The rules as JSON. A position is only valid for the same rules. */
+  /** The mirror's rules as JSON. The position is valid only for a mirror with the same rules. */
   readonly rules: string
 }
 
-/** Reads one metric. Members are trusted to write it as `mirrors.ts` does. */
+/**
+ * Parses the value of the metric. It is not validated, because members are trusted to write it as `mirrors.ts` does.
+ */
 export function readMirrors(value = '[]'): readonly MirrorReport[] {
   return orUndefined(() => JSON.parse(value) as readonly MirrorReport[]) ?? []
 }
 
-/** How far the mirrors are, by the latest metric. While the leader changes, there may be two. */
+/** Returns the status of the mirrors from the newest metric. During a change of leader, two servers may have one. */
 export function mirrorsIn(
   metrics: readonly { readonly value: string; readonly receivedAtMs: number }[]
 ): readonly MirrorStatus[] {
@@ -27,7 +32,10 @@ export function mirrorsIn(
   return readMirrors(latest?.value).map(({ status }) => status)
 }
 
-/** What the operator is told about orphaned copies. Empty if there are none, or if the operator has decided. */
+/**
+ * Returns the alert text about orphaned copies (see `source-record.ts`). It is empty if there are none, or if the
+ * operator has decided what to do with them.
+ */
 export function orphanAlert(status: Pick<MirrorStatus, 'from' | 'orphaned' | 'decision'>): string {
   const { from, orphaned = 0, decision } = status
   if (orphaned === 0 || decision !== undefined) return ''
@@ -44,14 +52,20 @@ export function mirrorProblems(monitor: Pick<PeerMonitor, 'unexpired'>, leader: 
   return alerts.length === 0 ? [] : [{ name: 'mirror', peer: leader, reason: alerts.join('; ') }]
 }
 
-/** Where the next leader continues. */
+/** The position from which the mirror of the next leader resumes. */
 export interface MirrorPosition {
-  /** The mark of the copies. A leader of an older release continues only if this is the ID of the other cluster. */
+  /**
+   * The mark on the copies (`SourceRecord.mark`). A leader of an older release resumes only if it equals the source's
+   * cluster ID.
+   */
   readonly clusterId: string
-  /** The `SourceRecord` as JSON. Any change of the record needs a new comparison. Missing in older releases. */
+  /**
+   * The `SourceRecord` as JSON. Any change of the record requires a new comparison. Older releases do not write this
+   * field.
+   */
   readonly source?: string
-  /** Everything up to this index of the other datacenter's log is copied. */
+  /** All changes up to this index of the source's log have been copied. */
   readonly index: number
-  /** The changes up to this index of the own log need no copies any more. */
+  /** The mirror has handled all changes up to this index of this datacenter's own log. */
   readonly ownIndex: number
 }

@@ -1,6 +1,6 @@
 /**
- * Runs a `Mirror` for each datacenter that the configuration names, while this server leads. The other servers learn through a metric how far it is:
- * the next leader continues there, and every server can tell. Called by `agent/server/parts.ts`.
+ * The worker that runs one `Mirror` for each datacenter in `cluster.mirrors`, while this server is the leader. It
+ * publishes the progress as a metric, so that every server can report it and the next leader can resume from there.
  */
 
 import { type AbortOptions, Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
@@ -31,7 +31,7 @@ export interface MirrorsComponents extends MirrorClaimsComponents {
 
 export class Mirrors implements BackgroundWorker {
   readonly #parts: MirrorsComponents
-  /** By the datacenter that they are about. */
+  /** The mirror rules, grouped by the name of their source datacenter. */
   readonly #rules: ReadonlyMap<string, readonly MirrorRule[]>
   readonly #activity = new Activity('mirrors')
   readonly #stopping = new AbortController()
@@ -57,7 +57,9 @@ export class Mirrors implements BackgroundWorker {
     await this.#running.idle()
   }
 
-  /** All mirrors together. They follow without an end, so there is no run that finishes. */
+  /**
+   * Returns the combined status of all mirrors. Mirrors run continuously, so there is never a finished run to report.
+   */
   status(): WorkerStatus {
     const status = this.#activity.status()
     if (this.#rules.size === 0) return { ...status, state: 'off', detail: 'cluster.mirrors is empty' }
@@ -74,7 +76,7 @@ export class Mirrors implements BackgroundWorker {
     }
   }
 
-  /** Leader only. See `MirrorsApi.decide`. */
+  /** Passes an operator's decision to the mirror. Must be called on the leader. See `MirrorsApi.decide`. */
   async decide(from: string, decision: MirrorDecision, options: AbortOptions): Promise<void> {
     if (!this.#rules.has(from))
       throw new BadRequestError(`cluster.mirrors of the leader has no rule for datacenter ${JSON.stringify(from)}`)
@@ -89,7 +91,7 @@ export class Mirrors implements BackgroundWorker {
     this.#leading?.abort()
     this.#leading = isLeader ? new AbortController() : undefined
     const signal = this.#leading?.signal
-    // The mirrors of an earlier term end first.
+    // The lock makes the new mirrors wait until the mirrors of an earlier term have stopped.
     if (signal !== undefined) void this.#running.run(() => this.#lead(signal))
   }
 
@@ -114,7 +116,10 @@ export class Mirrors implements BackgroundWorker {
     this.#mirrors = []
   }
 
-  /** Where the mirror of the previous leader was. What it has copied since is copied again, which changes nothing. */
+  /**
+   * Returns the furthest position that a previous leader has published for these rules. Changes that it copied after
+   * that position are copied again, which is harmless.
+   */
   #lastPosition(rules: readonly MirrorRule[]): MirrorPosition | undefined {
     const { monitor, members } = this.#parts
     const text = JSON.stringify(rules)
@@ -125,7 +130,7 @@ export class Mirrors implements BackgroundWorker {
       .sort((a, b) => b.index - a.index)[0]
   }
 
-  /** The metric of the leader. */
+  /** Returns the informer for the progress metric. It reports a value only on the leader. */
   informer(): Informer {
     return {
       name: MIRRORS_METRIC,

@@ -1,9 +1,10 @@
 /**
- * Decides what a mirror does: which pins of another datacenter are copied to this one, and when a copy is changed or removed. Pure functions. The
- * decision about a CID depends only on its pin in both datacenters, so a change that arrives twice, late or out of date does no lasting harm.
+ * Pure functions that decide what a mirror does: which pins of another datacenter are copied to this one, and when such
+ * a copy is changed or removed. The decision for a CID depends only on its pins in the two datacenters, so a change
+ * that arrives twice, late or out of date does no lasting harm.
  *
- * A copy names the datacenter that it comes from in its metadata. A mirror changes only its own claims (`mirror-claims.ts`), and a copy is never copied further.
- * Therefore mirrors cannot form a loop, whatever the rules are.
+ * The metadata of a copy names its source datacenter. A mirror changes only its own claims (`mirror-claims.ts`), and a
+ * copy is never mirrored again. Therefore mirrors cannot form a loop, whatever the rules are.
  */
 
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
@@ -15,9 +16,12 @@ import { MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../..
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
   readonly name: string
-  /** The mark of the copies of its present cluster (`source-record.ts`). Another one if the datacenter was set up again. */
+  /**
+   * The mark on the copies from the datacenter's current cluster (`source-record.ts`). It changes when that cluster is
+   * rebuilt.
+   */
   readonly clusterId: string
-  /** The operator has released the copies of its earlier clusters. */
+  /** True if the operator has allowed removing the copies that came from the datacenter's earlier clusters. */
   readonly releasesOrphans?: boolean
 }
 
@@ -26,10 +30,11 @@ export type Step =
   | { readonly type: 'unpin'; readonly cid: CidString }
 
 /**
- * Returns the options of the copy of a pin.
+ * Returns the options with which a pin of the source is copied.
  *
- * @param rules - those for `source`
- * @returns undefined if the pin is not copied: no rule matches, or it is a copy or an internal part of a sharded DAG itself
+ * @param rules - the rules for `source`
+ * @returns undefined if the pin is not copied, because no rule matches, or because the pin is itself a copy or an
+ *   internal part of a sharded DAG
  */
 export function copyOf(
   pin: Pin,
@@ -40,10 +45,11 @@ export function copyOf(
   if (pin.type !== 'pin' && pin.type !== 'meta-pin') return undefined
   if (pin.metadata[MIRRORED_FROM] !== undefined) return undefined
   if (!rules.some((rule) => matches(pin, rule))) return undefined
-  // The source keeps a protected pin past its expiry. It may also keep another pin for longer, because its clock differs or its expiry is paused.
+  // The copy gets no expiry if the source keeps the pin beyond that time. The source does so for a protected pin, and
+  // may do so for others because its clock differs or its expiry is paused.
   const showsExpiry = pin.protected !== true && (pin.expireAtMs ?? 0) > nowMs
   return {
-    // Each datacenter has its own number of copies.
+    // A factor of 0 selects this datacenter's default, because each datacenter chooses its own replication.
     replicationFactorMin: 0,
     replicationFactorMax: 0,
     name: pin.name,
@@ -61,16 +67,20 @@ const matches = (pin: Pin, { name, metadata }: Omit<MirrorRule, 'from'>): boolea
   pin.name.startsWith(name) && contains(pin.metadata, metadata)
 
 /**
- * Whether a rule still selects a copy. The copy has the name and the metadata with which its pin matched a rule, so it fails this test only after
- * the rules have changed.
+ * Returns whether a rule still selects a copy. A copy has the name and metadata with which its pin matched a rule, so
+ * the result is false only after the rules have changed.
  *
- * @param rules - those for the source of the copy
+ * @param rules - the rules for the source of the copy
  */
 export const isSelected = (copy: Pin, rules: readonly MirrorRule[]): boolean =>
-  // A copy lacks the mark of a version or a follow, which a rule may ask for.
+  // A rule may require the metadata key that marks a version or a follow. Copies do not have that key, so it is
+  // ignored.
   rules.some(({ name, metadata: { [MANAGED_BY]: _mark, ...metadata } }) => matches(copy, { name, metadata }))
 
-/** Whether a claim is a copy that ends when its source removes the pin. Such a claim must not expire by the clock of this datacenter. */
+/**
+ * Returns whether a claim is a mirror's copy that will be removed when the source removes its pin. Such a claim must
+ * not expire by this datacenter's clock.
+ */
 export function followsSource({ claimant, pin }: Claim, allRules: readonly MirrorRule[]): boolean {
   const source = idIn(claimant, 'mirror')
   if (source === undefined) return false
@@ -79,10 +89,10 @@ export function followsSource({ claimant, pin }: Claim, allRules: readonly Mirro
 }
 
 /**
- * Returns what to do about one CID, in order.
+ * Returns the steps that bring one CID up to date, in the order in which they must be applied.
  *
- * @param wanted - the options of the copy, from {@link copyOf}; undefined if there should be none
- * @param held - the mirror's claim in this datacenter, or below feature level 8 the pin
+ * @param wanted - the options of the copy, from {@link copyOf}. Undefined if there should be no copy
+ * @param held - the mirror's claim in this datacenter. Below feature level 8, which has no claims, it is the pin
  */
 export function planSteps(
   cid: CidString,
@@ -90,20 +100,21 @@ export function planSteps(
   wanted: PinOptions | undefined,
   held: Pin | undefined
 ): readonly Step[] {
-  // This datacenter has pinned it itself, or it is the copy of another mirror.
+  // The pin belongs to this datacenter itself or to another mirror, so it is left alone.
   if (held !== undefined && held.metadata[MIRRORED_FROM] !== source.name) return []
-  // A datacenter that has lost its pins and was set up again has not removed them.
+  // Only copies from the source's current cluster may be removed. If the source was rebuilt, its earlier pins were
+  // lost, not unpinned.
   const mayRemove = held?.metadata[MIRRORED_CLUSTER] === source.clusterId || source.releasesOrphans === true
   if (wanted === undefined) return held !== undefined && mayRemove ? [{ type: 'unpin', cid }] : []
   if (held === undefined) return [{ type: 'pin', cid, options: wanted }]
   if (isSame(wanted, held)) return []
-  // A recursive pin cannot be changed to a direct one.
+  // A recursive pin cannot be changed to a direct one, so in that case it is removed first.
   const pin: Step = { type: 'pin', cid, options: wanted }
   if (held.mode !== 'recursive' || wanted.mode !== 'direct') return [pin]
   return mayRemove ? [{ type: 'unpin', cid }, pin] : []
 }
 
-/** Whether the copy is up to date. */
+/** Returns whether the existing copy already has the wanted options. */
 const isSame = (wanted: PinOptions, held: Pin): boolean =>
   wanted.name === held.name &&
   wanted.mode === held.mode &&
@@ -115,9 +126,9 @@ const contains = (metadata: Readonly<Record<string, string>>, wanted: Readonly<R
   Object.entries(wanted).every(([key, value]) => metadata[key] === value)
 
 /**
- * Joins the pins of two datacenters, each in the order of `compare`.
+ * Merges the pin lists of two datacenters. Both lists must be sorted by `compare`.
  *
- * @yields each CID once, with its pin in both
+ * @yields each CID once, with its pin in each datacenter, or undefined where it is not pinned
  */
 export async function* joinPins(
   theirs: AsyncIterable<Pin>,

@@ -1,4 +1,4 @@
-/** `MirrorsApi` on a client, which asks a server (`features/datacenters/mirrors/mirrors-api.ts`). */
+/** Implements `MirrorsApi` on a client by calling a server, where `mirrors-api.ts` answers. */
 
 import type { MirrorsApi } from '@quorate/ports'
 import type { ServerLink } from '../../../client-role/server-link.ts'

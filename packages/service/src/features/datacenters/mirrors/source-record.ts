@@ -1,7 +1,10 @@
 /**
- * What a datacenter remembers of one that it mirrors: which cluster answers there, and how the copies of that cluster are marked (decision 0072).
- * A mirror removes only copies with the current mark. A copy with another mark is orphaned: it comes from an earlier cluster, and the present one
- * has never had its pin. The record is part of the replicated state, so it outlasts restarts and changes of the leader.
+ * The record that a datacenter keeps about each datacenter that it mirrors, the source. It says which cluster runs
+ * there, and how the copies of that cluster's pins are marked (decision 0072).
+ *
+ * A mirror removes only copies with the current mark. A copy with another mark is *orphaned*: it comes from an earlier
+ * cluster of the source, and the current cluster has never had that pin. The record is part of the replicated state, so
+ * it survives restarts and changes of leader.
  */
 
 import { createHash, randomBytes } from 'node:crypto'
@@ -13,11 +16,14 @@ import type { PeerRecords } from '../../../state/pinset-state.ts'
 
 export interface SourceRecord {
   readonly clusterId: string
-  /** Empty while the source has none. */
+  /** The founding ID of the source's cluster. Empty if that cluster has none yet. */
   readonly foundingId: string
-  /** The value of `mirrored-cluster` on the copies of this cluster. It is the cluster ID, unless copies of an earlier cluster have that one. */
+  /**
+   * The value of the metadata key `mirrored-cluster` on copies from this cluster. It is the cluster ID. If copies from
+   * an earlier cluster already have that value, a random suffix is added.
+   */
   readonly mark: string
-  /** What the operator has decided about the orphaned copies. It does not apply to the next rebuild. */
+  /** The operator's decision about the orphaned copies. It is dropped when the source is rebuilt again. */
   readonly decision?: MirrorDecision
 }
 
@@ -26,11 +32,13 @@ export interface SourceRecordStore {
   write(record: SourceRecord, options: AbortOptions): Promise<void>
 }
 
+/** Returns whether a record describes the cluster with the given identity. */
 export const isOf = (record: SourceRecord, { clusterId, founding }: ClusterIdentity): boolean =>
   record.clusterId === clusterId && record.foundingId === (founding?.id ?? '')
 
 /**
- * Returns the record for the cluster that answers now, which is `before` itself if nothing has changed.
+ * Returns the record for the cluster that currently runs at the source. If nothing has changed, it returns the object
+ * `before` itself.
  *
  * @param copies - lists the copies of this mirror
  */
@@ -43,11 +51,13 @@ export async function nextRecord(
   const { clusterId, founding } = identity
   const record = { clusterId, foundingId: founding?.id ?? '', mark: clusterId }
   const foundedAtMs = founding?.foundedAtMs
-  // A cluster that has got its ID at an upgrade is the same as before. One that has had it from its bootstrap cannot have answered without it.
+  // Without `foundedAtMs`, the cluster got its founding ID in an upgrade or has none, so it may be the same cluster as
+  // before. A cluster that got the ID at its bootstrap has never answered without it, and must be new.
   if (foundedAtMs === undefined && before === undefined) return record
   if (foundedAtMs === undefined && before?.clusterId === clusterId && before.foundingId === '')
     return { ...before, foundingId: record.foundingId }
-  // Without a record, the copies were made by an older release, and only their age shows that they precede this cluster.
+  // If there is no record, an older release made the copies. Only their timestamps can then show that they are older
+  // than this cluster.
   const earlierUntilMs = before === undefined ? foundedAtMs! : Number.POSITIVE_INFINITY
   for await (const { metadata, timestampMs } of copies()) {
     if (metadata[MIRRORED_CLUSTER] === clusterId && timestampMs < earlierUntilMs)
@@ -56,7 +66,10 @@ export async function nextRecord(
   return record
 }
 
-/** Stores the record as a peer record with an ID that no peer has. Every release can apply that command, and keeps it in snapshots. */
+/**
+ * Returns the store for the record of one source. The record is saved as a peer record under an ID that no peer can
+ * have, because every release can apply that command and keeps its result in snapshots.
+ */
 export function sourceRecordStore(
   from: string,
   records: Pick<PeerRecords, 'get'>,

@@ -1,4 +1,7 @@
-/** Knows which cluster answers in the datacenter that a mirror follows, and counts the copies that earlier clusters have left there. Used by `mirror.ts`. */
+/**
+ * Identifies the cluster that runs in a mirrored datacenter, the source. It also counts the orphaned copies, which came
+ * from earlier clusters of the source (see `source-record.ts`). Used by `mirror.ts`.
+ */
 
 import { type AbortOptions, errorCode, errorMessage, Lock, type Logger, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
@@ -10,7 +13,10 @@ import { isSelected } from './plan.ts'
 import { isOf, nextRecord, type SourceRecord, type SourceRecordStore } from './source-record.ts'
 
 const COUNT_INTERVAL_MS = 500
-/** A count reads the whole pinset. The pause after it is this many times as long as the count. */
+/**
+ * Counting scans the whole pinset. To limit the load, the pause after a count is this many times as long as the count
+ * took.
+ */
 const COUNT_PAUSE_FACTOR = 10
 
 export interface SourceComponents {
@@ -35,17 +41,17 @@ export class Source {
     this.#rules = rules
   }
 
-  /** The number of orphaned copies that a rule selects, a moment ago. */
+  /** Number of orphaned copies that a mirror rule selects, as of the latest count. */
   get orphaned(): number {
     return this.#orphaned
   }
 
-  /** Undefined until it is read, and before the first answer of the source. */
+  /** The record of the source. Undefined until it has been loaded, or if the source has never responded. */
   get record(): SourceRecord | undefined {
     return this.#record
   }
 
-  /** Asks which cluster answers, and records it before any copy is changed. */
+  /** Asks the source for its identity, and updates the record. This must happen before any copy is changed. */
   async identify(signal: AbortSignal): Promise<SourceRecord> {
     const { record: store, logger } = this.#parts
     const identity = await this.#ask(signal)
@@ -60,13 +66,18 @@ export class Source {
     })
   }
 
-  /** @throws if another cluster answers by now. What it lacks is no reason to remove a copy */
+  /**
+   * Checks that the source is still the recorded cluster. A pin that a different cluster lacks is no reason to remove a
+   * copy.
+   *
+   * @throws if a different cluster responds
+   */
   async confirm(record: SourceRecord, signal: AbortSignal): Promise<void> {
     if (!isOf(record, await this.#ask(signal)))
       throw new Error(`the cluster ID or the founding ID of datacenter '${this.#from}' has changed`)
   }
 
-  /** @throws {BadRequestError} if there is nothing to decide */
+  /** Records the operator's decision about the orphaned copies. @throws {BadRequestError} if there are none */
   decide(decision: MirrorDecision, options: AbortOptions): Promise<void> {
     return this.#changing.run(async () => {
       if (this.#record === undefined || this.#orphaned === 0)
@@ -77,7 +88,7 @@ export class Source {
     })
   }
 
-  /** Called after a comparison. */
+  /** Requests a new count of the orphaned copies. Called after a comparison. */
   countAgain(): void {
     this.#mustCount = true
   }
@@ -85,7 +96,8 @@ export class Source {
   /**
    * Keeps the number of orphaned copies up to date until the signal aborts. Never rejects.
    *
-   * @param isSettled - false during a comparison, which takes over the copies whose pins the source has
+   * @param isSettled - returns false during a comparison. No count runs then, because the comparison gives the current
+   *   mark to the copies whose pins the source has
    */
   async keepCounting(isSettled: () => boolean, signal: AbortSignal): Promise<void> {
     const { ours, record: store, logger } = this.#parts
@@ -97,7 +109,7 @@ export class Source {
       try {
         if (this.#mustCount && isSettled()) {
           this.#mustCount = false
-          // The source may be down, and the alert must not depend on it.
+          // The record is loaded from the local state, because the alert must also work while the source is down.
           await this.#changing.run(async () => {
             this.#record ??= await store.read({ signal })
           })
@@ -118,7 +130,8 @@ export class Source {
     let count = 0
     for await (const copy of this.#copies(signal))
       if (copy.metadata[MIRRORED_CLUSTER] !== mark && isSelected(copy, this.#rules)) count++
-    // Copies may have changed behind the position of the list, before there was a reason to watch them.
+    // Changes trigger a new count only while orphaned copies are known. If this scan found the first ones, it is
+    // repeated, because copies that it had already passed may have changed unnoticed.
     this.#mustCount ||= this.#orphaned === 0 && count > 0
     this.#orphaned = count
   }
@@ -134,7 +147,7 @@ export class Source {
     } catch (error) {
       if (errorCode(error) !== 'route-not-found') throw error
     }
-    // Releases up to 0.12.2 have no founding ID.
+    // Releases up to 0.12.2 have no founding ID, so only the cluster ID is read from them.
     const { clusterId } = await theirs.agent({ signal })
     if (clusterId === '') throw new Error(`datacenter '${this.#from}' has no cluster yet`)
     return { clusterId }

@@ -1,6 +1,6 @@
 /**
- * `quorate-service migrate kubo` and `migrate pinning-service`. The exit code is 0 if the cluster has all pins with their content, 2 if it lacks some,
- * and 1 if the command has stopped early.
+ * Implements `quorate-service migrate kubo` and `migrate pinning-service`. The exit code is 0 if the cluster has all
+ * pins with their content, 2 if some are missing, and 1 if the command stopped early.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -36,12 +36,15 @@ export async function runMigratePinningService(parsed: Parsed, io: CommandIo): P
   return await migrate(source, parsed, io)
 }
 
-/** A secret is no argument, because other users can read the arguments of a process. */
+/**
+ * Reads a secret from the file that an option names, or else from an environment variable. Secrets are not accepted as
+ * arguments, because other users can read the arguments of a process.
+ */
 async function readSecret(parsed: Parsed, option: string, variable = ''): Promise<string> {
   const file = last(parsed[option])
   if (file === undefined) return variable.trim()
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
-    // The path is not shown, because it may be the secret itself.
+    // The path is not shown, because the user may have passed the secret itself by mistake.
     throw new UsageError(`cannot read the file of --${option}: ${error.code ?? 'it is not a text'}`)
   })
   if (text.trim() === '') throw new UsageError(`cannot use --${option} ${file}: the file is empty`)
@@ -88,7 +91,10 @@ function readWait(text: string): number {
 
 const ON_THIS_MACHINE = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/
 
-/** As in `quorate-ctl`, credentials go to another machine over HTTPS, unless its URL says otherwise. */
+/**
+ * Returns the options for connecting to the cluster. As in `quorate-ctl`, credentials are sent to another machine over
+ * HTTPS, unless its URL specifies HTTP.
+ */
 async function clientOptions(
   parsed: Parsed,
   { env }: CommandIo,

@@ -1,9 +1,10 @@
 /**
- * Takes the pins of a source into the running cluster, for `migrate kubo` and `migrate pinning-service`: it lists them, shows the plan, copies, and
- * waits for the content.
+ * Copies the pins of a Kubo daemon or a pinning service into the running cluster. It lists the pins, prints a plan,
+ * copies them, and waits for their content to be replicated.
  *
- * It keeps no record of its work. The cluster tells what is left to do for each pin, so a run can be killed at any time and repeated. All lists are on
- * disk. The source is listed once and before any copy, because Kubo cannot pin while it lists.
+ * A run does not record its progress. It asks the cluster what is left to do for each pin, so it can be killed at any
+ * time and repeated. All lists are kept on disk. The source is listed completely before anything is copied, because
+ * Kubo cannot pin while it is listing.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -20,19 +21,19 @@ const LONGEST_PAUSE_MS = 5000
 
 export interface CopyPinsInit {
   readonly dryRun: boolean
-  /** The wait for content ends when no further pin has become complete for this time. */
+  /** The wait for content ends when no further pin has become complete for this long. */
   readonly waitMs: number
-  /** Called after the plan, if there is work. */
+  /** Asks the user for confirmation. Called after the plan is printed, and only if there is work to do. */
   readonly confirm: () => Promise<boolean>
   /** Receives the lines of the plan and of the result. */
   readonly print: (line: string) => Promise<void>
   readonly showProgress: (line: string) => void
 }
 
-/** `incomplete`: some pins have failed, lack their content, or could not be listed. */
+/** The result of a run. `incomplete` means that some pins failed, lack their content, or could not be listed. */
 export type CopyOutcome = 'done' | 'declined' | 'incomplete'
 
-/** @throws if the source or the cluster cannot be used at all */
+/** Runs the whole copy. @throws if the source or the cluster cannot be used at all */
 export async function copyPins(source: PinSource, client: QuorateClient, init: CopyPinsInit): Promise<CopyOutcome> {
   using run = new CopyRun(source, client, init)
   return await run.run()
@@ -46,12 +47,12 @@ class CopyRun implements Disposable {
   readonly #init: CopyPinsInit
   readonly #ended = new AbortController()
   readonly #call = { signal: this.#ended.signal }
-  /** The pins that the plan has found incomplete. */
+  /** The pins that were missing or incomplete in the cluster when the plan was made. */
   readonly #work = new Spool<SourcePin>()
-  /** A line for each pin that has failed or lacks its content. */
+  /** One line of the final report for each pin that has failed or lacks its content. */
   readonly #problems = new Spool<string>()
   readonly #gaps: string[] = []
-  /** Describes the current step. Undefined between steps. */
+  /** Returns the progress line for the current step. Undefined between steps. */
   #progress: (() => string) | undefined
   readonly #timer = setInterval(() => this.#progress && this.#init.showProgress(this.#progress()), PROGRESS_INTERVAL_MS)
 
@@ -93,7 +94,12 @@ class CopyRun implements Disposable {
     return isComplete ? 'done' : 'incomplete'
   }
 
-  /** @param owner - the name of the member whose IPFS node the source is. @returns the number of pins of the source */
+  /**
+   * Lists the pins of the source, compares them with the cluster, and prints the plan.
+   *
+   * @param owner - if the source is the IPFS node of a member, the name of that member
+   * @returns the number of pins in the source
+   */
   async #plan(owner: string | undefined): Promise<number> {
     const source = this.#source
     using all = new Spool<SourcePin>()
@@ -127,7 +133,10 @@ class CopyRun implements Disposable {
   }
 
   /**
-   * @param owner - the member whose IPFS node the source is. It must hold the pins, or it could remove content of which there is no other copy yet
+   * Pins the missing CIDs in the cluster, and uploads their content if the source provides it.
+   *
+   * @param owner - if the source is the IPFS node of a member, the ID of that member. New pins must be allocated to it,
+   *   or it could delete content of which there is no other copy yet
    * @param waiting - receives the pins that may still lack copies
    */
   async #copy(owner: string | undefined, waiting: Spool<Named>): Promise<void> {
@@ -136,15 +145,18 @@ class CopyRun implements Disposable {
     const onBytes = (bytes: number): void => {
       copiedBytes += bytes
     }
-    /** A service may list a CID several times. The first has to be pinned before the next looks for it. */
+    /**
+     * The running copy for each CID. A service may list a CID several times, and the first entry must be pinned before
+     * the next one is checked.
+     */
     const busy = new Map<string, Promise<unknown>>()
     const copy = async (pin: SourcePin): Promise<void> => {
-      // The plan may be hours old.
+      // The cluster is asked again, because the plan may be hours old.
       const holding = await this.#cluster.holding(pin)
       if (holding.kind === 'complete') return
       if (holding.kind === 'conflict') return this.#report(pin, holding.reason)
       const isNew = holding.kind === 'absent'
-      // Peers get further copies from each other.
+      // Content is uploaded only if the cluster has no copy. Peers fetch further copies from each other.
       if (archive !== undefined && (isNew || holding.copies === 0)) {
         if (await this.#cluster.copy(pin, archive, { isNew, onBytes })) return
       } else if (isNew) await this.#cluster.pin(pin, owner)
@@ -167,7 +179,7 @@ class CopyRun implements Disposable {
       for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); waiting.length > 0; ) {
         const isLast = performance.now() - progressAtMs >= this.#init.waitMs
         const current = waiting
-        // The caller owns the first list.
+        // The first list is disposed by the caller.
         using _owned = current === first ? undefined : current
         const rest = new Spool<Named>()
         waiting = rest
@@ -187,7 +199,11 @@ class CopyRun implements Disposable {
     }
   }
 
-  /** Works on several pins at a time, and reports those that fail. @throws the first error that concerns all pins */
+  /**
+   * Calls `work` for several pins concurrently, and records the pins that fail.
+   *
+   * @throws the first error that would affect all pins
+   */
   async #forEach<Pin extends Named>(
     doing: string,
     pins: Spool<Pin>,
@@ -220,7 +236,8 @@ class CopyRun implements Disposable {
 
   #report({ cid, name }: Named, reason: string): void {
     const line = `${cid}${name && ` ${JSON.stringify(name.slice(0, 200))}`}: ${reason}`
-    // The source has written the CID and the name, and must not control the terminal.
+    // Control characters are removed, because the CID and the name come from the source and must not control the
+    // terminal.
     this.#problems.push(line.replace(/\p{Cc}+/gu, ' ').slice(0, 2000))
   }
 }

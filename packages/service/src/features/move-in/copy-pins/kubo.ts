@@ -1,4 +1,7 @@
-/** A Kubo daemon as the source of `quorate-service migrate kubo`. Pins and blocks come through its RPC API, so the cluster need not reach the daemon. */
+/**
+ * Reads a Kubo daemon as the source for `quorate-service migrate kubo`. The command fetches pins and blocks through
+ * Kubo's RPC API, so the cluster itself need not be able to reach the daemon.
+ */
 
 import { isIP } from 'node:net'
 import { errorMessage } from '@quorate/base'
@@ -9,9 +12,11 @@ import { type PinSource, parseSourceUrl, SourceError } from './pin-source.ts'
 const SETTING = 'KUBO_API_AUTH or --api-auth-file'
 
 /**
- * @param address - of the RPC API: a multiaddress or a URL
- * @param secret - an `AuthSecret` of Kubo. Empty for none
- * @throws {SourceError} if one of them is invalid
+ * Creates the source for a Kubo daemon.
+ *
+ * @param address - the multiaddress or URL of Kubo's RPC API
+ * @param secret - an `AuthSecret` of Kubo, or an empty string if none is needed
+ * @throws {SourceError} if the address or the secret is invalid
  */
 export function kuboSource(address: string, secret: string): PinSource {
   const authorization = authorizationOf(secret)

@@ -1,34 +1,44 @@
-/** A place from which `copy-pins.ts` takes pins: a Kubo daemon (`kubo.ts`), or a pinning service (`pinning-service.ts`). */
+/**
+ * Defines the source from which `copy-pins.ts` takes pins. It is either a Kubo daemon (`kubo.ts`) or a pinning service
+ * (`pinning-service.ts`).
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import type { PinOptions } from '@quorate/client/api'
 
 export interface SourcePin extends Pick<PinOptions, 'name' | 'mode' | 'metadata' | 'origins'> {
-  /** As the source has written it. It may be invalid. */
+  /** The CID exactly as the source reported it. It may be invalid. */
   readonly cid: string
 }
 
 export interface PinSource extends Disposable {
-  /** For messages, such as "Kubo at /ip4/…". It contains no secret. */
+  /** Describes the source in messages, such as "Kubo at /ip4/…". It contains no secret. */
   readonly title: string
-  /** @param options.onGap - is told why the list is incomplete */
+  /** Lists all pins of the source. @param options.onGap - called with the reason if the list is incomplete */
   pins(options: AbortOptions & { readonly onGap: (reason: string) => void }): AsyncIterable<SourcePin>
-  /** The blocks of a pin as a CAR archive. Undefined if the cluster must fetch them from the IPFS network. */
+  /**
+   * Streams the blocks of a pin as a CAR archive. Undefined if the cluster must fetch the blocks from the IPFS network.
+   */
   readonly archive: ((pin: SourcePin, options: AbortOptions) => AsyncIterable<Uint8Array>) | undefined
-  /** The ID of the IPFS node that has the content. Undefined if it is unknown. */
+  /** Returns the ID of the IPFS node that has the content, or undefined if it is unknown. */
   ipfsId?(options: AbortOptions): Promise<string | undefined>
-  /** Called after a pin has failed. @throws if the other pins would fail too */
+  /** Called after a pin has failed. @throws if the cause would make all other pins fail too */
   checkAfter?(error: unknown, options: AbortOptions): Promise<void>
-  /** What the plan must add, once the pins are listed. */
+  /** Returns additional lines for the plan. Called after the pins have been listed. */
   notes(): readonly string[]
 }
 
-/** The migration cannot go on. The message says why. */
+/** An error that prevents the migration from continuing. Its message is meant for the user. */
 export class SourceError extends Error {
   override readonly name = 'SourceError'
 }
 
-/** Reads the URL of a source. @param secretAdvice - says where credentials belong. @throws {SourceError} */
+/**
+ * Parses the URL of a source.
+ *
+ * @param secretAdvice - tells the user where to put credentials instead of into the URL
+ * @throws {SourceError} if it is not an HTTP or HTTPS URL, or if it contains credentials or a query
+ */
 export function parseSourceUrl(text: string, secretAdvice: string): URL {
   const url = URL.parse(text)
   // The text is not shown in these cases, because it may contain a secret.

@@ -1,4 +1,7 @@
-/** The requests to a pinning service and to a gateway. They wait and try again while the other side is busy, and keep the token at its host. */
+/**
+ * Sends HTTP requests to a pinning service or a gateway. A request is retried while the server is busy, and the access
+ * token is never sent to another origin.
+ */
 
 import { type AbortOptions, backoffMs, errorMessage, pauseOrThrow, readUpTo } from '@quorate/base'
 import { SourceError } from './pin-source.ts'
@@ -6,13 +9,13 @@ import { SourceError } from './pin-source.ts'
 const MAX_REDIRECTS = 5
 const FIRST_PAUSE_MS = 500
 const LONGEST_PAUSE_MS = 60_000
-/** How often a request is repeated after status 429, and after a failure of the server or the connection. */
+/** Maximum number of retries after status 429 (`limited`), and after a server or connection error (`failed`). */
 const RETRIES = { limited: 20, failed: 4 }
-/** A service that asks for a longer pause has probably no quota left for today. */
+/** Longest `Retry-After` that is honoured. A service that asks for more has probably no quota left for the day. */
 const LONGEST_RETRY_AFTER_MS = 3_600_000
 const MAX_ERROR_BYTES = 64 * 1024
 
-/** The other side has answered with this status. */
+/** The server responded with an HTTP error status. */
 export class StatusError extends SourceError {
   readonly status: number
 
@@ -24,13 +27,20 @@ export class StatusError extends SourceError {
 
 export interface GetInit extends AbortOptions {
   readonly accept: string
-  /** Empty for none. With a token, only redirects within the origin are followed. */
+  /**
+   * The access token, or an empty string for none. With a token, only redirects within the same origin are followed.
+   */
   readonly token: string
-  /** Is told about each pause. */
+  /** Called with a message for the user before each pause. */
   readonly say: (message: string) => void
 }
 
-/** @returns a response with a status of success. @throws {SourceError} */
+/**
+ * Sends a GET request, with retries.
+ *
+ * @returns a response with a success status
+ * @throws {SourceError} if the request fails permanently
+ */
 export async function get(url: URL, init: GetInit): Promise<Response> {
   const { token, signal, say } = init
   for (let retries = 0; ; retries++) {
@@ -48,7 +58,12 @@ export async function get(url: URL, init: GetInit): Promise<Response> {
   }
 }
 
-/** @returns an error if there is no response. @throws {SourceError} for a redirect that is not followed */
+/**
+ * Sends one request and follows its redirects.
+ *
+ * @returns the response, or an error if the server cannot be reached
+ * @throws {SourceError} if a redirect must not be followed
+ */
 async function follow(first: URL, { accept, token, signal }: GetInit): Promise<Response | SourceError> {
   const headers = { accept, ...(token !== '' && { authorization: `Bearer ${token}` }) }
   for (let url = first, redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
@@ -85,14 +100,14 @@ async function statusError(url: URL, response: Response, token: string): Promise
   return new StatusError(message, response.status)
 }
 
-/** A text of the other side for a message: one short line without the token. */
+/** Prepares text from the server for use in a message, by reducing it to one short line and removing the token. */
 export const shown = (text: string, token: string): string =>
   (token === '' ? text : text.replaceAll(token, '(token)'))
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim()
     .slice(0, 300)
 
-/** @throws {SourceError} if the body is longer, or breaks off */
+/** Reads the body of a response as text. @throws {SourceError} if it exceeds `maxBytes` or is cut off */
 export async function readText({ body, url }: Response, maxBytes: number): Promise<string> {
   try {
     const bytes = await readUpTo(body, maxBytes)

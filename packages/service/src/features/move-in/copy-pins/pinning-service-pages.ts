@@ -1,28 +1,31 @@
 /**
- * Reads all pages of a pinning service. The API has no cursor: a request asks for the pins that were created `before` a time, and gets the newest.
+ * Reads all pages of a pinning service's list of pins. The API has no cursor. A request asks for the pins that were
+ * created `before` a given time, and gets the newest of them.
  *
- * A page may end among pins that share a time. So the next request names the second oldest time of the page, and gets those of the oldest again. Only
- * times that the service has written are sent, because its precision is unknown. If more pins share a time than a page holds, filters find the rest.
+ * A page may end in the middle of a group of pins with the same creation time. So the next request uses the second
+ * oldest time of the page as `before`, and gets the pins with the oldest time again. Only timestamps that the service
+ * itself has returned are sent, because its precision is unknown. If more pins have the same time than fit on a page,
+ * filters by status and name find the rest.
  *
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
 
 export const STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
 
-/** The most requests that search among the pins of one time. */
+/** Maximum number of filtered requests that are made to find the pins with one creation time. */
 const MAX_SCAN_REQUESTS = 5000
 
 export interface Listed {
-  /** Differs for each request to pin. */
+  /** Identifies the entry in the list. It is unique even if a CID is pinned several times. */
   readonly id: string
   readonly name: string
-  /** As the service has written it. */
+  /** The creation time exactly as the service reported it. */
   readonly created: string
   readonly createdNs: bigint
 }
 
 export interface Page<Item> {
-  /** The number of all matches. Some services give the length of the page instead. */
+  /** Total number of pins that match the request. Some services report the length of the page instead. */
   readonly count: number
   readonly items: readonly Item[]
 }
@@ -30,13 +33,13 @@ export interface Page<Item> {
 export interface PageFilter {
   readonly before?: string | undefined
   readonly status?: string
-  /** A part of the name. */
+  /** Matches the pins whose name contains this text. */
   readonly name?: string
 }
 
 type ReadPage<Item> = (filter: PageFilter) => Promise<Page<Item>>
 
-/** Yields each pin once, the newest first. @param onGap - is told if pins may be missing */
+/** Yields each pin once, newest first. @param onGap - called with the reason if pins may be missing */
 export async function* readAllPages<Item extends Listed>(
   readPage: ReadPage<Item>,
   onGap: (reason: string) => void
@@ -46,9 +49,9 @@ export async function* readAllPages<Item extends Listed>(
   let read = 0
   let longestPage = 0
   let cursor: Item | undefined
-  /** The pins that were yielded, and that are older than the cursor. */
+  /** IDs of the pins that were already yielded, but will appear again because they are older than the cursor. */
   let seen = new Set<string>()
-  /** The latest time whose pins did not fit on a page. */
+  /** The last creation time encountered for which not all pins could be found. */
   let crowded: string | undefined
   for (;;) {
     longestPage = Math.max(longestPage, page.items.length)
@@ -81,7 +84,10 @@ export async function* readAllPages<Item extends Listed>(
   if (gap !== undefined) onGap(gap)
 }
 
-/** How many pins have the one time of a page that shows `shown` of them. Infinite if the page is full, and the service does not count. */
+/**
+ * Returns the total number of pins with one creation time, given a page that contains only `shown` pins with that time.
+ * Returns infinity if the page is full and the service reports no total.
+ */
 function countTied(page: Page<Listed>, next: Page<Listed>, shown: number, longestPage: number): number {
   if (page.count > page.items.length) return page.count - next.count
   const { length } = next.items
@@ -105,12 +111,13 @@ function describeGap(
 }
 
 /**
- * Yields further pins of one time. It asks for each status, and then for parts of names, which grow until their pins fit on a page.
+ * Yields the remaining pins that have the same creation time. It filters by each status, and then by parts of names. A
+ * part is made longer until its matches fit on one page.
  *
- * @param readPage - its pages begin with the pins of that time
- * @param known - a full page of them
- * @param seen - the IDs of those that were yielded. The others are added
- * @param wanted - how many there are
+ * @param readPage - returns pages that begin with the pins of that time
+ * @param known - one full page of such pins
+ * @param seen - the IDs of the pins that were already yielded. This function adds the IDs that it yields
+ * @param wanted - the total number of pins with that time
  */
 async function* scanTied<Item extends Listed>(
   readPage: ReadPage<Item>,
@@ -135,10 +142,10 @@ async function* scanTied<Item extends Listed>(
     }
     const { name } = filter
     if (name === undefined) continue
-    // The service ignores the filter.
+    // A pin that does not match shows that the service ignores the name filter.
     if (items.some((item) => !item.name.toLowerCase().includes(name.toLowerCase()))) return
     if (tied.length < known.length) continue
-    // A part that has found new pins is the most likely to find more.
+    // A part of a name that has found new pins is the most likely to find more, so its extensions are tried first.
     if (unseen.length > 0) filters.unshift(...longer(name))
     else filters.push(...longer(name))
     filters.length = Math.min(filters.length, left)

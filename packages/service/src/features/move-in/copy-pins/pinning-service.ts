@@ -1,6 +1,7 @@
 /**
- * A Pinning Service API as the source of `quorate-service migrate pinning-service`. The API has no content: the cluster fetches it from the
- * `delegates` of a pin, or the command copies it from a gateway.
+ * Reads a Pinning Service API as the source for `quorate-service migrate pinning-service`. That API does not serve
+ * content. Either the cluster fetches the content from the `delegates` of each pin, or the command copies it from a
+ * gateway.
  */
 
 import { type AbortOptions, orUndefined } from '@quorate/base'
@@ -12,12 +13,17 @@ import { get, readText, StatusError, shown } from './pinning-service-http.ts'
 import { type Listed, type Page, type PageFilter, readAllPages, STATUSES } from './pinning-service-pages.ts'
 
 const SETTING = 'PINNING_SERVICE_TOKEN or --token-file'
-/** The largest page of the specification, and those that are tried if a service refuses it. */
+/**
+ * The page sizes to try. The first is the maximum in the specification, and the others are fallbacks if a service
+ * refuses it.
+ */
 const PAGE_SIZES = [1000, 100, 10]
 const MAX_PAGE_BYTES = 64 * 1024 * 1024
 
 const addresses = z.array(z.unknown()).nullish()
-/** Services write null for empty fields, and values of any type into `meta`. */
+/**
+ * A lenient schema for a page of pins. Services write null for empty fields, and put values of any type into `meta`.
+ */
 const pageSchema = z.object({
   count: z.coerce.number().catch(0),
   results: z
@@ -46,17 +52,17 @@ interface Item extends Listed {
 }
 
 export interface PinningServiceInit {
-  /** The endpoint, with or without `/pins`. */
+  /** The URL of the service's endpoint, with or without `/pins`. */
   readonly url: string
-  /** Empty for none. */
+  /** The access token, or an empty string for none. */
   readonly token: string
-  /** The URL of a gateway that has the content. It does not get the token. */
+  /** The URL of a gateway that has the content. The token is not sent to the gateway. */
   readonly gateway: string | undefined
-  /** Is told about pauses. */
+  /** Called with a message for the user before each pause. */
   readonly say: (message: string) => void
 }
 
-/** @throws {SourceError} if a URL or the token is invalid */
+/** Creates the source for a pinning service. @throws {SourceError} if a URL or the token is invalid */
 export function pinningServiceSource({ token, say, ...init }: PinningServiceInit): PinSource {
   if (!/^[!-~]*$/.test(token))
     throw new SourceError(`cannot use the token in ${SETTING}: it must be one word of ASCII characters`)
@@ -84,7 +90,7 @@ export function pinningServiceSource({ token, say, ...init }: PinningServiceInit
       if (error.status === 401 || error.status === 403)
         throw new SourceError(`${error.message}. Check the token in ${SETTING}`, { cause: error })
       if (error.status !== 400 && error.status !== 422) throw error
-      // Not every service can search names.
+      // Not every service can filter by name.
       if (name !== undefined) return { count: 0, items: [] }
       if (hasAnswered || pageSizes.length === 1) throw error
       pageSizes.shift()
@@ -137,12 +143,13 @@ function parsePage(text: string, { origin, pathname }: URL, token: string): Page
 }
 
 function itemOf({ requestid, status, created, delegates, pin }: PinStatus): Item {
-  // With these keys, a mirror of this cluster would take the pin for its own, and remove it.
+  // The mirror keys are dropped. With them, a mirror in this cluster would mistake the pin for its own copy and remove
+  // it.
   const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...meta } = pin.meta ?? {}
   const metadata = Object.fromEntries(
     Object.entries(meta).map(([key, value]) => [key, typeof value === 'string' ? value : JSON.stringify(value)])
   )
-  // The delegates have the content, and a peer dials only the first addresses.
+  // The delegates come first, because they have the content and a peer dials only the first few addresses.
   const origins = [...new Set([...(delegates ?? []), ...(pin.origins ?? [])].flatMap(usableOrigin))].slice(
     0,
     pinLimits.origins
@@ -159,7 +166,10 @@ function itemOf({ requestid, status, created, delegates, pin }: PinStatus): Item
   }
 }
 
-/** An address is only a hint, so one that a peer cannot use does not fail the pin. */
+/**
+ * Returns the address in a list if a peer can dial it, and otherwise an empty list. An origin is only a hint, so an
+ * unusable one must not make the pin fail.
+ */
 function usableOrigin(address: unknown): string[] {
   const valid = orUndefined(() => parseMultiaddr(String(address)))
   return valid?.includes('/p2p/') ? [valid] : []

@@ -1,4 +1,7 @@
-/** A list on disk, for lists of any length. Its file has no name, so nothing stays behind if the process is killed. */
+/**
+ * An append-only list that is stored on disk, so that it can have any length. Its file is unlinked right after it is
+ * opened, so nothing is left behind if the process is killed.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { closeSync, openSync, readSync, unlinkSync, writeFileSync } from 'node:fs'
@@ -8,7 +11,7 @@ import { StringDecoder } from 'node:string_decoder'
 
 const READ_BYTES = 64 * 1024
 
-/** The items must survive JSON. */
+/** A list on disk. The items are stored as JSON, so they must be JSON-serializable. */
 export class Spool<Item> implements Iterable<Item>, Disposable {
   readonly #file: number
   #length = 0

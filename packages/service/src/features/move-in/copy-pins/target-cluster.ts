@@ -1,20 +1,26 @@
-/** The running cluster, as `copy-pins.ts` needs it: what it has of a pin, and how it gets the rest. It is called through the REST API. */
+/**
+ * The operations that `copy-pins.ts` performs on the running cluster, through its REST API: checking the state of a
+ * pin, pinning, and uploading content.
+ */
 
 import { type AbortOptions, retry } from '@quorate/base'
 import { ApiError, errorCodes, PinNotFoundError, parseCid, type QuorateClient } from '@quorate/client'
 import type { PinSource, SourcePin } from './pin-source.ts'
 
-/** How long a request is repeated while the cluster is busy, or has no leader. */
+/** Maximum time for which a request is retried while the cluster is busy or has no leader. */
 const RETRY_MS = 60_000
-/** The options of an upload are part of its URL, whose length is limited. */
+/**
+ * Longest pin name that is sent with an upload. The options of an upload are part of its URL, whose length is limited.
+ */
 const MAX_UPLOAD_NAME_BYTES = 512
 
+/** How much of a source's pin the cluster has. */
 export type Holding =
   | { readonly kind: 'absent' }
-  /** The minimum number of copies is on disk. */
+  /** The cluster has stored the pin's minimum number of copies. */
   | { readonly kind: 'complete' }
   | { readonly kind: 'lacking'; readonly copies: number; readonly reason: string }
-  /** The cluster has a pin that keeps less than that of the source. */
+  /** The cluster has a pin for the CID, but it keeps less content than the source's pin does. */
   | { readonly kind: 'conflict'; readonly reason: string }
 
 export class TargetCluster {
@@ -26,7 +32,7 @@ export class TargetCluster {
     this.#call = { signal }
   }
 
-  /** The member whose IPFS node has this ID. */
+  /** Returns the member whose IPFS node has the given ID, if there is one. */
   async memberWith(
     ipfsId: string | undefined
   ): Promise<{ readonly id: string; readonly peername: string } | undefined> {
@@ -34,16 +40,16 @@ export class TargetCluster {
     return ipfsId === undefined ? undefined : peers.find(({ ipfs }) => ipfs.id === ipfsId)
   }
 
-  /** @throws {SyntaxError} if the CID is invalid */
+  /** Returns how much of a pin the cluster already has. @throws {SyntaxError} if the CID is invalid */
   async holding({ cid, mode }: Pick<SourcePin, 'cid' | 'mode'>): Promise<Holding> {
-    // A stale answer could hide a pin, which would then be replaced.
+    // The read is linearizable, because a stale answer could hide an existing pin, which would then be overwritten.
     const asked = { ...this.#call, consistency: 'linearizable' } as const
     const found = await this.#retrying(() => this.#client.allocation(cid, asked)).catch((error: unknown) => {
       if (!(error instanceof PinNotFoundError)) throw error
     })
     if (found === undefined) return { kind: 'absent' }
     const { pin } = found
-    // The shards of sharded content have their own pins.
+    // Sharded content counts as complete, because its shards have their own pins.
     if (pin.type !== 'pin') return { kind: 'complete' }
     if (pin.mode === 'direct' && mode === 'recursive') {
       const reason =
@@ -54,14 +60,14 @@ export class TargetCluster {
     const all = Object.values(peerMap).filter(({ status }) => status !== 'remote')
     const missing = all.filter(({ status }) => status !== 'pinned')
     const copies = all.length - missing.length
-    // As for an upload, a majority is enough for a pin on all peers.
+    // As with an upload, a pin that is replicated to all peers is complete when a majority of them has it.
     const least = pin.replicationFactorMin > 0 ? pin.replicationFactorMin : Math.floor(all.length / 2) + 1
     if (copies >= least) return { kind: 'complete' }
     const causes = missing.slice(0, 3).map(({ peername, status, error }) => `${peername}: ${error || status}`)
     return { kind: 'lacking', copies, reason: `it has ${copies} of at least ${least} copies (${causes.join('; ')})` }
   }
 
-  /** Pins a CID that the cluster does not have. @param holder - a member that is to keep a copy */
+  /** Pins a CID that the cluster does not have yet. @param holder - a member to which the pin must be allocated */
   async pin({ cid, name, mode, metadata, origins }: SourcePin, holder?: string): Promise<void> {
     const item = { cid, name, mode, metadata, origins, userAllocations: holder === undefined ? [] : [holder] }
     const [answer] = await this.#retrying(() => Array.fromAsync(this.#client.pinMany([item], this.#call)))
@@ -69,10 +75,10 @@ export class TargetCluster {
   }
 
   /**
-   * Copies the content of a pin, and then pins it if it is new. An upload that breaks off leaves no pin.
+   * Uploads the content of a pin, and pins it if it is new. An interrupted upload leaves no pin.
    *
-   * @param onBytes - is told the size of each piece
-   * @returns whether the minimum number of copies is known to be on disk
+   * @param onBytes - called with the size of each uploaded piece
+   * @returns whether the minimum number of copies is known to be stored
    */
   async copy(
     pin: SourcePin,
@@ -83,7 +89,8 @@ export class TargetCluster {
     const cid = parseCid(pin.cid)
     const isPlain =
       Object.keys(metadata).length + origins.length === 0 && Buffer.byteLength(name) <= MAX_UPLOAD_NAME_BYTES
-    // An upload that pins also protects its blocks from the garbage collection, and waits for the copies.
+    // Where possible, the upload itself creates the pin. It then also protects its blocks from garbage collection, and
+    // waits for the copies.
     const pins = isNew && mode === 'recursive' && isPlain
     async function* content(options: AbortOptions): AsyncGenerator<Uint8Array> {
       for await (const piece of archive({ ...pin, cid }, options)) {
@@ -93,7 +100,7 @@ export class TargetCluster {
     }
     const options = { format: 'car', ...(pins ? { name } : { noPin: true }) } as const
     const outputs = await this.#retrying(async () => {
-      // The archive is opened only when the client reads it, and closed if the client stops.
+      // The archive is opened only when the request reads it, and is closed if the request stops early.
       const file = { path: `${cid}.car`, content: content(this.#call) }
       return await Array.fromAsync(this.#client.add([file], options, this.#call))
     })
@@ -104,7 +111,7 @@ export class TargetCluster {
     return false
   }
 
-  /** Called after a pin has failed. @throws if the other pins would fail too */
+  /** Called after a pin has failed. @throws if the cause would make all other pins fail too */
   async checkAfter(error: unknown): Promise<void> {
     const isOfAll = [
       'unauthorized',

@@ -1,4 +1,7 @@
-/** `quorate-service migrate` from IPFS Cluster, with `status` and `finish`. Called by `migrate-syntax.ts`. `move-in/ipfs-cluster/` does the work. */
+/**
+ * Implements `quorate-service migrate` for IPFS Cluster, including `migrate status` and `migrate finish`. Called by
+ * `cli/migrate-syntax.ts`.
+ */
 
 import { open } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -23,13 +26,13 @@ import { describeNextSteps, describePlan, type Plan } from './plan-text.ts'
 import { chooseRoles } from './roles.ts'
 
 export interface MigrateArguments {
-  /** The folder of Quorate as the user names it. It may be that of IPFS Cluster. */
+  /** The data folder that the user has named for Quorate. It may be the folder of IPFS Cluster. */
   readonly folder: string
   readonly from: string | undefined
   readonly servers: readonly string[]
   readonly clients: readonly string[]
   readonly isFollower: boolean
-  /** Undefined: ask the running peer. */
+  /** A file with the exported pins. If undefined, the pins are read from the running IPFS Cluster peer. */
   readonly pinsFile: string | undefined
   readonly allowEmpty: boolean
   readonly skipComparison: boolean
@@ -39,7 +42,11 @@ export interface MigrateArguments {
 
 type ReadPins = () => AsyncIterable<readonly Pin[]>
 
-/** @returns the exit code: 1 if the user declined */
+/**
+ * Prints the plan, asks for confirmation, and writes the new data folder.
+ *
+ * @returns the exit code, which is 1 if the user declined
+ */
 export async function runMigrate(args: MigrateArguments, io: CommandIo): Promise<number> {
   const { from, to } = await findFolders(args, io)
   await refuseUsedFolder(to)
@@ -57,7 +64,7 @@ export async function runMigrate(args: MigrateArguments, io: CommandIo): Promise
     return 0
   }
   if (!args.yes && !(await confirm(`This writes ${to}.`, io))) return 1
-  // Read again, because the operator may have taken long to answer.
+  // The pins are read again, because they may have changed while the operator was deciding.
   const count = await writeFolder(plan.target, old, plan.roles, pins?.())
   const start = `quorate-service${configFolder(undefined, io.env) === to ? '' : ` --config ${to}`} daemon`
   const saved =
@@ -68,7 +75,7 @@ export async function runMigrate(args: MigrateArguments, io: CommandIo): Promise
   return 0
 }
 
-/** If the folder of Quorate is that of IPFS Cluster, the new peer gets a folder in it. */
+/** Determines the old and the new data folder. If both are the same, the new peer gets a subfolder of it. */
 async function findFolders(
   { folder, from }: MigrateArguments,
   { env }: CommandIo
@@ -92,7 +99,9 @@ async function connect(old: OldFolder): Promise<QuorateClient> {
   }
 }
 
-/** Undefined for a follower. */
+/**
+ * Returns a function that lists the old peer's pins. Returns undefined for a follower, whose pins are not taken over.
+ */
 function pinSource(
   { isFollower, pinsFile, allowEmpty }: MigrateArguments,
   client: QuorateClient | undefined
@@ -138,7 +147,7 @@ async function makePlan(
   let differences: Plan['differences'] = client === undefined ? 'the peer was not asked' : '--skip-comparison is set'
   if (client !== undefined && !args.skipComparison) {
     const others = (listed ?? []).filter(({ id, error }) => id !== self && error === '').map(({ id }) => id)
-    // The result of the migration does not depend on the comparison.
+    // A failure is only shown in the plan, because the result of the migration does not depend on the comparison.
     differences = others.length === 0 ? new Map() : await comparePinsets(client, self, others).catch(errorMessage)
   }
   return { old, target, roles, listed, survey, differences }
@@ -157,7 +166,7 @@ async function requireMigration(folder: string): Promise<MigrationRecord> {
   return record
 }
 
-/** Reads what the daemon has last written, so the peer may be running or stopped. */
+/** Prints which peers have joined. It reads the daemon's record from disk, so the peer may be running or stopped. */
 export async function runMigrateStatus(folder: string, io: CommandIo): Promise<number> {
   const record = await requireMigration(folder)
   if (record.peers.length === 0) {
@@ -175,7 +184,11 @@ export async function runMigrateStatus(folder: string, io: CommandIo): Promise<n
   return 0
 }
 
-/** @returns the exit code: 1 if the user declined */
+/**
+ * Tells the server to stop waiting for the peers that have not joined.
+ *
+ * @returns the exit code, which is 1 if the user declined
+ */
 export async function runMigrateFinish(folder: string, yes: boolean, io: CommandIo): Promise<number> {
   const record = await requireMigration(folder)
   if (record.isFinished) return await runMigrateStatus(folder, io)

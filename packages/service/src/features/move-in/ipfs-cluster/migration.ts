@@ -1,9 +1,10 @@
 /**
- * The part of a migration from IPFS Cluster that runs in the daemon, on servers and clients (decision 0048).
+ * The part of a migration from IPFS Cluster that runs in the daemon, on both servers and clients (decision 0048).
  *
- * Each trusted peer sends the pinset that `quorate-service migrate` has saved to the leader, and then tells the servers that it has joined. Until all
- * have joined, the pinset may be incomplete and the holders of its pins may be missing. So `pausedFor` stops everything that moves or removes copies.
- * A peer that does not know the progress stays paused.
+ * Each trusted peer sends the leader the pinset that `quorate-service migrate` has saved, and then tells the servers
+ * that it has joined. Until all peers have joined, the pinset may be incomplete, and the holders of some pins may be
+ * absent. During that time, `pausedFor` stops everything that moves or removes copies. A peer that does not know the
+ * progress stays paused.
  */
 
 import { type AbortOptions, errorMessage, Lock, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
@@ -31,27 +32,31 @@ import { inBatches, type UniteTarget, unite } from './unite.ts'
 const INTERVAL_MS = 1_000
 const EXCHANGE_TIMEOUT_MS = 3_000
 const UNITE_TIMEOUT_MS = 60_000
-/** Limit of batches that wait at the leader. Each peer sends one at a time. */
+/** Maximum number of batches that are queued at the leader. Each peer sends one batch at a time. */
 const MAX_WAITING = 64
-/** Limit of replaced pins that the log names. */
+/** Maximum number of replaced pins that are logged. */
 const MAX_LOGGED = 100
-/** Limit of awaited peers that a message names. */
+/** Maximum number of awaited peers that are listed in a message. */
 const MAX_NAMED = 10
 
 export interface MigrationComponents {
-  /** The data folder. */
+  /** The data folder of this peer. */
   readonly folder: string
   readonly rpc: PeerRpc
   readonly members: Pick<Members, 'list'>
   readonly leader: () => PeerIdString | undefined
-  /** Undefined on a client. */
+  /** Access to the replicated pinset. Undefined on a client. */
   readonly pinset:
     | (Pick<UniteTarget, 'get' | 'commit'> & { caughtUp(options: AbortOptions): Promise<void> })
     | undefined
   readonly logger: Logger
 }
 
-/** @returns undefined if this peer was not migrated, or was a follower */
+/**
+ * Loads the state of the migration.
+ *
+ * @returns undefined if this peer was not migrated, or was a follower in IPFS Cluster
+ */
 export async function openMigration(components: MigrationComponents): Promise<Migration | undefined> {
   const record = await readMigration(components.folder)
   return record !== undefined && isTrusted(record, record.id) ? new Migration(components, record) : undefined
@@ -62,14 +67,14 @@ const isTrusted = ({ trusted }: MigrationRecord, peer: string): boolean =>
 
 export class Migration extends LoopWorker {
   readonly #parts: MigrationComponents
-  /** Always as it is on disk. */
+  /** The state of the migration. It always equals the file on disk. */
   #record: MigrationRecord
   readonly #saving = new Lock()
   readonly #uniting = new Lock()
   #waiting = 0
   #logged = 0
   #oldPins: StateStore | undefined
-  /** Why the pins could not be sent, as it was last logged. */
+  /** The last logged reason why the pins could not be sent. It avoids logging the same message repeatedly. */
   #failure = ''
 
   constructor(components: MigrationComponents, record: MigrationRecord) {
@@ -78,7 +83,7 @@ export class Migration extends LoopWorker {
     this.#record = record
   }
 
-  /** Why no copy may be moved or removed; undefined once the migration is finished. */
+  /** Returns the reason why no copy may be moved or removed, or undefined once the migration is finished. */
   pausedFor(): string | undefined {
     if (this.#record.isFinished) return undefined
     const awaited = awaitedPeers(this.#record)
@@ -114,7 +119,8 @@ export class Migration extends LoopWorker {
     }
     rpc.handle(migrationMethods.exchange, async ({ peers, hasJoined }, { peer }) => {
       check(peer)
-      // One step, so that the wait does not end without the peers that only the caller knows.
+      // Both facts are recorded in one step. Otherwise the migration could finish before it knows the peers that only
+      // the caller is waiting for.
       await this.#learn({ peers, joined: hasJoined ? [peer] : [], isFinished: false })
       const { id: _id, trusted: _trusted, ...progress } = this.#record
       return progress
@@ -149,7 +155,10 @@ export class Migration extends LoopWorker {
     } while ((!isDone || this.#awaitsFollowers()) && (await pause(INTERVAL_MS, signal, { ref: false })))
   }
 
-  /** Other late peers report to the servers by themselves. */
+  /**
+   * Returns whether this server must keep watching for followers that have not joined. Other late peers report to the
+   * servers by themselves.
+   */
   #awaitsFollowers(): boolean {
     return this.#parts.pinset !== undefined && awaitedPeers(this.#record).some(({ role }) => role === 'follower')
   }
@@ -163,7 +172,10 @@ export class Migration extends LoopWorker {
     this.#failure = message
   }
 
-  /** Begins with the first pin each time. The leader skips the pins that it has. */
+  /**
+   * Sends this peer's old pinset to the leader. Each attempt starts from the first pin, and the leader skips the pins
+   * that it already has.
+   */
   async #sendPins(signal: AbortSignal): Promise<void> {
     const { rpc, leader, logger } = this.#parts
     const { id } = this.#record
@@ -192,13 +204,16 @@ export class Migration extends LoopWorker {
 
   async #openOldPins(): Promise<StateStore> {
     const { pins } = migrationLayout(this.#parts.folder)
-    // LevelDB would create an empty database.
+    // The check is needed because LevelDB would silently create an empty database.
     if (this.#oldPins === undefined && !(await exists(pins))) throw new Error(`${pins} is missing`)
     this.#oldPins ??= await openPins(pins)
     return this.#oldPins
   }
 
-  /** Unites one batch at a time, because each compares with the result of the one before. */
+  /**
+   * Merges a batch of pins on the leader. Batches are merged one at a time, because each is compared with the result of
+   * the previous one.
+   */
   async #unite(pins: readonly Uint8Array[], from: PeerIdString, signal: AbortSignal) {
     const { pinset, logger } = this.#parts
     if (pinset === undefined || this.#waiting >= MAX_WAITING)
@@ -217,7 +232,10 @@ export class Migration extends LoopWorker {
     return { added, replaced: replaced.length }
   }
 
-  /** Tells each server about this peer, and takes what it knows. A server that does not answer is asked again in the next round. */
+  /**
+   * Reports this peer's progress to each server, and adopts the progress that the server knows. A server that does not
+   * respond is asked again in the next round.
+   */
   async #exchange(signal: AbortSignal): Promise<void> {
     const { rpc, members } = this.#parts
     const { id, peers } = this.#record
@@ -233,7 +251,10 @@ export class Migration extends LoopWorker {
     for (const answer of answers) if (answer.status === 'fulfilled') await this.#learn(answer.value)
   }
 
-  /** On a server: notices `migrate finish`, and followers. They bring no pins, so they have joined once they are members. */
+  /**
+   * On a server, checks whether `migrate finish` was run, and which followers have joined. Followers contribute no
+   * pins, so they count as joined once they are members.
+   */
   async #look(): Promise<void> {
     const { members, folder } = this.#parts
     const ids = new Set(members.list().map(({ id }) => id))
@@ -241,7 +262,7 @@ export class Migration extends LoopWorker {
     await this.#learn({ peers: [], joined, isFinished: await exists(migrationLayout(folder).finish) })
   }
 
-  /** Adds to the record, and syncs it before it has any effect. */
+  /** Merges new progress into the record. The record is synced to disk before the change takes effect. */
   #learn(news: MigrationProgress): Promise<void> {
     const { folder, pinset, logger } = this.#parts
     return this.#saving.run(async () => {

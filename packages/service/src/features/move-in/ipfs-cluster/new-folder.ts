@@ -1,6 +1,6 @@
 /**
- * Writes the folder of the Quorate peer that takes over from an IPFS Cluster peer. `service.json` is written last, so a daemon never starts in a folder
- * whose migration was interrupted, and the command can be repeated.
+ * Writes the data folder of the Quorate peer that takes over from an IPFS Cluster peer. `service.json` is written last,
+ * so a daemon never starts in a folder whose migration was interrupted, and the command can be repeated.
  */
 
 import { mkdir, rename, rm } from 'node:fs/promises'
@@ -30,15 +30,15 @@ import { idsOf, type Roles } from './roles.ts'
 export interface NewFolder {
   readonly path: string
   readonly document: JsonObject
-  /** The lines of the peerstore. */
+  /** The addresses to write to the peerstore file. */
   readonly addresses: readonly string[]
-  /** What the operator should know about the configuration. */
+  /** Notes for the operator about the new configuration. */
   readonly notes: readonly string[]
 }
 
 const TCP_OR_DNSADDR = /^\/(?:dnsaddr\/|[^/]+\/[^/]+\/tcp\/\d+\/p2p\/[^/]+$)/
 
-/** Variables that would undo what the migration writes. */
+/** Environment variables that would override what the migration writes. */
 const OUTDATED_VARIABLES = [
   'CLUSTER_RAFT_INITPEERSET',
   'CLUSTER_RAFT_DATAFOLDER',
@@ -46,7 +46,11 @@ const OUTDATED_VARIABLES = [
   'CLUSTER_LEAVEONSHUTDOWN'
 ]
 
-/** Changes nothing. @throws {Error} if the new peer could not start, or could not find its cluster */
+/**
+ * Computes the contents of the new folder, without writing anything.
+ *
+ * @throws {Error} if the new peer would be unable to start or to find its cluster
+ */
 export function planFolder(
   path: string,
   old: OldFolder,
@@ -80,7 +84,7 @@ export function planFolder(
   return { path, document, addresses, notes: [...notes, ...warnings] }
 }
 
-/** The keys of `cluster` that say who has which rights. */
+/** Returns the keys of the `cluster` section that define which peers have which rights. */
 function trustKeys(roles: Roles): JsonObject {
   if (roles.trusted.includes('*')) return {}
   return {
@@ -90,11 +94,11 @@ function trustKeys(roles: Roles): JsonObject {
   }
 }
 
-/** The keys of `cluster` with which a peer joins that is no server. */
+/** Returns the keys of the `cluster` section with which a client or a storing member joins. A server needs none. */
 function joinKeys({ config }: OldFolder, roles: Roles, addresses: readonly string[]): JsonObject {
   if (roles.own === 'server') return {}
   const targets = roles.own === 'client' ? idsOf(roles, 'server') : roles.trusted
-  // IPFS Cluster also stores addresses of QUIC and of relays.
+  // IPFS Cluster also stores QUIC and relay addresses, which are filtered out.
   const ways = [...config.cluster.peerAddresses, ...addresses]
     .filter((address) => TCP_OR_DNSADDR.test(address))
     .filter((address) => targets.includes(peerIdOf(address) ?? '') || peerIdOf(address) === undefined)
@@ -105,7 +109,7 @@ function joinKeys({ config }: OldFolder, roles: Roles, addresses: readonly strin
   return roles.own === 'client' ? { role: 'client', retry_join: ways, retry_interval: '5s' } : { role: 'storing' }
 }
 
-/** Changes the settings that would do harm in Quorate. @returns notes for the operator */
+/** Changes the settings in the `cluster` section that would do harm in Quorate. @returns notes for the operator */
 function adaptCluster(cluster: JsonObject, old: OldFolder, roles: Roles): string[] {
   const notes: string[] = []
   const self = old.identity.peerId.toString()
@@ -131,11 +135,12 @@ function adaptCluster(cluster: JsonObject, old: OldFolder, roles: Roles): string
   return notes
 }
 
-/** @returns notes for the operator */
+/** Adapts the API sections, and makes their certificate paths absolute. @returns notes for the operator */
 function adaptApis(document: JsonObject, old: OldFolder, roles: Roles): string[] {
   const notes: string[] = []
   if (old.source !== undefined) notes.push(`the configuration of ${old.source} is copied, and is not fetched again`)
-  // `ipfs-cluster-follow` ignores these sections, so the author of the source must not open ports here.
+  // `ipfs-cluster-follow` ignores these sections. They are removed so that the author of the remote configuration
+  // cannot open ports on this machine.
   if (old.source !== undefined && roles.own === 'follower') {
     for (const key of ['api', 'observations']) delete document[key]
     notes.push('the APIs and metrics of that configuration are left out. Add those that you need to service.json')
@@ -148,13 +153,17 @@ function adaptApis(document: JsonObject, old: OldFolder, roles: Roles): string[]
   return notes
 }
 
-/** Whether a daemon has formed or joined a cluster with this folder. */
+/** Returns whether a daemon has already formed or joined a cluster with this folder. */
 export async function hasStarted(path: string): Promise<boolean> {
   const files = await Promise.all(['membership.json', 'client.json'].map((name) => exists(resolve(path, name))))
   return files.includes(true) || (await readGroup(resolve(path, 'raft'))) !== undefined
 }
 
-/** @throws {Error} if the folder belongs to another peer */
+/**
+ * Checks that the folder is unused or stems from an earlier migration.
+ *
+ * @throws {Error} if it belongs to another peer
+ */
 export async function refuseUsedFolder(path: string): Promise<void> {
   const { config, identity } = folderLayout(path)
   if (await exists(migrationLayout(path).root)) return
@@ -166,7 +175,11 @@ export async function refuseUsedFolder(path: string): Promise<void> {
   }
 }
 
-/** Replaces an earlier result only once all pins are read. @returns the number of pins */
+/**
+ * Writes the new folder. The result of an earlier run is replaced only after all pins have been read.
+ *
+ * @returns the number of saved pins
+ */
 export async function writeFolder(
   { path, document, addresses }: NewFolder,
   { identity }: OldFolder,

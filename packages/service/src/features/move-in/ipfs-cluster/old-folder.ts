@@ -1,6 +1,6 @@
 /**
- * Reads the folder of an IPFS Cluster peer as that peer did, with the `CLUSTER_*` variables. It writes nothing there and takes no lock, because the peer
- * is usually running.
+ * Reads the data folder of an IPFS Cluster peer in the way that peer does, including the `CLUSTER_*` variables. It
+ * writes nothing to the folder and takes no lock, because the peer is usually running.
  */
 
 import { join } from 'node:path'
@@ -32,15 +32,15 @@ export interface OldFolder {
   /** `service.json` with the variables applied, and with `consensus.raft` in place of `consensus.crdt`. */
   readonly document: JsonObject
   readonly config: ServiceConfig
-  /** The address from which the peer fetched its configuration, if it did. */
+  /** The URL from which the peer fetches its configuration. Undefined if the configuration is local. */
   readonly source: string | undefined
-  /** The peers whose changes this one accepted; `*` for all. A peer always accepted its own. */
+  /** The peers whose changes this peer accepted, or `*` for all. A peer always accepted its own changes. */
   readonly trusted: readonly string[]
-  /** The valid lines of the peerstore. */
+  /** The valid addresses in the peerstore file. */
   readonly addresses: readonly string[]
 }
 
-/** @throws {Error} that says what is wrong with the folder */
+/** Reads the folder. @throws {Error} if the folder cannot be used, with a message that says why */
 export async function readOldFolder(path: string, env: Environment): Promise<OldFolder> {
   const layout = folderLayout(path)
   const advice = 'Name the folder of ipfs-cluster-service with --from'
@@ -60,7 +60,8 @@ export async function readOldFolder(path: string, env: Environment): Promise<Old
   if (crdt !== undefined) document.consensus = { raft: {} }
   const config = readDocument(document, path, env, source ?? layout.config)
   applyEnvironment(document, env)
-  // `loadIdentity` would write this file for a configuration that contains the key.
+  // The check comes first because, if the configuration contains the private key, `loadIdentity` would write
+  // `identity.json` into the old folder.
   if (
     !(await exists(layout.identity)) &&
     (env.CLUSTER_PRIVATEKEY === undefined || 'id' in objectAt(document, ['cluster'])!)
@@ -82,7 +83,10 @@ export async function readOldFolder(path: string, env: Environment): Promise<Old
   }
 }
 
-/** Without the key, a crdt peer trusts only itself. */
+/**
+ * Returns the trusted peers of a peer in crdt mode. If `trusted_peers` is not set, the peer trusts only itself, and the
+ * list is empty.
+ */
 function trustedPeers(crdt: JsonObject, env: Environment, file: string): readonly string[] {
   const variable = env.CLUSTER_CRDT_TRUSTEDPEERS
   const where = variable === undefined ? `consensus.crdt.trusted_peers in ${file}` : 'CLUSTER_CRDT_TRUSTEDPEERS'
@@ -92,7 +96,11 @@ function trustedPeers(crdt: JsonObject, env: Environment, file: string): readonl
   return texts.includes('*') ? ['*'] : peerIds(texts, where)
 }
 
-/** @param where - the option or key, for the error */
+/**
+ * Parses peer IDs and removes duplicates.
+ *
+ * @param where - the option or key that they come from, for the error message
+ */
 export function peerIds(texts: readonly string[], where: string): readonly PeerIdString[] {
   try {
     return [...new Set(texts.map(parsePeerId))]

@@ -1,6 +1,7 @@
 /**
- * Asks the IPFS Cluster peer of this machine for its pins and its peers. The address and the password of its REST API are in its configuration. The
- * connection is direct, so that no proxy can drop the trailer that reports an incomplete list.
+ * Asks the running IPFS Cluster peer on this machine for its pins and its peers. The address and password of its REST
+ * API are taken from its configuration. The connection is direct, so that no proxy can drop the HTTP trailer that
+ * reports an incomplete list.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -9,14 +10,18 @@ import { type CidString, checkPin, type PeerIdString, type PeerInfo, type Pin } 
 import type { OldFolder } from './old-folder.ts'
 
 const ID_TIMEOUT_MS = 30_000
-/** IPFS Cluster waits 15 seconds for each peer that is down. */
+/** Timeout for listing the peers. IPFS Cluster waits 15 seconds for each peer that is down. */
 const PEERS_TIMEOUT_MS = 120_000
-/** IPFS Cluster waits without a limit for the status of a peer that hangs. */
+/** Timeout for comparing the pinsets. IPFS Cluster itself would wait indefinitely for the status of a hung peer. */
 const COMPARE_TIMEOUT_MS = 600_000
-/** How many CIDs the plan shows for each difference. */
+/** Maximum number of example CIDs that the plan shows for each difference. */
 const MAX_EXAMPLES = 3
 
-/** @throws {Error} unless the peer of the folder answers */
+/**
+ * Connects to the REST API of the old peer.
+ *
+ * @throws {Error} if there is no response, or if a different peer responds
+ */
 export async function connectToOldPeer({ config, identity }: OldFolder): Promise<QuorateClient> {
   const api = config.api.restapi
   const [address] = api?.httpListenMultiaddress ?? []
@@ -26,7 +31,7 @@ export async function connectToOldPeer({ config, identity }: OldFolder): Promise
     // Some systems cannot connect to the wildcard address.
     multiaddr: address.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/'),
     https: api.sslCertFile !== undefined,
-    // The certificate contains the name of the peer and not the address on which it listens.
+    // Verification would fail, because the certificate is for the peer's host name and not for its listen address.
     verifyCertificate: false,
     ...(credentials && { basicAuth: { user: credentials[0], password: credentials[1] } })
   })
@@ -36,11 +41,15 @@ export async function connectToOldPeer({ config, identity }: OldFolder): Promise
   return client
 }
 
-/** The peers that the old peer counts as members. One that is down is missing, or has an `error`. */
+/** Lists the peers that the old peer regards as members. A peer that is down is either missing or has an `error`. */
 export const listPeers = (client: QuorateClient): Promise<readonly PeerInfo[]> =>
   Array.fromAsync(client.peers({ signal: AbortSignal.timeout(PEERS_TIMEOUT_MS) }))
 
-/** @throws {Error} if the list is incomplete, or Quorate cannot store one of its pins */
+/**
+ * Lists the pins of the old peer.
+ *
+ * @throws {Error} if the list is incomplete, or if Quorate cannot store one of the pins
+ */
 export async function* listPins(client: QuorateClient): AsyncGenerator<readonly Pin[]> {
   let count = 0
   try {
@@ -60,7 +69,7 @@ export async function* listPins(client: QuorateClient): AsyncGenerator<readonly 
   }
 }
 
-/** A number of pins, and the first of them. */
+/** A count of pins, with the first few CIDs as examples. */
 export interface Sample {
   count: number
   readonly examples: CidString[]
@@ -72,7 +81,7 @@ function addTo(sample: Sample, cid: CidString): void {
 
 const emptySample = (): Sample => ({ count: 0, examples: [] })
 
-/** What the plan needs to know of a pinset. */
+/** Collects the statistics about a pinset that the plan needs. */
 export class PinSurvey {
   count = 0
   readonly expiring = emptySample()
@@ -86,17 +95,17 @@ export class PinSurvey {
   }
 }
 
-/** How the pinset of another peer differs from that of this one. */
+/** How the pinset of another peer differs from this peer's pinset. */
 export interface Difference {
   readonly lacks: Sample
   readonly extra: Sample
-  /** Why it could not be asked. Then the samples mean nothing. */
+  /** The reason why the other peer could not be asked. If it is set, the samples are meaningless. */
   error?: string
 }
 
 /**
- * Compares the CIDs in the pinsets of all peers. In the status of all pins, each peer has an entry for exactly the pins that it knows. So the API of one
- * peer is enough, and the other APIs may listen on loopback.
+ * Compares the CIDs in the pinsets of all peers. In IPFS Cluster's global status, each peer has an entry for exactly
+ * the pins that it knows. So access to one peer's API is enough, and the other peers' APIs may listen on loopback only.
  */
 export async function comparePinsets(
   client: QuorateClient,

@@ -1,4 +1,4 @@
-/** The plan that `quorate-service migrate` prints before it changes anything. */
+/** Formats the plan that `quorate-service migrate` prints before it changes anything. */
 
 import type { PeerIdString, PeerInfo } from '@quorate/client/api'
 import { labelOf } from '../../../node/data-folder/migration-file.ts'
@@ -11,10 +11,10 @@ export interface Plan {
   readonly old: OldFolder
   readonly target: NewFolder
   readonly roles: Roles
-  /** Undefined if the old peer was not asked. */
+  /** The peers that the old peer lists. Undefined if the old peer was not asked. */
   readonly listed: readonly PeerInfo[] | undefined
   readonly survey: PinSurvey
-  /** Or why the pinsets were not compared. */
+  /** How the pinset of each other peer differs. A string gives the reason why the pinsets were not compared. */
   readonly differences: ReadonlyMap<PeerIdString, Difference> | string
 }
 
@@ -23,7 +23,7 @@ const ROLE_WORDS = { server: 'a server', client: 'a client', follower: 'a member
 const some = ({ count, examples }: Sample): string =>
   `${count} (${examples.join(', ')}${count > examples.length ? ', …' : ''})`
 
-/** Errors come from other peers. */
+/** Shortens an error message and removes control characters, because the text comes from another peer. */
 const oneLine = (text: string): string => text.replace(/\p{Cc}+/gu, ' ').slice(0, 200)
 
 export function describePlan(plan: Plan): string {
@@ -42,7 +42,8 @@ export function describePlan(plan: Plan): string {
     ...(roles.own === 'follower' ? [] : ['', ...describePeers(plan), '', ...describeDifferences(plan)])
   ]
   const notes = [...target.notes]
-  // IPFS Cluster reuses one object for all pins of its log (see `pin-codec.ts`).
+  // IPFS Cluster reuses one object when it decodes the pins of its log, so a pin can inherit the expiry of an earlier
+  // one (see `state/pin-codec.ts`).
   if (old.consensus === 'raft' && survey.expiring.count > 0)
     notes.push(
       `pins that expire: ${some(survey.expiring)}. In raft mode, IPFS Cluster can give a pin the expiry of another one. Check them`
@@ -84,7 +85,11 @@ function describeDifferences({ roles, differences }: Plan): string[] {
   return [...(lines.length > 0 ? ['Pinsets, compared with that of this peer:', ...lines] : []), rule]
 }
 
-/** What the operator does after the folder is written. @param start - the command that starts the new peer */
+/**
+ * Describes what the operator must do after the folder is written.
+ *
+ * @param start - the command that starts the new peer
+ */
 export function describeNextSteps({ peers, trusted, own }: Roles, start: string): string {
   const option = (role: string): string => {
     const ids = idsOf({ peers }, role)

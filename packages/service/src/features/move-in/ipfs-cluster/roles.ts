@@ -1,4 +1,7 @@
-/** Decides what each peer of IPFS Cluster becomes in Quorate. Pure: the same peers give the same servers on every machine. */
+/**
+ * Decides which role each IPFS Cluster peer gets in Quorate. The functions are pure, so the same list of peers yields
+ * the same servers on every machine.
+ */
 
 import type { PeerIdString, PeerInfo } from '@quorate/client/api'
 import type { OldPeer } from '../../../node/data-folder/migration-file.ts'
@@ -6,13 +9,13 @@ import type { OldPeer } from '../../../node/data-folder/migration-file.ts'
 export interface RolesInput {
   readonly self: PeerIdString
   readonly peername: string
-  /** `trusted_peers` of this peer; `*` for all. */
+  /** The `trusted_peers` of this peer, or `*` for all. */
   readonly trusted: readonly string[]
-  /** As the old peer lists them. Undefined if it was not asked. */
+  /** The peers that the old peer lists. Undefined if the old peer was not asked. */
   readonly listed: readonly Pick<PeerInfo, 'id' | 'peername' | 'error'>[] | undefined
   /** The peers to which pins are allocated. */
   readonly holders: readonly PeerIdString[]
-  /** The choice of the operator. Both count as trusted. */
+  /** The peers that the operator named in `--servers` and `--clients`. All of them are treated as trusted. */
   readonly servers: readonly PeerIdString[]
   readonly clients: readonly PeerIdString[]
   readonly isFollower: boolean
@@ -20,15 +23,18 @@ export interface RolesInput {
 
 export interface Roles {
   readonly own: OldPeer['role']
-  /** The servers, then the clients, then the followers. Empty for a follower. */
+  /**
+   * All peers with their roles: first the servers, then the clients, then the followers. Empty if this peer is a
+   * follower.
+   */
   readonly peers: readonly OldPeer[]
-  /** The peers whose pins are taken; `*` for all. */
+  /** The peers whose pins are taken over, or `*` for all. */
   readonly trusted: readonly string[]
 }
 
 const ORDER: readonly OldPeer['role'][] = ['server', 'client', 'follower']
 
-/** @throws {Error} if the operator has to decide, or has decided something impossible */
+/** Chooses the roles. @throws {Error} if the operator has to choose the servers, or has made an impossible choice */
 export function chooseRoles(input: RolesInput): Roles {
   const { self, listed, clients } = input
   const twice = input.servers.find((id) => clients.includes(id))
@@ -54,9 +60,10 @@ export function chooseRoles(input: RolesInput): Roles {
     const answers = (id: string): boolean => id === self || listed.some((peer) => peer.id === id && peer.error === '')
     const candidates = ids.filter((id) => isTrusted(id) && !clients.includes(id))
     const [up, down] = [candidates.filter(answers), candidates.filter((id) => !answers(id))]
-    // Two peers are a majority of three, so one that is down may be the third.
+    // If exactly two peers are up, a peer that is down becomes the third server, because two are a majority of three.
     servers = (up.length === 2 ? [...up, ...down] : up).slice(0, up.length >= 5 ? 5 : 3)
-    // Each of several peers that cannot see each other would propose itself, and start a cluster of its own.
+    // A peer that reaches no other must not propose itself. Otherwise several isolated peers would each start their own
+    // cluster.
     if (servers.length === 0 || (up.length === 1 && down.length > 0))
       throw new Error(
         `too few peers answer to propose the servers. Name them with --servers. The peers are ${ids.join(', ')}`

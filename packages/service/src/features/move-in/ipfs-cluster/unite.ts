@@ -1,7 +1,9 @@
 /**
- * Unites the pinsets of the peers of IPFS Cluster, which may differ. The leader calls this for each part of each pinset (`migration.ts`).
+ * Merges the pinsets of the IPFS Cluster peers, which may differ. The leader calls `unite` for each batch of each
+ * pinset (`migration.ts`).
  *
- * A pin that any trusted peer has is kept, because a missed pin cannot be told from a missed unpin, and only the first loses content.
+ * A pin is kept if any trusted peer has it. When peers disagree, there is no way to tell whether one missed a pin or
+ * the other missed an unpin, and only dropping the pin could lose content.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -12,8 +14,9 @@ import { decodePin, encodePin } from '../../../state/pin-codec.ts'
 const NEVER = Number.MAX_SAFE_INTEGER
 
 /**
- * Whether a pin replaces another one of the same CID: the newer one wins. Within the same second, the one that keeps more content wins. The order is
- * total, so the result does not depend on the order in which the peers join.
+ * Returns whether the offered pin replaces the present pin of the same CID. The newer pin wins. If both are from the
+ * same second, the pin that keeps more content wins. The order is total, so the result does not depend on the order in
+ * which the peers join.
  */
 export function replaces(offered: Pin, present: Pin): boolean {
   const depth = (pin: Pin): number => (pin.maxDepth < 0 ? NEVER : pin.maxDepth)
@@ -28,21 +31,28 @@ export function replaces(offered: Pin, present: Pin): boolean {
 }
 
 export interface UniteTarget {
-  /** Reads the pinset of the cluster, which must be up to date. */
+  /** Reads a pin from the cluster's pinset, which must be up to date. */
   get(cid: CidString): Promise<Pin | undefined>
-  /** Whether the cluster had this pin already. If it is missing, a caller has removed it since. */
+  /**
+   * Returns whether the cluster is known to have had this pin before. If so and the pin is missing now, a caller has
+   * removed it, and it must not be added again.
+   */
   wasUnited(cidBytes: Uint8Array): Promise<boolean>
-  /** Commits pins, except where the pinset has a pin that is newer than `untilMs`. */
+  /** Commits pins. A CID is skipped if the pinset has a pin for it that is newer than `untilMs`. */
   commit(records: readonly Uint8Array[], untilMs: number, options: AbortOptions): Promise<void>
 }
 
 export interface MergedPinset {
   readonly added: number
-  /** The CIDs that the cluster had with older options. */
+  /** The CIDs whose existing pins were replaced by the offered ones. */
   readonly replaced: readonly CidString[]
 }
 
-/** Calls must not overlap. A repeated call changes nothing. @throws if a record is no valid pin. Then none is committed */
+/**
+ * Merges one batch of pins into the cluster's pinset. Calls must not overlap. Repeating a call changes nothing.
+ *
+ * @throws if a record is not a valid pin. No pin of the batch is committed in that case
+ */
 export async function unite(
   records: readonly Uint8Array[],
   target: UniteTarget,
@@ -65,7 +75,7 @@ export async function unite(
   return { added: taken.length - replaced.length, replaced }
 }
 
-/** Groups records so that each group fits into one command. */
+/** Groups pin records into batches that each fit into one Raft command. */
 export async function* inBatches(
   records: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 ): AsyncGenerator<Uint8Array[]> {

@@ -1,7 +1,8 @@
 /**
- * `quorate-service migrate leave-kubo`: replaces the Kubo of this peer by the embedded IPFS node. `move-in/leave-kubo/` does the work.
+ * Implements `quorate-service migrate leave-kubo`, which replaces this peer's Kubo daemon with the embedded IPFS node.
  *
- * The exit code is 0 if the peer has switched, 2 if the content is copied and the peer must be stopped for the rest, and 1 otherwise.
+ * The exit code is 0 if the peer has switched, 2 if the content was copied but the peer must be stopped to complete the
+ * switch, and 1 otherwise.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -45,13 +46,14 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   await requireConfig(folder)
   using parts = new DisposableStack()
   const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
-  // The variables of the embedded node are meant for the new configuration, and must not be reported as ignored.
+  // The variables of the embedded node are meant for the new configuration. They are left out here so that they are not
+  // reported as ignored.
   const others = Object.entries(io.env).filter(([name]) => !name.startsWith('CLUSTER_EMBEDDED_'))
   const config = await loadCommandConfig(folder, { ...io, env: Object.fromEntries(others) })
   await refuseNewerStores(config)
   const connector = config.ipfsConnector
   if (connector.kind === 'embedded') {
-    // The last step of an interrupted run.
+    // An earlier run may have been interrupted just before its last step, which is completed here.
     if (!args.dryRun && (await exists(leavingKuboFile(folder)))) await rm(kuboAddressFile(folder), { force: true })
     io.out('This peer is configured for the embedded IPFS node already.\n')
     return 0
@@ -97,12 +99,13 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   return 0
 }
 
-/** @throws {Error} unless the embedded node has every copy that Kubo should have */
+/** Copies the content into the embedded node. @throws {Error} if any copy that Kubo should have could not be copied */
 async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, io: CommandIo): Promise<void> {
   const { config, isRunning, signal } = init
   const folder = folderLayout(config.folder).ipfs
   await mkdir(folder, { recursive: true })
-  // Without this note, the first block would end the effect of the variable that has chosen Kubo.
+  // An environment variable selects Kubo only while the embedded node has no blocks. This marker file keeps the
+  // variable in effect during the copy.
   if (config.replacingKubo !== undefined) await replaceFile(leavingKuboFile(config.folder), 'copying\n', PRIVATE)
   await writeMarker(config.folder, 'ipfs')
   const logger = createLogging({ levels: 'warn', format: 'text' }).logger('ipfs')
@@ -128,12 +131,17 @@ async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, i
   )
 }
 
-/** One write switches the peer: `service.json` if that names Kubo, and the note if a variable has chosen it. That write is the last one that matters. */
+/**
+ * Switches the peer to the embedded node. A single write makes the switch, and everything that the switch depends on is
+ * written before it. That write is `service.json` if the file selects Kubo, and the marker file if an environment
+ * variable does.
+ */
 async function switchOver({ text, back, document, node, denylists, next }: Plan, { config }: PlanInit): Promise<void> {
   const { folder } = config
   await takeDenylists(denylists, next, createLogging({ levels: 'warn', format: 'text' }).logger('service'))
   const noteLeft = () => replaceFile(leavingKuboFile(folder), LEFT_KUBO, PRIVATE)
-  // An interrupted run may have written both files.
+  // An interrupted run may already have saved the old configuration and written the new one. The saved file must then
+  // not be overwritten.
   const isSaved = editJson(text, document, '  ') === text && (await exists(oldConfigIn(folder)))
   if (!isSaved) await replaceFile(oldConfigIn(folder), editJson(text, back, '  '), PRIVATE)
   await saveKuboNames(folder, node.names)

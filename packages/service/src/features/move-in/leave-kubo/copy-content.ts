@@ -1,6 +1,6 @@
 /**
- * Copies pins from Kubo into the embedded node, and reads them back. It keeps no record: the pins of the node tell what is done, so a run can be killed
- * at any time and repeated.
+ * Copies pins from Kubo into the embedded node, and verifies them by reading them back. Progress is not recorded
+ * separately. The embedded node's own pins show what is done, so a run can be killed at any time and repeated.
  */
 
 import { Deadline, each, errorMessage, type Logger } from '@quorate/base'
@@ -13,27 +13,41 @@ import { idOf } from '../../../pins/tracker/operation-store.ts'
 import type { HeldPin } from './held-content.ts'
 
 const CONCURRENT_PINS = 8
-/** All blocks of a pin are stored before it begins, so one that waits has a block that Kubo did not send. */
+/**
+ * Pinning fails after this long without progress. All blocks are stored before pinning begins, so a stall means that
+ * Kubo did not send a block.
+ */
 const STALL_MS = 60_000
 
 export interface CopyContentInit {
-  /** Of the embedded node. */
+  /** The folder of the embedded node. */
   readonly folder: string
   readonly section: EmbeddedSection
   readonly held: ReadonlyMap<string, HeldPin>
-  /** Whether `held` is final. The node then gives up the other pins of earlier runs, because no tracker would ever remove them. */
+  /**
+   * Whether `held` is final, because the peer is stopped. The embedded node then unpins whatever else earlier runs have
+   * copied, since the tracker would never remove those pins.
+   */
   readonly isFinal: boolean
   readonly logger: Logger
-  /** @param failure - why the node does not have the pin whole */
+  /**
+   * Called when a pin has been processed.
+   *
+   * @param failure - the reason why the copy is incomplete, or undefined on success
+   */
   readonly onPin: (pin: HeldPin, failure: string | undefined) => void
   readonly signal: AbortSignal
 }
 
-/** @throws {Error} if Kubo or the node stops answering, or the space is used up */
+/**
+ * Copies all pins in `held`.
+ *
+ * @throws {Error} if Kubo or the embedded node stops responding, or if the space runs out
+ */
 export async function copyContent(kubo: KuboReader, init: CopyContentInit): Promise<void> {
   const { folder, held, logger, signal } = init
   const { storageMaxBytes, disks } = init.section
-  // It connects to no other node, so it reveals nothing, and needs none of Kubo's ports.
+  // The node runs without any network connection, so it reveals no content and does not need Kubo's ports.
   const node = createEmbeddedConnector({
     folder,
     network: 'private',
@@ -59,7 +73,11 @@ export async function copyContent(kubo: KuboReader, init: CopyContentInit): Prom
   await each(stale, CONCURRENT_PINS, (cid) => node.unpin(cid, { signal }))
 }
 
-/** @returns why the copy is not whole */
+/**
+ * Copies one pin unless the node already has it intact.
+ *
+ * @returns the reason why the copy is incomplete, or undefined on success
+ */
 async function copyPin(
   kubo: KuboReader,
   node: IpfsConnector,
@@ -77,11 +95,11 @@ async function copyPin(
       for await (const event of importCar(entries(), { wrapWithDirectory: false }, { signal }))
         if ('block' in event) yield event.block
     } catch (error) {
-      // An error would lose its class on the way through the thread of the node.
+      // The error is kept and thrown later, because it would lose its class when passing through the node's thread.
       broken = error
     }
   }
-  // The node compares each block with its hash.
+  // The node verifies each block against its hash.
   const upload = await node.putBlocks(blocks(), { signal })
   try {
     if (broken !== undefined) throw broken

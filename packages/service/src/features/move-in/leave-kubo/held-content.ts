@@ -1,6 +1,7 @@
 /**
- * Finds the pins whose content a peer has in Kubo for the cluster. The tracker knows them on servers and clients: allocated pins, shards, the trash, and
- * copies that wait for their new holders.
+ * Finds the pins whose content a peer stores in Kubo on behalf of the cluster. They are read from the pin tracker's
+ * database, which both servers and clients have. They include allocated pins, shards, pins in the trash, and copies
+ * that are kept until their new holders have them.
  */
 
 import { cp, mkdtemp, rm } from 'node:fs/promises'
@@ -14,26 +15,32 @@ import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { idOf, OperationStore } from '../../../pins/tracker/operation-store.ts'
 import { placeholderPin } from '../../../pins/tracker/reconcile.ts'
 
-/** `ipfs init` pins it, and publishes it as `self`. */
+/** The CID of an empty folder. `ipfs init` pins it, and publishes it under the key `self`. */
 export const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
 export interface HeldPin extends PinRoot {
-  /** The peer was still fetching or removing it, and Kubo has no pin of it. So no copy is lost if blocks are missing. */
+  /**
+   * True if the peer was still fetching or removing this pin, and Kubo has no pin for it. Missing blocks then do not
+   * mean that a copy is lost.
+   */
   readonly isPending?: boolean
   readonly isInTrash?: boolean
 }
 
 export interface HeldContent {
-  /** By `idOf`. */
+  /** The pins that the peer stores for the cluster, keyed by `idOf(cid)`. */
   readonly held: ReadonlyMap<string, HeldPin>
-  /** The pins of Kubo that this peer does not hold for the cluster. */
+  /** Kubo's other pins, which do not belong to the cluster. */
   readonly own: readonly (PinRoot & { readonly name: string })[]
 }
 
 export interface HeldContentInit {
   readonly config: ServiceConfig
   readonly isRunning: boolean
-  /** The pins that are allocated to this peer, if it has the pinset. The tracker may have missed or lost some. */
+  /**
+   * The pins that the pinset allocates to this peer, if the pinset is available. They are added because the tracker may
+   * have missed or lost some.
+   */
   readonly allocated: AsyncIterable<PinRoot> | readonly PinRoot[]
   readonly signal: AbortSignal
 }
@@ -60,7 +67,10 @@ export async function readHeldContent(kubo: KuboReader, init: HeldContentInit): 
   return { held, own }
 }
 
-/** A running peer locks the database, so a copy is read. It may be outdated, which the run with the stopped peer corrects. */
+/**
+ * Reads the tracker's database. A running peer locks the database, so a copy of it is read in that case. The copy may
+ * be outdated, which the final run with the stopped peer corrects.
+ */
 async function readTracker({ config, isRunning, signal }: HeldContentInit): Promise<Map<string, HeldPin>> {
   await using parts = new AsyncDisposableStack()
   let folder = folderLayout(config.folder).tracker

@@ -1,4 +1,8 @@
-/** Finds the denylist files of a Kubo, and hands them to the peer. @see https://github.com/ipfs/kubo/blob/master/docs/content-blocking.md */
+/**
+ * Finds the denylist files of a Kubo daemon, and configures the peer to use them.
+ *
+ * @see https://github.com/ipfs/kubo/blob/master/docs/content-blocking.md
+ */
 
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
@@ -9,13 +13,21 @@ import { folderLayout, homeFolder } from '../../../node/data-folder/paths.ts'
 import { DenyFiles } from '../../takedown/index.ts'
 
 export interface KuboDenylists {
-  /** Those that were searched. */
+  /** The folders that were scanned for denylists. */
   readonly folders: readonly string[]
-  /** In the order of `cluster.denylist_files`. `path` is what the peer reads: a copy if the file is in Kubo's repository, which may be deleted. */
+  /**
+   * The files, in the order in which `cluster.denylist_files` needs them. The peer will read `path`. For a file inside
+   * Kubo's repository, that is the path of a copy, because the repository may be deleted later.
+   */
   readonly files: readonly { readonly source: string; readonly path: string }[]
 }
 
-/** @param repo - undefined if it is unknown @throws {Error} if a folder exists and cannot be read */
+/**
+ * Finds the denylist files in the folders in which Kubo looks for them.
+ *
+ * @param repo - the folder of Kubo's repository, or undefined if it is unknown
+ * @throws {Error} if a folder exists but cannot be read
+ */
 export async function findDenylists(
   repo: string | undefined,
   peerFolder: string,
@@ -23,7 +35,7 @@ export async function findDenylists(
 ): Promise<KuboDenylists> {
   const ofRepo = repo === undefined ? undefined : join(repo, 'denylists')
   const configs = [env.XDG_CONFIG_HOME || join(homeFolder(env), '.config')]
-  // Kubo may run as another user, in whose home folder its repository is.
+  // Kubo may run as another user. Its repository is then in that user's home folder, next to that user's `.config`.
   if (repo !== undefined && basename(repo) === '.ipfs') configs.push(join(dirname(repo), '.config'))
   const folders = [
     ...new Set([...configs, '/etc'].map((folder) => join(folder, 'ipfs', 'denylists')).concat(ofRepo ?? []))
@@ -36,11 +48,12 @@ export async function findDenylists(
         path: folder === ofRepo ? join(peerFolder, 'kubo-denylists', relative(folder, source)) : source
       })
   }
-  // In Kubo the first file with a matching rule decides, and here the last.
+  // The order is reversed because in Kubo the first file with a matching rule decides, while in Quorate the last one
+  // does.
   return { folders, files: files.reverse() }
 }
 
-/** In Kubo's order, with those of the folders below. */
+/** Lists the denylist files in a folder and its subfolders, in the order in which Kubo reads them. */
 async function filesIn(folder: string): Promise<string[]> {
   const entries = await readdir(folder, { withFileTypes: true }).catch((cause: unknown) => {
     if (errorCode(cause) === 'ENOENT' || errorCode(cause) === 'ENOTDIR') return []
@@ -58,7 +71,8 @@ async function filesIn(folder: string): Promise<string[]> {
 }
 
 /**
- * Reads the files as the peer will. That also saves their last good versions, so the rules hold even if the peer cannot read a file.
+ * Copies the denylists out of Kubo's repository, and loads all lists as the peer will. Loading also saves their last
+ * valid versions, so the rules stay in force even if the peer later cannot read a file.
  *
  * @throws {Error} if one of Kubo's files cannot be used
  */

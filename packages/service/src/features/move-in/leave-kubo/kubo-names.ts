@@ -1,6 +1,7 @@
 /**
- * Hands the names of Kubo to the cluster. The peer is stopped when it switches, and only a running one can commit a name. So the command writes them
- * to `kubo-names.json`, and the daemon adds them and deletes the file. Adding a name again changes nothing.
+ * Transfers Kubo's IPNS names to the cluster. The peer is stopped when it switches, but only a running peer can commit
+ * a name. So the command writes the names to `kubo-names.json`, and the daemon later adds them and deletes the file.
+ * Adding a name twice has no effect.
  */
 
 import { readFile, rm } from 'node:fs/promises'
@@ -12,14 +13,14 @@ import type { OwnNames } from '@quorate/ports'
 import { decodeCheckedJson, encodeCheckedJson } from '@quorate/raft'
 import * as z from 'zod'
 
-/** As in Kubo. A record does not tell how long it was valid when it was signed. */
+/** The lifetime given to the names, which is Kubo's default. The original lifetime cannot be read from a record. */
 const LIFETIME_MS = 48 * 3_600_000
 
 const kuboName = z.object({
   label: z.string(),
   id: z.string(),
   key: z.base64(),
-  /** The highest that is known, in decimal. */
+  /** The highest known sequence number of the name, in decimal. */
   sequence: z.string(),
   published: z.object({ value: z.string(), ttlMs: z.number() }).optional()
 })
@@ -35,7 +36,7 @@ export const saveKuboNames = (folder: string, names: readonly KuboName[]): Promi
     ? rm(fileIn(folder), { force: true })
     : replaceFile(fileIn(folder), encodeCheckedJson(names), { mode: 0o600 })
 
-/** Tries until the cluster has the names, or the signal aborts. */
+/** Adds the names from `kubo-names.json`, if the file exists. It retries until all are added or the signal aborts. */
 export async function addKuboNames(folder: string, names: Names, log: Logger, signal: AbortSignal): Promise<void> {
   const backoff = new Backoff(1000, 5 * 60_000)
   do {
@@ -56,7 +57,7 @@ export async function addKuboNames(folder: string, names: Names, log: Logger, si
   } while (await backoff.wait(signal))
 }
 
-/** @returns its label in the cluster */
+/** Adds one name to the cluster. @returns the label that the name has in the cluster */
 async function add({ label, id, key, sequence, published }: KuboName, names: Names, signal: AbortSignal) {
   const saved = {
     key: Buffer.from(key, 'base64'),
@@ -65,12 +66,12 @@ async function add({ label, id, key, sequence, published }: KuboName, names: Nam
   }
   await names.restore({ ...saved, label }, { signal }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || !['name-exists', 'bad-request'].includes(error.code)) throw error
-    // Another key has the label, or Kubo allows a label that the cluster does not.
+    // The label is taken by another key, or is valid in Kubo but not in the cluster. A derived label is used instead.
     const plain = label.replace(/^\W|[^\w.-]/g, '_').slice(0, 24)
     return names.restore({ ...saved, label: `${plain}-${id.slice(-8)}` }, { signal })
   })
   const name = await names.get(id, { signal })
-  // The key came earlier, without a value.
+  // The cluster already had the key but no value for it, so Kubo's value is published.
   if (published !== undefined && name.published === undefined)
     await names.publish(id, published.value, { ttlMs: published.ttlMs, signal })
   return name.label

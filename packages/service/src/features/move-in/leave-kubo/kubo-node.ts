@@ -1,4 +1,7 @@
-/** Reads what a Kubo has beside its pins: its settings, its keys and their records. It only reads, through the RPC API and from the repository. */
+/**
+ * Reads everything other than pins from a Kubo daemon: its settings, its keys and their IPNS records. It uses the RPC
+ * API and the repository folder, and changes nothing.
+ */
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,9 +18,9 @@ import { EMPTY_FOLDER } from './held-content.ts'
 import type { KuboName } from './kubo-names.ts'
 
 const LOOKUPS_AT_ONCE = 16
-/** A lookup in the DHT returns the best record that it has found by then. */
+/** Timeout of a DHT lookup. When it passes, Kubo returns the best record that it has found so far. */
 const LOOKUP_TIMEOUT = '20s'
-/** The TTL of Kubo's records, unless `name publish` was given another. */
+/** The default TTL of Kubo's IPNS records. */
 const DEFAULT_TTL_MS = 5 * 60_000
 
 /** Kubo writes a list with one entry as a string, and an empty one as null. */
@@ -28,7 +31,7 @@ const list = z
 const section = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.preprocess((value) => value ?? {}, z.looseObject(shape))
 
-/** It keeps the other settings too, for `other-settings.ts`. */
+/** Schema of Kubo's configuration. Unknown settings are preserved, so that `other-settings.ts` can list them. */
 export const kuboConfig = z.looseObject({
   Identity: section({ PeerID: z.string().nullish(), PrivKey: z.string().nullish() }),
   Addresses: section({ Swarm: list, Announce: list, AppendAnnounce: list, Gateway: list }),
@@ -47,25 +50,29 @@ export type KuboConfig = z.infer<typeof kuboConfig>
 
 export interface KuboNode {
   readonly config: KuboConfig
-  /** Why its content is not on the public network. Undefined if it is. */
+  /** The reason why Kubo's content is considered private. Undefined if Kubo is on the public network. */
   readonly privateBecause: string | undefined
-  /** The folder of its repository. Undefined if it cannot be read. */
+  /** The folder of Kubo's repository. Undefined if it cannot be read. */
   readonly folder: string | undefined
   readonly hasSwarmKey: boolean
   readonly names: readonly KuboName[]
-  /** An upper limit of what its pins need. */
+  /** The size of Kubo's repository, which is an upper bound for the space that its pins need. */
   readonly repoBytes: number
-  /** The root of its mutable files. Undefined if it has none. */
+  /** The root CID of Kubo's mutable file system (`ipfs files`). Undefined if that is empty. */
   readonly mutableRoot: string | undefined
 }
 
 export interface KuboNodeInit extends AbortOptions {
-  /** The folders in which the repository may be. The one that Kubo reports is tried last. */
+  /** Candidate folders for Kubo's repository. The folder that Kubo itself reports is tried after these. */
   readonly folders: readonly string[]
   readonly skipNames: boolean
 }
 
-/** @throws {Error} if Kubo does not answer, or a key would be left behind */
+/**
+ * Reads the settings and names of a Kubo daemon.
+ *
+ * @throws {Error} if Kubo does not respond, or if a key cannot be taken over
+ */
 export async function readKuboNode(kubo: KuboReader, init: KuboNodeInit): Promise<KuboNode> {
   const { ID: id, Addresses: addresses } = await kubo.ask('id', init)
   const repo = await findRepository(kubo, String(id), init)
@@ -74,7 +81,8 @@ export async function readKuboNode(kubo: KuboReader, init: KuboNodeInit): Promis
   const privateBecause =
     (hasSwarmKey ? 'Kubo has a swarm.key' : privateByConfig(config)) ??
     (repo === undefined ? 'it is not known whether Kubo has a swarm.key' : undefined) ??
-    // Options of `ipfs daemon` are not in the configuration.
+    // The running daemon is checked too, because options of `ipfs daemon` such as `--offline` are not in the
+    // configuration.
     (Array.isArray(addresses) && addresses.length > 0 ? undefined : 'Kubo is offline') ??
     (config.Routing.Type === 'delegated' || (await hasDht(kubo, init)) ? undefined : 'Kubo runs without the DHT')
   const { RepoSize } = await kubo.ask('repo/stat', { ...init, params: { 'size-only': 'true' } })
@@ -90,7 +98,10 @@ export async function readKuboNode(kubo: KuboReader, init: KuboNodeInit): Promis
   }
 }
 
-/** In doubt the answer is "private", because content that was announced cannot be taken back. */
+/**
+ * Returns the reason why Kubo's configuration keeps its content private, or undefined if it is public. Doubtful cases
+ * count as private, because announcing content cannot be undone.
+ */
 export function privateByConfig({ Routing: { Type }, Bootstrap, Bitswap }: KuboConfig): string | undefined {
   if (Bitswap.ServerEnabled === false || Bitswap.Libp2pEnabled === false)
     return "Kubo's Bitswap gives content to no other node"
@@ -113,12 +124,15 @@ interface Repository {
   readonly config: KuboConfig
 }
 
-/** The RPC API gives out neither keys nor `swarm.key`. */
+/**
+ * Finds the repository folder of this Kubo. It is needed because the RPC API exposes neither private keys nor
+ * `swarm.key`.
+ */
 async function findRepository(kubo: KuboReader, id: string, init: KuboNodeInit): Promise<Repository | undefined> {
   const faults: string[] = []
   async function* folders(): AsyncGenerator<string> {
     yield* init.folders
-    // Kubo counts all its blocks for this answer.
+    // This is the last resort, because Kubo counts all its blocks to answer the request.
     yield String((await kubo.ask('repo/stat', init)).RepoPath)
   }
   for await (const folder of folders()) {
@@ -127,7 +141,7 @@ async function findRepository(kubo: KuboReader, id: string, init: KuboNodeInit):
       if (config.Identity.PeerID === id) return { folder, config }
       faults.push(`${folder} is that of another Kubo`)
     } catch (error) {
-      // The message of a parser may quote the private key.
+      // The parser's message is not shown, because it may quote the private key.
       faults.push(`${join(folder, 'config')}: ${errorCode(error) ?? 'it is no configuration of Kubo'}`)
     }
   }
@@ -143,7 +157,7 @@ async function readNames(kubo: KuboReader, { folder, config }: Repository, optio
   const names: KuboName[] = []
   await each(keys, LOOKUPS_AT_ONCE, async ({ Name: label, Id: name }) => {
     const record = await recordOf(kubo, name, options)
-    // Every Kubo has this key, and most never use it as a name.
+    // Every Kubo has the key `self`. It is skipped unless the user has published something under it.
     if (label === 'self' && [undefined, `/ipfs/${EMPTY_FOLDER}`].includes(record.published?.value)) return
     try {
       const file =
@@ -175,7 +189,8 @@ async function recordOf(
   ).catch(() => undefined)
   if (record !== undefined)
     return { sequence: String(record.sequence), published: { value: record.value, ttlMs: record.ttlMs } }
-  // A Kubo without routing tells only the value. The new sequence number is the time in milliseconds, which no counter has reached.
+  // A Kubo without routing returns only the value, and no sequence number. That is harmless, because the cluster's new
+  // sequence number is the time in milliseconds, which exceeds any counter of Kubo.
   const stored = await ask('name/resolve', { offline: 'true', recursive: 'false', nocache: 'true' })
   return { sequence: '0', published: stored && { value: String(stored.Path), ttlMs: DEFAULT_TTL_MS } }
 }

@@ -1,4 +1,7 @@
-/** Makes the `service.json` with which the embedded node replaces Kubo, and the one for going back. Pure. */
+/**
+ * Pure functions that compute two versions of `service.json`: the one in which the embedded node replaces Kubo, and the
+ * one for switching back.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -18,21 +21,25 @@ const TCP = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)$/
 export const portOf = (address: string): string | undefined => /\/tcp\/([1-9]\d*)/.exec(address)?.[1]
 
 export interface NewConfigInit {
-  /** The present `service.json`, and what was read from it. */
+  /** The current `service.json` as a document. `config` is its parsed form. */
   readonly document: JsonObject
   readonly config: ServiceConfig
   readonly env: Environment
-  /** The section `embedded` that `init` would write. */
+  /** The `embedded` section as `init` would write it. */
   readonly defaults: JsonObject
   readonly kubo: Pick<KuboNode, 'config' | 'privateBecause'>
-  /** The IP addresses of this machine. Kubo may run on another one. */
+  /** The IP addresses of this machine. Kubo may run on another machine, whose listen addresses cannot be taken over. */
   readonly ownIps: readonly string[]
-  /** The folders for the content. Empty: as configured. */
+  /** The folders in which to store the content. If empty, the configured disks are kept. */
   readonly disks: readonly string[]
   /** The denylist files that the peer takes over. */
   readonly denylists?: readonly string[]
 }
 
+/**
+ * Returns the configuration in which the embedded node takes over Kubo's addresses, privacy settings, gateway and
+ * denylists.
+ */
 export function withEmbeddedNode(init: NewConfigInit): JsonObject {
   const { document, config, env, defaults, kubo, ownIps, disks, denylists = [] } = init
   const next = structuredClone(document)
@@ -55,7 +62,7 @@ export function withEmbeddedNode(init: NewConfigInit): JsonObject {
     ([key]) => !key.startsWith('node_')
   )
   const embedded = { ...defaults, ...Object.fromEntries(limits), ...objectAt(next, sections.embedded.path) }
-  // `listen_ipv6` stands for Kubo's default address of IPv6, which a machine may lack.
+  // Kubo's wildcard IPv6 address is not copied, because the machine may lack IPv6. The setting `listen_ipv6` covers it.
   const listen = here(Addresses.Swarm).filter((address) => !address.startsWith('/ip6/::/'))
   const announce = [...Addresses.Announce, ...Addresses.AppendAnnounce].filter((address) => /\/tcp\/\d+$/.test(address))
   for (const [key, addresses] of Object.entries({ listen_multiaddress: listen, announce_multiaddress: announce }))
@@ -65,7 +72,7 @@ export function withEmbeddedNode(init: NewConfigInit): JsonObject {
   if (disks.length > 0) embedded.disks = disks.map((folder) => ({ folder }))
   delete connectors.ipfshttp
   connectors.embedded = embedded
-  // The variables of this section are written to the file, as `init` does.
+  // The environment variables for this section are written into the file, as `init` does.
   applyEnvironment({ ipfs_connector: connectors }, env)
 
   const proxy = objectAt(next, sections.ipfsproxy.path) ?? {}
@@ -88,7 +95,10 @@ export function withEmbeddedNode(init: NewConfigInit): JsonObject {
   return next
 }
 
-/** Names Kubo in the file, because a variable cannot choose it once the embedded node has content. */
+/**
+ * Returns the configuration for switching back. It names Kubo explicitly, because an environment variable cannot select
+ * Kubo once the embedded node has content.
+ */
 export function withKubo({ document, config }: Pick<NewConfigInit, 'document' | 'config'>): JsonObject {
   const back = structuredClone(document)
   chooseKubo(back, config.folder, {}, { hasBlocks: false, kubo: config.replacingKubo })

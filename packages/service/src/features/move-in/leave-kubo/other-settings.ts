@@ -1,18 +1,19 @@
 /**
- * Names the settings of Kubo that the peer does not take over. It lists all that differ from Kubo's defaults, and not only those that it knows, because
- * any of them may restrict what is served or say how the node is reached. Pure.
+ * Pure functions that list the Kubo settings which the peer does not take over. Every setting that differs from Kubo's
+ * default is listed, including unknown ones, because any of them may restrict what is served or affect how the node is
+ * reached.
  */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { EmbeddedSection, ServiceConfig } from '@quorate/config'
 import type { KuboConfig } from './kubo-node.ts'
 
-/** These are about storage, or the plan covers them elsewhere. */
+/** Settings that are not listed, because they concern storage or are covered elsewhere in the plan. */
 const SKIPPED =
   /^(?:Identity|Datastore|Mounts|Import|Migration|Version|Pinning|Addresses\.API|Gateway\.PublicGateways)$/
-/** Their keys or values may be secrets, or are many. */
+/** Sections that are listed as a whole, because their keys or values may be secret or numerous. */
 const AS_A_WHOLE = /^(?:API\.Authorizations|Routing\.(?:Routers|Methods)|Peering\.Peers|Plugins\.Plugins)$/
-/** `ipfs init` writes these switches as false. Others are on unless they are false. */
+/** Switches that `ipfs init` writes as false. For all other switches, false differs from the default. */
 const OFF_BY_DEFAULT = /^(?:Experimental\.|\w+\.(?:Disable|No[A-Z]))/
 const DEFAULTS: Readonly<Record<string, unknown>> = {
   'Discovery.MDNS.Enabled': true,
@@ -69,7 +70,12 @@ function* ofHosts({ Gateway }: KuboConfig): Generator<Setting> {
   }
 }
 
-/** @param next - the new configuration @returns one line for each */
+/**
+ * Lists the settings that are not taken over.
+ *
+ * @param next - the peer's new configuration
+ * @returns one line of text per setting
+ */
 export function otherSettings(kubo: KuboConfig, next: ServiceConfig): string[] {
   const node = next.ipfsConnector as EmbeddedSection
   const taken: Readonly<Record<string, readonly unknown[]>> = {
@@ -84,7 +90,7 @@ export function otherSettings(kubo: KuboConfig, next: ServiceConfig): string[] {
   return [...changedIn(kubo), ...ofHosts(kubo)].flatMap(([key, value]) => {
     const left = [value].flat().filter((one) => !taken[key]?.includes(one))
     if (key in taken && left.length === 0) return []
-    // Other texts may be tokens, or URLs with passwords.
+    // Only paths, multiaddresses and short words are shown. Other strings may be tokens, or URLs with passwords.
     const isShown = left.every((one) => (typeof one === 'string' ? /^(?:\/|\w{1,12}$)/.test(one) : !isObject(one)))
     const advice = ADVICE.find(([pattern]) => pattern.test(key))?.[1]
     const shown =

@@ -1,4 +1,6 @@
-/** What `quorate-service migrate leave-kubo` will do, and its text. Nothing here changes the peer or Kubo. */
+/**
+ * Computes and formats the plan of `quorate-service migrate leave-kubo`. Nothing in this file changes the peer or Kubo.
+ */
 
 import { readdir, stat } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
@@ -36,12 +38,12 @@ import { withEmbeddedNode, withKubo } from './new-config.ts'
 import { otherSettings } from './other-settings.ts'
 
 const LISTED_OWN_PINS = 20
-/** The embedded node leaves this much of a disk free. */
+/** Space that the embedded node leaves free on each disk. */
 const RESERVE_BYTES = 256 * 2 ** 20
 
 export interface PlanInit extends KuboNodeInit {
   readonly config: ServiceConfig
-  /** Of Kubo's RPC API. */
+  /** The address of Kubo's RPC API. */
   readonly address: string
   readonly env: Environment
   readonly isRunning: boolean
@@ -52,18 +54,21 @@ export interface PlanInit extends KuboNodeInit {
 export interface Plan extends HeldContent {
   readonly node: KuboNode
   readonly denylists: KuboDenylists
-  /** The present `service.json` as text, the one for going back, and the new one. */
+  /**
+   * The text of the current `service.json`. `back` is the version for switching back, and `document` is the new
+   * version.
+   */
   readonly text: string
   readonly back: JsonObject
   readonly document: JsonObject
-  /** What the new one says, with the environment. */
+  /** The new configuration, parsed and with the environment applied. */
   readonly next: ServiceConfig
   readonly section: EmbeddedSection
-  /** How large the repository of the embedded node can get. */
+  /** The maximum size that the embedded node's repository can reach. */
   readonly roomBytes: number
 }
 
-/** @throws {Error} if this peer cannot switch */
+/** Examines the peer and Kubo, and returns the plan. @throws {Error} if this peer cannot switch */
 export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> {
   const { config } = init
   const { folder } = config
@@ -123,7 +128,7 @@ async function* allocatedPins({ config: { folder, consensus }, env }: PlanInit):
   for await (const pin of stored.pinset.list()) if (concerns(pin, id)) yield pin
 }
 
-/** It includes what an earlier run has copied. */
+/** Returns the space available to the embedded node, including the space taken by what an earlier run has copied. */
 async function roomIn(folder: string, { disks, storageMaxBytes }: EmbeddedSection): Promise<number> {
   const roomOf = async (packs: string, disk: string, limitBytes: number): Promise<number> => {
     let bytes = Math.max(0, (spaceOf(disk)?.freeBytes ?? Number.POSITIVE_INFINITY) - RESERVE_BYTES)
