@@ -1,7 +1,8 @@
-/** The error for a duplicate identity, which the peer that notices it sends to the peer that tries to join. */
+/** Defines the error that a joining peer receives when the cluster sees another process with the same identity. */
 
 /**
- * Another process runs with the identity of this peer. Callers compare the `code`, which is kept when peers forward the error.
+ * Thrown when another process runs with the identity of this peer. Compare the `code` rather than the class, because
+ * the code survives when peers forward the error.
  */
 export class IdentityInUseError extends Error {
   static override readonly name = 'IdentityInUseError'
@@ -9,7 +10,7 @@ export class IdentityInUseError extends Error {
   static readonly code = 'identity-in-use'
   readonly code = IdentityInUseError.code
 
-  /** @param address - where the other was seen */
+  /** @param address - the address at which the other process was seen */
   constructor(peer: string, address: string) {
     super(
       `another daemon runs with the identity of this peer, ${peer}, at ${address}: stop one of them, or give one a new identity`

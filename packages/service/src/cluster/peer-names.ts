@@ -1,6 +1,7 @@
 /**
- * Gives messages the names of peers instead of their IDs. Errors arise in many parts that know a peer only by its ID. An ID means the same peer
- * everywhere, so the process has one directory. Fields that programs read keep the IDs.
+ * Lets messages show peer names instead of peer IDs. Many components that raise errors know a peer only by its ID. An
+ * ID identifies the same peer everywhere, so the whole process shares one directory of names. Fields that programs read
+ * still contain the IDs.
  */
 
 import type { PeerIdString } from '@quorate/client/api'
@@ -9,13 +10,20 @@ type Source = () => readonly { readonly id: PeerIdString; readonly name: string 
 
 const sources = new Set<Source>()
 
-/** Adds a list of nodes to the directory. It is read when a name is needed. @returns removes it */
+/**
+ * Adds a list of nodes to the directory. `source` is called each time a name is needed.
+ *
+ * @returns a function that removes the list from the directory
+ */
 export function knowNames(source: Source): () => void {
   sources.add(source)
   return () => void sources.delete(source)
 }
 
-/** The name of a peer. The ID if no name is known, and both if another peer has the same name. */
+/**
+ * Returns the name of a peer, or its ID if no name is known. If another peer has the same name, the result contains
+ * both the name and the ID.
+ */
 export function nameOfPeer(peer: PeerIdString): string {
   for (const source of sources) {
     const nodes = source()
@@ -26,7 +34,11 @@ export function nameOfPeer(peer: PeerIdString): string {
   return peer
 }
 
-/** Puts the name of a peer into the message of an error, except where its ID is part of an address. @returns the same error */
+/**
+ * Replaces the ID of a peer with its name in the message of an error. An ID that is part of an address is not replaced.
+ *
+ * @returns the same error object
+ */
 export function withPeerName(error: unknown, peer: PeerIdString): unknown {
   if (!(error instanceof Error) || !error.message.includes(` ${peer}`)) return error
   const name = nameOfPeer(peer)

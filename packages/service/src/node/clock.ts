@@ -1,18 +1,22 @@
-/** The clock and timers of the tracker, which tests replace. */
+/** An interface for clocks and timers that tests can replace. The pin tracker and the monitor use it. */
 
 export interface TrackerClock {
-  /** Milliseconds since the Unix epoch, because times of operations are stored on disk. */
+  /** Returns milliseconds since the Unix epoch. Use it for times that are stored on disk. */
   now(): number
-  /** Milliseconds since a fixed time. Measures durations, because `now` jumps when the system clock is set. */
+  /**
+   * Returns the milliseconds of a monotonic clock. Use it for durations, because `now` jumps when the system clock is
+   * set.
+   */
   elapsed(): number
   /**
-   * Calls `callback` once after the delay, and returns a function that cancels it. The timer does not keep the process alive. Delays of more
-   * than 24 days, also infinite ones, end early, so the caller must check the time again.
+   * Calls `callback` once after the delay, and returns a function that cancels the timer. The timer does not keep the
+   * process alive. A delay of more than 24 days, including an infinite one, fires early, so the caller must check the
+   * time again.
    */
   after(delayMs: number, callback: () => void): () => void
 }
 
-/** Node treats longer delays as 1 ms. */
+/** The longest delay that `setTimeout` accepts. Node treats a longer delay as 1 ms. */
 const LONGEST_DELAY_MS = 2 ** 31 - 1
 
 export const systemClock: TrackerClock = {
@@ -25,7 +29,7 @@ export const systemClock: TrackerClock = {
   }
 }
 
-/** Like `pause` of `@quorate/base`, with the timers of `clock`. */
+/** Waits for `ms` on the timers of `clock`. Resolves early if the signal aborts. */
 export function pauseOn(clock: TrackerClock, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

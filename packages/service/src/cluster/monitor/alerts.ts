@@ -1,7 +1,13 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, a denylist file cannot be used, a mirror has orphaned copies, or the cluster has no leader. The
- * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
- * can ask any of them. Read by `health.ts`.
+ * Raises an alert for each of these problems:
+ *
+ * - A peer or an IPFS node is down, or the cluster has no leader.
+ * - A disk is almost full or has failed, or garbage collection fails.
+ * - Pins fail or have too few copies.
+ * - A feature reports a problem, such as a failed backup, an unusable denylist file, or orphaned copies in a mirror.
+ *
+ * Each alert is logged when it is raised and when it is cleared. Every server computes all alerts from the metrics of
+ * the members, so callers can ask any server. `health.ts` serves the alerts.
  */
 
 import type { Logger } from '@quorate/base'
@@ -13,11 +19,14 @@ import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** Shorter problems raise no alert, because restarts and elections are normal. */
+/** A problem must last this long to raise an alert, because short outages during restarts and elections are normal. */
 const RAISE_AFTER_MS = 3_000
-/** The same for a peer that this one has never reached. It may have joined just now, and still be starting. */
+/**
+ * How long a peer that this server has never reached must be down to raise an alert. Such a peer may have just joined
+ * and still be starting.
+ */
 const RAISE_UNMET_AFTER_MS = 15_000
-/** The disk is almost full when the free part of its storage is below this. */
+/** A disk is reported as almost full when less than this fraction of its storage is free. */
 const LOW_SPACE = 0.05
 
 const LOST_WRITES =
@@ -44,21 +53,24 @@ export interface Problem {
 }
 
 export interface AlertsComponents {
-  /** This peer. */
+  /** The ID of this peer. */
   readonly id: PeerIdString
   readonly members: Members
   readonly monitor: Pick<PeerMonitor, 'lastOf' | 'unexpired'>
-  /** Whether a peer answers now. This one does. */
+  /** Returns whether a peer currently responds. It returns true for this peer itself. */
   readonly isAlive: (peer: PeerIdString) => boolean
   readonly leader: () => PeerIdString | undefined
-  /** What keeps the peers from electing one, and what to do. Empty if it is unknown. */
+  /**
+   * Explains what prevents the election of a leader, and what the operator can do. Returns an empty string if the cause
+   * is unknown.
+   */
   readonly electionProblem: () => string
-  /** Set if another server has been recovered, so that this one must join its new cluster. */
+  /** Returns a value if another server has been recovered into a new cluster, which this server must then join. */
   readonly recovery?: () => { readonly peer: PeerIdString; readonly message: string } | undefined
   /** The problems that the features find. @default none */
   readonly ofFeatures?: () => readonly Problem[]
   readonly logger: Logger
-  /** @default the system's */
+  /** @default the system clock */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
 }
 
@@ -77,7 +89,7 @@ export function findProblems(components: AlertsComponents): Problem[] {
   return [...problems, ...(components.ofFeatures?.() ?? [])]
 }
 
-/** The names and reasons of the problems that the metrics of a peer show. */
+/** Yields the name and reason of each problem that the metrics of a peer show. */
 function* reportedProblems(
   peer: PeerIdString,
   monitor: AlertsComponents['monitor']
@@ -107,19 +119,20 @@ function* reportedProblems(
 
 interface Raised {
   readonly problem: Problem
-  /** Milliseconds since the Unix epoch. */
+  /** When the problem was first seen, in milliseconds since the Unix epoch. */
   readonly sinceMs: number
-  /** The same time on the clock that does not jump. */
+  /** When the problem was first seen, on the monotonic clock. */
   readonly beganMs: number
-  /** Whether the alert is raised. */
+  /** Whether the problem has lasted long enough to raise an alert. */
   readonly isRaised: boolean
 }
 
+/** Checks for problems once a second, and keeps the list of raised alerts. */
 export class Alerts {
   readonly #parts: AlertsComponents
   readonly #clock: Pick<TrackerClock, 'now' | 'elapsed'>
   #known = new Map<string, Raised>()
-  /** Members that this peer has reached. */
+  /** The members that this peer has reached at least once. */
   #met: ReadonlySet<PeerIdString> = new Set()
   #timer: NodeJS.Timeout | undefined
 

@@ -1,9 +1,10 @@
 /**
- * Lets the members check each other's ports, and report their stalled pins. `doctor` reads the result (`/health/checks`), and `add` uses it to
- * explain a copy that does not come.
+ * Has the members check each other's ports and report their stalled pins. `doctor` reads the result from
+ * `/health/checks`, and `add` uses it to explain why a copy does not arrive.
  *
- * A port must be checked from outside, so this node asks the others, and one server of each other datacenter. The work grows only linearly with the
- * cluster, because each of them checks a few nodes.
+ * A port must be checked from another machine. This node therefore asks the other members, and one server in each other
+ * datacenter, to do the checks. Each of them checks only a few nodes, so the work grows linearly with the size of the
+ * cluster.
  */
 
 import { type AbortOptions, errorCode, errorMessage, retry } from '@quorate/base'
@@ -15,18 +16,27 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_CHECKED_PEERS, MAX_STALLED_PINS } from '../rpc/schemas.ts'
 import type { PortChecks } from './port-checks.ts'
 
-/** In a larger cluster, each run takes a sample of the clients. */
+/** Maximum number of members that one run asks. In a larger cluster, each run takes a sample of the clients. */
 const MAX_NODES = 64
 const MAX_DATACENTERS = 16
-/** Each node checks so many of the nodes that follow it in the list, besides the servers and the node that asks. */
+/**
+ * Each node checks this many of the nodes that follow it in the list. It also checks the servers and the node that
+ * asked.
+ */
 const NEIGHBOURS = 4
 const LINKS_TIMEOUT_MS = 3_000
-/** A connection whose packets are dropped is replaced within this time, if the group is small and the peer is not slow (`cluster/network/stale-connections.ts`). */
+/**
+ * How long to retry a member whose connection drops packets. Such a connection is replaced within this time if the
+ * cluster is small and the peer is not slow (`cluster/network/stale-connections.ts`).
+ */
 const RECONNECT_MS = 7_000
-/** A member that is alive may take so long for each answer. A call over a dead connection ends earlier, when that is replaced. */
+/**
+ * How long a live member may take for each response. A call over a dead connection fails sooner, when the connection is
+ * replaced.
+ */
 const SLOW_MEMBER_MS = 10_000
 const CHECK_TIMEOUT_MS = 9_000
-/** For the whole run. `doctor` must finish within 30 s, and has more to ask. */
+/** The timeout of a whole run. `doctor` must finish within 30 s, and makes other requests too. */
 const RUN_TIMEOUT_MS = 16_000
 
 export interface ChecksComponents {
@@ -48,7 +58,10 @@ type Observed = Pick<
 
 export class Checks {
   readonly #parts: ChecksComponents
-  /** Callers share a run, so that many of them cannot flood the other nodes. By `local`. */
+  /**
+   * The runs in progress, keyed by the option `local`. Concurrent callers share a run, so that many callers cannot
+   * flood the other nodes.
+   */
   readonly #runs = new Map<boolean, Promise<readonly NodeCheck[]>>()
 
   constructor(components: ChecksComponents) {
@@ -65,7 +78,10 @@ export class Checks {
     })
   }
 
-  /** This node comes first. @param options - `local`: ask no other node */
+  /**
+   * Runs the checks and returns one result for each node, starting with this node. With `local`, no other node is
+   * asked.
+   */
   async run({ local }: { readonly local: boolean }, call: AbortOptions = {}): Promise<readonly NodeCheck[]> {
     const run = this.#runs.get(local) ?? this.#run(local).finally(() => this.#runs.delete(local))
     this.#runs.set(local, run)
@@ -74,11 +90,12 @@ export class Checks {
     return found
   }
 
-  /** Why blocks cannot get from this node to a member; undefined if no reason was found. */
+  /** Explains why blocks cannot be transferred from this node to a member. Returns undefined if no reason is found. */
   async blockerTo(peer: PeerIdString, signal: AbortSignal): Promise<string | undefined> {
     const { id, members, ports } = this.#parts
     const servers = members.list().flatMap((member) => (member.role === 'server' ? [member.id] : []))
-    // Two clients may both be behind routers, and then need a server.
+    // Two clients may both be behind NAT routers and then need a server as a relay, so their connections to the servers
+    // are checked instead.
     const isDirect = servers.includes(id) || servers.includes(peer)
     const via = servers.slice(0, MAX_CHECKED_PEERS)
     const [here, there] = await Promise.all([
@@ -146,7 +163,9 @@ export class Checks {
     }
   }
 
-  /** @returns undefined if the release of the peer has no checks */
+  /**
+   * Asks a member to check the ports of `peers`. Returns undefined if the member runs a release without these checks.
+   */
   async #ask(
     peer: PeerIdString,
     peers: PeerIdString[],
@@ -177,7 +196,7 @@ export class Checks {
     }
   }
 
-  /** Asks each other datacenter whether it reaches the servers of this one. */
+  /** Asks each other datacenter whether it can reach the servers of this datacenter. */
   async #checkFromOutside(signal: AbortSignal): Promise<readonly NodeCheck[]> {
     const { datacenters, members } = this.#parts
     if (datacenters === undefined) return []
@@ -185,7 +204,8 @@ export class Checks {
     const ask = async (name: string): Promise<NodeCheck> => {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)])
       for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
-        // Its APIs give no access to the owners of this datacenter.
+        // The findings about the other datacenter's own APIs are dropped, because those APIs give no access to the
+        // owners of this datacenter.
         const {
           anonymousApis: _theirs,
           hasFaultyDenylist: _faulty,
@@ -226,7 +246,10 @@ const unchecked = (node: Pick<NodeCheck, 'id' | 'name'>, state: NodeCheck['state
   stalledPins: []
 })
 
-/** The servers, then the clients that have failed, then others at random. Members that were stopped are left out. */
+/**
+ * Chooses the members to ask: first the servers, then failed clients, then other clients at random. Members that were
+ * shut down normally are left out.
+ */
 function chooseNodes(members: readonly Member[]): readonly Member[] {
   const rank = ({ role, status }: Member): number =>
     role === 'server' ? 0 : status === 'failed' ? 1 : 2 + Math.random()
@@ -238,7 +261,11 @@ function chooseNodes(members: readonly Member[]): readonly Member[] {
     .map(({ member }) => member)
 }
 
-/** The nodes that `member` should check. @param nodes - in the order of `chooseNodes` */
+/**
+ * Returns the nodes whose ports `member` should check.
+ *
+ * @param nodes - the result of `chooseNodes`, in its order
+ */
 function targetsOf(member: Member, nodes: readonly Member[], asking: PeerIdString): PeerIdString[] {
   const at = nodes.indexOf(member)
   const neighbours = [...nodes.slice(at + 1), ...nodes.slice(0, at)].slice(0, NEIGHBOURS)

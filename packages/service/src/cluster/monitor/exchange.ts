@@ -1,9 +1,11 @@
 /**
- * Sends the metrics of this peer to all servers, and receives those of the members. A peer can report only its own metrics: each belongs to the peer at the
- * other end of the authenticated connection. Its time to live starts when it arrives.
+ * Sends the metrics of this peer to all servers, and receives the metrics of the other members. A peer can report only
+ * its own metrics, because each metric is attributed to the peer at the other end of the authenticated connection. A
+ * metric's time to live starts when it arrives.
  *
- * Each informer runs again after half of its time to live, or sooner after a failure. New members get all current metrics at once. Called by
- * `agent/shared/peer.ts`.
+ * An informer is a component that measures some of the metrics. Each informer runs again after half of its time to
+ * live, or sooner after a failure. A server that has just connected gets all current metrics immediately. Created by
+ * `agent/shared/exchange.ts`.
  */
 
 import { errorMessage, type Logger, pause, type Startable, Tasks, Wakeup } from '@quorate/base'
@@ -15,17 +17,17 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 type PushedMetric = RpcRequest<typeof rpcMethods.monitor.push>['metrics'][number]
 
 const PUSH_TIMEOUT_MS = 5_000
-/** How often to check for new members. */
+/** How often to check for newly connected servers. */
 const NEWCOMER_INTERVAL_MS = 500
 
 export interface ExchangeComponents {
   readonly rpc: PeerRpc
   readonly informers: readonly Informer[]
   readonly logger: Logger
-  /** The servers. Clients get no metrics: they ask a server when they need one. */
+  /** Returns the servers. Metrics are not sent to clients, which ask a server when they need one. */
   readonly servers: () => readonly PeerIdString[]
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Stores a metric of a member or of this peer. @returns whether it was stored */
+  /** Stores a metric of a member or of this peer. Returns whether the metric was stored. */
   readonly put: (peer: PeerIdString, metric: PushedMetric) => boolean
 }
 
@@ -34,11 +36,11 @@ export class MetricsExchange implements Startable {
   readonly #id: PeerIdString
   readonly #tasks = new Tasks()
   readonly #latest = new Map<string, { readonly metric: PushedMetric; readonly expireAtMs: number }>()
-  /** Connected members that have been sent all current metrics. */
+  /** The connected servers that have been sent all current metrics. */
   readonly #informed = new Set<PeerIdString>()
-  /** Ends the wait of an informer early. */
+  /** For each informer, the wakeup that triggers its next measurement early. */
   readonly #waiting = new Map<string, Wakeup>()
-  /** False after this peer could not store a metric of its own, because it did not know yet that it is a member. */
+  /** False if this peer failed to store one of its own metrics, because it did not know yet that it is a member. */
   #hasOwnMetrics = true
 
   constructor(components: ExchangeComponents, id: PeerIdString) {
@@ -46,9 +48,10 @@ export class MetricsExchange implements Startable {
     this.#id = id
     components.rpc.handle(rpcMethods.monitor.push, async ({ metrics }, { peer }) => {
       const stored = metrics.filter((metric) => components.put(peer, metric))
-      // A peer that joins does not know the members at first. After this error, they send their metrics again.
+      // A peer that has just joined does not know the members yet. This error makes the sender send its metrics again.
       if (stored.length === 0 && metrics.length > 0) throw new Error(`${peer} is not known as a member here yet`)
-      // A new member needs the addresses of the other IPFS nodes before it can fetch anything.
+      // Reply with this peer's metrics immediately, because a new server needs the addresses of the other IPFS nodes
+      // before it can fetch anything.
       if (!this.#informed.has(peer) && components.servers().includes(peer)) this.#inform(peer)
       return null
     })
@@ -63,7 +66,9 @@ export class MetricsExchange implements Startable {
     return this.#tasks.stop()
   }
 
-  /** Runs an informer immediately and sends the result to all members, because its value has changed. */
+  /**
+   * Runs an informer immediately and sends the result to all servers. Call it when the informer's value has changed.
+   */
   refresh(informer: string): void {
     this.#waiting.get(informer)?.wake()
   }
@@ -95,7 +100,10 @@ export class MetricsExchange implements Startable {
     }
   }
 
-  /** Sends all current metrics to each member that connects or reconnects, and stores them here when this peer has joined. */
+  /**
+   * Sends all current metrics to each server that connects or reconnects. Once this peer has joined, it also stores its
+   * own metrics that were refused earlier.
+   */
   async #newcomerLoop(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const here = this.#components.connected()
@@ -112,7 +120,10 @@ export class MetricsExchange implements Startable {
     this.#push(server, this.#current())
   }
 
-  /** The metrics that have not expired, each with its remaining time to live, so that it expires at all members at the same time. */
+  /**
+   * Returns the unexpired metrics of this peer. Each carries its remaining time to live, so that it expires on all
+   * servers at the same time.
+   */
   #current(): PushedMetric[] {
     const nowMs = performance.now()
     return [...this.#latest.values()]

@@ -10,15 +10,18 @@ import type { ClusterHealth, Members } from '@quorate/ports'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
-/** After this time a peer is shown without connections. */
+/** A peer that does not respond within this time is shown without connections. */
 const LINKS_TIMEOUT_MS = 3_000
-/** Shorter, so that a peer still tells its other connections in time when its IPFS node hangs. */
+/**
+ * The timeout for the local IPFS node. It is shorter than `LINKS_TIMEOUT_MS`, so that a peer whose IPFS node hangs
+ * still reports its cluster connections in time.
+ */
 const IPFS_TIMEOUT_MS = 2_000
 
 export interface HealthComponents {
   readonly id: PeerIdString
   readonly members: Members
-  /** Provided by the monitor of a server. */
+  /** Returns the alerts and metrics, which the monitor of a server provides. */
   readonly report: ClusterHealth['report']
   readonly checks?: ClusterHealth['checks']
   readonly bandwidth: () => BandwidthByProtocol

@@ -1,19 +1,22 @@
 /**
- * Stores the latest value of each metric for each member. `exchange.ts` writes the metrics that arrive. The allocator and the status of peers
- * read them.
+ * Stores the latest value of each metric for each member. `exchange.ts` writes the metrics as they arrive. They are
+ * read to allocate pins and to report the status of peers.
  *
- * A metric belongs to the peer at the other end of the authenticated connection, and expires by this peer's own clock. A forged sender or a
- * wrong clock therefore cannot make a peer look alive or failed. In IPFS Cluster both are possible, because its metrics name their sender and
- * expire by the sender's clock.
+ * A metric is attributed to the peer at the other end of the authenticated connection, and expires by the receiver's
+ * clock. A forged sender or a wrong clock therefore cannot make a peer look alive or failed. In IPFS Cluster both are
+ * possible, because its metrics name their sender and expire by the sender's clock.
  */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { Metric, PeerMonitor } from '@quorate/ports'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
 
-/** Limit of metric names for each peer. The informers of the daemon use fewer than ten, plus one for each tag. */
+/**
+ * Maximum number of metric names that are stored for one peer. This is well above what the daemon's informers send,
+ * even with a metric for each tag.
+ */
 const MAX_NAMES_PER_PEER = 64
-/** Upper limit of the time to live that a peer can request. */
+/** The longest time to live that a peer can request for a metric. */
 const MAX_TTL_MS = 24 * 60 * 60 * 1000
 
 export type MeasuredMetric = Pick<Metric, 'name' | 'value' | 'weight' | 'partitionable' | 'valid'>
@@ -21,20 +24,22 @@ export type MeasuredMetric = Pick<Metric, 'name' | 'value' | 'weight' | 'partiti
 export interface MetricStoreInit {
   /** All current members, including this peer. */
   readonly members: () => readonly PeerIdString[]
-  /** @default the system's */
+  /** @default the system clock */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
 }
 
 interface StoredMetric {
   readonly metric: Metric
-  /** When it expires, on the clock that does not jump when the system clock is set. */
+  /** When the metric expires, on the monotonic clock. */
   readonly endMs: number
 }
 
 export class MetricStore implements PeerMonitor {
   readonly #members: () => readonly PeerIdString[]
   readonly #clock: Pick<TrackerClock, 'now' | 'elapsed'>
-  /** May include former members until a new peer is added. */
+  /**
+   * The metrics by peer and name. The entries of former members remain until the first metric of a new peer arrives.
+   */
   readonly #metrics = new Map<PeerIdString, Map<string, StoredMetric>>()
 
   constructor(init: MetricStoreInit) {

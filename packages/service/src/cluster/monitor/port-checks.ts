@@ -1,6 +1,7 @@
 /**
- * Checks from this node whether the ports of other nodes can be reached. Callers name nodes by peer ID. The addresses are those that the members
- * and the servers of the wide-area pool have announced, so no caller can make this node dial anything else. Used by `checks.ts`.
+ * Checks whether this node can reach the ports of other nodes. A request names the nodes by peer ID. Only addresses
+ * that members or the servers of other datacenters have announced are dialled, so a request cannot make this node dial
+ * anything else. Used by `checks.ts`.
  */
 
 import { pauseOrThrow } from '@quorate/base'
@@ -19,7 +20,7 @@ const MAX_WIDE_AREA_SERVERS = 64
 export interface PortChecksComponents {
   readonly id: PeerIdString
   readonly members: Members
-  /** The nodes that this one knows by gossip. Their addresses may be newer than those of `members`. */
+  /** Returns the nodes that gossip knows. Their addresses may be newer than the addresses in `members`. */
   readonly gossiped: () => readonly GroupMember[]
   /** The servers of all datacenters. */
   readonly wideArea: () => readonly GroupMember[]
@@ -39,7 +40,7 @@ export class PortChecks {
     this.#parts = components
   }
 
-  /** Checks the cluster port and the IPFS port of these members. Other IDs are ignored. */
+  /** Checks the cluster port and the IPFS port of the given members. IDs of non-members are ignored. */
   async members(peers: readonly PeerIdString[], signal: AbortSignal): Promise<PortCheck[]> {
     const { id, members, gossiped, swarm } = this.#parts
     const list = members.list()
@@ -61,7 +62,10 @@ export class PortChecks {
     return await this.#withConnections((await Promise.all(checked)).flat(), servers, signal)
   }
 
-  /** Checks the wide-area port of all servers, and the IPFS port of those in other datacenters. Nothing if no other datacenter is known. */
+  /**
+   * Checks the wide-area port of every other server, and the IPFS port of the servers in other datacenters. Returns an
+   * empty list if no other datacenter is known.
+   */
   async datacenters(): Promise<PortCheck[]> {
     const { id, wideArea, swarm } = this.#parts
     const servers = wideArea().filter(({ status }) => status !== 'left')
@@ -84,8 +88,8 @@ export class PortChecks {
   }
 
   /**
-   * Checks the ports of this node from its own machine, which helps when no other node can be asked. Addresses of a router are left out, because many
-   * routers do not forward connections from the inside.
+   * Checks the ports of this node from its own machine, which helps when no other node can be asked. Addresses that
+   * belong to a NAT router are left out, because many routers do not forward connections that come from the inside.
    */
   async own(): Promise<PortCheck[]> {
     const { id, gossiped, wideArea, swarm } = this.#parts
@@ -103,7 +107,10 @@ export class PortChecks {
     return await Promise.all(checked)
   }
 
-  /** The endpoints of the IPFS node in another datacenter that is on the same host as a server. The list of these nodes has no names. */
+  /**
+   * Returns the endpoints of the IPFS node that runs on the same host as a server of another datacenter. The match is
+   * by host, because the list of remote IPFS nodes does not say which server each belongs to.
+   */
   #remoteIpfsNodeAt(server: readonly Endpoint[]): readonly Endpoint[] {
     const hosts = new Set(server.filter((endpoint) => !isLocal(endpoint)).map(({ host }) => host))
     const nodes = Map.groupBy(this.#parts.remoteIpfsNodes(), (address) => address.split('/p2p/').at(-1))
@@ -118,7 +125,10 @@ export class PortChecks {
     return { ...target, state: error === '' ? 'open' : 'closed', addresses: tried.map(formatEndpoint), error }
   }
 
-  /** An open port may belong to another program, or to a Kubo with another swarm key. So the IPFS nodes of servers must also be connected. */
+  /**
+   * Marks a server's open IPFS port as `unconnected` if the local IPFS node cannot connect to it. An open port alone is
+   * not enough, because it may belong to another program, or to a Kubo with a different swarm key.
+   */
   async #withConnections(
     checks: PortCheck[],
     servers: ReadonlySet<PeerIdString>,
@@ -131,11 +141,11 @@ export class PortChecks {
     for (let waitedMs = 0; missing.length > 0; waitedMs += CONNECT_POLL_MS) {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS)])
       const connected = await connector.swarmPeers({ signal: limit }).catch(() => undefined)
-      // The own node does not answer, which has its own report.
+      // The local IPFS node does not respond. That problem is reported separately.
       if (connected === undefined) return checks
       missing = missing.filter(({ peer }) => !connected.includes(swarm.nodeOf(peer) ?? ''))
       if (missing.length === 0 || waitedMs >= CONNECT_MS) break
-      // The node may be in a long pause between two attempts.
+      // Trigger a connection attempt, because the IPFS node may be in a long backoff.
       if (waitedMs === 0) void swarm.connectNow()
       await pauseOrThrow(CONNECT_POLL_MS, signal)
     }
@@ -145,7 +155,11 @@ export class PortChecks {
 
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(':'))
 
-/** A client need not accept connections. But if the same host accepts them on its other port, it is not behind a router, and this port is blocked. */
+/**
+ * Interprets a closed port of a client. A client need not accept connections, so the port is normally reported as
+ * `dial-out`. But if the same host accepts connections on its other port, it is not behind a NAT router, and this port
+ * stays `closed` because something blocks it.
+ */
 function ofClient(check: PortCheck, other: PortCheck): PortCheck {
   if (check.state !== 'closed') return check
   const isBlocked = other.state === 'open' && check.addresses.map(hostOf).includes(hostOf(other.addresses[0] ?? ''))

@@ -1,4 +1,7 @@
-/** The metrics that a member which only stores may report: those of its own disk, queue and IPFS node. All others are dropped. Used by `agent/shared/peer.ts`. */
+/**
+ * Restricts the metrics that a storing member may report to the ones about its own disk, queue and IPFS node. All other
+ * metrics are dropped. Used by `agent/shared/exchange.ts`.
+ */
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -19,7 +22,7 @@ const MAX_TAG_LENGTH = 256
 const MAX_ADDRESSES = 16
 const MAX_WEIGHT = 2 ** 52
 
-/** @returns undefined if the metric is dropped */
+/** Returns a sanitized version of a storing member's metric, or undefined if the metric must be dropped. */
 export function limitStoringMetric(metric: MeasuredMetric): MeasuredMetric | undefined {
   const { name, value } = metric
   const weight = Math.max(-MAX_WEIGHT, Math.min(Math.trunc(metric.weight), MAX_WEIGHT))
@@ -28,7 +31,10 @@ export function limitStoringMetric(metric: MeasuredMetric): MeasuredMetric | und
   return name === 'ping' ? { ...metric, weight: 0, partitionable: false, value: withOneNode(value) } : undefined
 }
 
-/** Keeps the addresses of one IPFS node, and only if they spell its ID as other nodes compare it. */
+/**
+ * Rewrites a ping so that it contains the addresses of only one IPFS node. An address is kept only if it ends in that
+ * node's ID in canonical form, because other nodes compare IDs as text.
+ */
 function withOneNode(value: string): string {
   const ping = parsePing(value)
   const ipfsId = [ping?.ipfsId].find(
@@ -36,7 +42,8 @@ function withOneNode(value: string): string {
   )
   const isOwn = (address: string): boolean => {
     const last = multiaddr(address).getComponents().at(-1)
-    // Other members trust these addresses, and a WebSocket begins with an HTTP request to whatever listens there.
+    // Other members dial these addresses. WebSocket and Unix socket addresses are dropped, because dialling a WebSocket
+    // sends an HTTP request to whatever listens there.
     if (/\/(?:wss?|unix)\//.test(address)) return false
     return last?.name === 'p2p' && last.value === ipfsId && address.endsWith(`/p2p/${ipfsId}`)
   }

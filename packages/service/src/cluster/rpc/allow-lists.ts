@@ -1,23 +1,32 @@
 /**
- * The calls between this node and peers that have no full rights, in a cluster that admits by invitation only. A method that is not listed here is
- * refused, whatever `methods.ts` says of it. Used by `peer-rpc.ts`.
+ * Lists the calls that are allowed between this node and peers without full rights in an invitation-only cluster. A
+ * method that is not listed here is refused, whatever trust level `methods.ts` gives it. Used by `peer-rpc.ts`.
  */
 
 import type { RpcMethod } from './method.ts'
 import { rpcMethods } from './methods.ts'
 
-/** `storing`: a member that only stores. `uninvited`: any other peer that knows the secret. */
+/**
+ * The kind of a peer without full rights. `storing` is a storing member, and `uninvited` is any other peer that knows
+ * the secret.
+ */
 export type PeerLimit = 'storing' | 'uninvited'
 
 const { peer, cluster, pins, tracker, monitor, health, ipfs } = rpcMethods
 
-/** The calls of features are listed here too, by their names, so that this one file shows all that such a peer can reach. */
+/**
+ * Calls that belong to features are also listed here, by name, so that this one file shows everything that a limited
+ * peer can call.
+ */
 const erasures = { listed: { name: 'Erasures.listed' }, progress: { name: 'Erasures.progress' } }
 
 const names = (...methods: readonly Pick<RpcMethod, 'name'>[]): ReadonlySet<string> =>
   new Set(methods.map(({ name }) => name))
 
-/** What they may call. The handlers of the joins check the admission, so that they can say what is missing. */
+/**
+ * The methods that limited peers may call. The join methods are allowed here because their handlers check the admission
+ * themselves, and can then tell the peer what is missing.
+ */
 export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
   uninvited: names(peer.duplicates, cluster.membership, cluster.join, cluster.joinClient),
   storing: names(
@@ -39,7 +48,10 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
   )
 }
 
-/** What they are asked: only about themselves. A false answer to other calls would stop a node, or make it give up its data. */
+/**
+ * The methods that this node may call on limited peers. They only ask a peer about itself. A false response to other
+ * calls could stop this node or make it give up its data.
+ */
 export const CALLS_TO: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
   uninvited: names(peer.info),
   storing: names(

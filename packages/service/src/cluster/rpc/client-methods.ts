@@ -1,4 +1,7 @@
-/** The calls with which clients read and change the replicated state at a server. They are a part of the table in `methods.ts`. */
+/**
+ * Declares the calls with which clients read and change the replicated state through a server. They are part of the
+ * table in `methods.ts`.
+ */
 
 import { maxTrashCids, rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
@@ -25,7 +28,10 @@ import {
   warnings
 } from './schemas.ts'
 
-/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
+/**
+ * The highest log index that the client has seen. The server waits until it has applied that index, so that a client
+ * never reads an older state.
+ */
 const after = count
 
 const asker = z.string().optional()
@@ -36,9 +42,9 @@ const trashRequest = z.object({
 })
 
 export const clientMethods = {
-  /** The pinset, for clients (`client-role/remote-pins.ts`). */
+  /** Calls with which clients read and change the pinset (`client-role/remote-pins.ts`). */
   pins: {
-    /** `kept`: the peers keep content of a removed pin of this CID. */
+    /** Returns the pin of a CID. `kept` is set if the pin was removed but the peers still keep its content. */
     get: unary(
       'Pins.get',
       'member',
@@ -47,11 +53,17 @@ export const clientMethods = {
         pin: pinRecord.optional(),
         kept: z.object({ untilMs: count, mode: pinMode }).optional(),
         isHidden: z.boolean().optional(),
-        /** Only if the API lists the pin with other options, because it also has a superseded claim. */
+        /**
+         * The pin as the API lists it. Set only if that differs from `pin`, which happens when the pin also has a
+         * superseded claim.
+         */
         listed: pinRecord.optional()
       }
     ),
-    /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */
+    /**
+     * Lists the pins, ordered by the bytes of their CIDs. With `own`, it lists only the pins that are allocated to the
+     * calling peer.
+     */
     list: stream('Pins.list', 'member', { after, own: z.boolean() }, pinRecord),
     replacements: stream(
       'Pins.replacements',
@@ -74,16 +86,16 @@ export const clientMethods = {
       },
       { pins: z.array(pinRecord), next: cid.optional() }
     ),
-    /** All changes after a log index. Does not end. */
+    /** Streams all changes of the pinset after a log index. The stream does not end. */
     changes: stream('Pins.changes', 'member', { after: after.optional() }, followed),
     refresh: unary(
       'Pins.refresh',
       'member',
       { consistency: z.enum(['default', 'linearizable']), after, tokenId: z.string().optional() },
-      // Servers up to 0.9.0 say nothing about the token.
+      // Servers up to release 0.9.0 do not send `isRevoked`.
       { stale: z.boolean(), index: count, isRevoked: z.boolean().optional() }
     ),
-    /** The replication factors and allocations that a pin with these options would get. */
+    /** Returns the replication factors and allocations that a pin with these options would get. */
     plan: unary(
       'Pins.plan',
       'member',
@@ -95,8 +107,10 @@ export const clientMethods = {
       }
     ),
     /**
-     * `again`: an earlier attempt may have been applied, with other allocations. The answer has the stored pin.
-     * Servers up to 0.12.2 ignore `replaces`, and their answer lacks `hasReplaced`.
+     * Pins a CID and returns the stored pin. `again` marks a retry: an earlier attempt may already have been applied,
+     * with different allocations.
+     *
+     * Servers up to release 0.12.2 ignore `replaces`, and their response lacks `hasReplaced`.
      */
     pin: unary(
       'Pins.pin',
@@ -104,9 +118,12 @@ export const clientMethods = {
       { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by: asker },
       writtenPin.extend({ hasReplaced: z.boolean().optional(), warnings })
     ),
-    /** Who needs a CID, in the JSON of `pinClaimsCodec`. */
+    /** Returns the claims on a CID, encoded as JSON by `pinClaimsCodec`. */
     claims: unary('Pins.claims', 'member', { cid, after }, { json: z.string() }),
-    /** One command for all. Returns the reason of each refusal, by the position of the request. `isUpload`: the claims are those of an upload. */
+    /**
+     * Pins several CIDs with a single command in the log. For each refused request, the response has its position and
+     * the reason. `isUpload` means that the claims belong to an upload.
+     */
     pinMany: unary(
       'Pins.pinMany',
       'member',
@@ -133,9 +150,12 @@ export const clientMethods = {
     /** Protects a pin against removal, or removes the protection. */
     protect: unary('Pins.protect', 'member', { cid, protected: z.boolean(), stamp, after }, writtenPin)
   },
-  /** The removed pins, for clients (`client-role/remote-trash.ts`). Entries are encoded as in `state/removed-pin.ts`. */
+  /**
+   * Calls with which clients access the trash of removed pins (`client-role/remote-trash.ts`). Entries are encoded as
+   * in `state/removed-pin.ts`.
+   */
   trash: {
-    /** `last`: only the entries after this ID. */
+    /** Lists entries of the trash. If `last` is set, the list starts after the entry with that ID. */
     list: stream('Trash.list', 'member', trashRequest.extend({ last: z.string().optional() }), encoded),
     restore: stream('Trash.restore', 'member', trashRequest, {
       cid,
@@ -146,13 +166,19 @@ export const clientMethods = {
       index: count
     }),
     purge: stream('Trash.purge', 'member', trashRequest, encoded),
-    /** The entries whose content is kept, with shards, and with those that were pinned again. */
+    /**
+     * Lists the roots of the trash entries whose content is still kept. This includes shards, and roots that were
+     * pinned again.
+     */
     kept: stream('Trash.kept', 'member', nothing, roots)
   },
-  /** The operations of `Servers`, for clients. */
+  /** Calls with which clients run the operations of the `Servers` interface. */
   servers: {
     add: unary('Servers.add', 'member', { peer: peerId }, nothing),
-    /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one. */
+    /**
+     * Allows a peer to join an invitation-only cluster. With `storing`, the call also makes the cluster invitation-only
+     * if it is not yet.
+     */
     admit: unary('Servers.admit', 'member', { peer: peerId.optional(), storing: storingCopies.optional() }, nothing),
     remove: unary('Servers.remove', 'member', { peer: peerId }, nothing),
     drain: unary('Servers.drain', 'member', { peer: peerId, draining: z.boolean() }, nothing),
@@ -167,10 +193,10 @@ export const clientMethods = {
       disks: z.array(z.object({ peer: peerId, usedBytes: z.number(), totalBytes: z.number() }))
     })
   },
-  /** The access tokens, for clients. */
+  /** Calls with which clients manage access tokens. */
   tokens: {
     create: unary('Tokens.create', 'member', { record: tokenRecord }, nothing),
-    /** For a record that servers up to 0.9.0 cannot read. */
+    /** Creates a token whose record servers up to release 0.9.0 cannot read. Those servers refuse this method. */
     createLimited: unary('Tokens.createLimited', 'member', { record: tokenRecord }, nothing),
     spend: unary('Tokens.spend', 'member', { text: z.string().max(128) }, { record: tokenRecord.optional() }),
     revoke: unary('Tokens.revoke', 'member', { id: z.string().max(64) }, nothing)

@@ -1,4 +1,7 @@
-/** The signed records of the cluster's names in a row of `Cluster.follow`. The calls of names reuse these schemas. */
+/**
+ * Schemas for the signed records of the cluster's IPNS names, as they appear in a row of `Cluster.follow`. The calls of
+ * the names feature reuse these schemas.
+ */
 
 import { MAX_RECORD_BYTES } from '@quorate/ports'
 import * as z from 'zod'
@@ -8,7 +11,10 @@ const count = z.int().nonnegative()
 
 export const id = z.string().max(128)
 
-/** CBOR has no difference between a small `bigint` and a number. */
+/**
+ * The sequence number of a record. Numbers are accepted too, because CBOR does not distinguish a small `bigint` from a
+ * number.
+ */
 export const sequence = z.union([z.bigint(), count]).transform(BigInt)
 
 export const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
@@ -17,9 +23,9 @@ export const settings = { value: z.string(), ttlMs: z.number(), lifetimeMs: z.nu
 
 export const publication = z.object({ ...settings, sequence, publishedMs: count, expiresAtMs: count })
 
-/** What has changed of the signed records. It has no keys and no labels. */
+/** The changes to the signed records. Private keys and labels are not included. */
 export const followedNames = z.object({
-  /** All names of the cluster. */
+  /** The IDs of all names in the cluster. */
   ids: z.array(id).max(MAX_NAMES),
   changed: z
     .array(

@@ -1,4 +1,7 @@
-/** How a call between peers is declared. The tables are in `methods.ts` and `client-methods.ts`. */
+/**
+ * Types and helpers for declaring calls between peers. The declarations themselves are in `methods.ts` and
+ * `client-methods.ts`.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import * as z from 'zod'
@@ -6,8 +9,8 @@ import * as z from 'zod'
 export type TrustLevel = 'open' | 'member' | 'server'
 
 /**
- * A method of the protocol. The caller (`rpc.call`, `rpc.stream`) and the handler (`rpc.handle`, `rpc.handleStream`) both refer to this object:
- * "find references" leads from one to the other.
+ * Declares one method of the protocol. The calling side (`rpc.call`, `rpc.stream`) and the handler (`rpc.handle`,
+ * `rpc.handleStream`) both refer to this object, so "find references" in an editor leads from one to the other.
  */
 export interface RpcMethod<
   Name extends string = string,
@@ -15,7 +18,7 @@ export interface RpcMethod<
   Request extends z.ZodType = z.ZodType,
   Response extends z.ZodType = z.ZodType
 > {
-  /** The name in the protocol. */
+  /** The name of the method on the wire. */
   readonly name: Name
   readonly trust: TrustLevel
   /** Whether the answer is one value or a stream of rows. */
@@ -24,7 +27,7 @@ export interface RpcMethod<
   readonly response: Response
 }
 
-/** A schema, or the schemas of the fields of an object. */
+/** Either a schema, or the field schemas of an object, which are wrapped in `z.object`. */
 type Payload = z.ZodType | z.ZodRawShape
 type SchemaOf<P extends Payload> = P extends z.ZodType ? P : P extends z.ZodRawShape ? z.ZodObject<P> : never
 
@@ -41,7 +44,7 @@ export function unary<Name extends string, Q extends Payload, S extends Payload>
   return { name, trust, kind: 'unary', request: schemaOf(request), response: schemaOf(response) }
 }
 
-/** Declares a method that answers with a stream of rows. Each frame is an array of them. */
+/** Declares a method that answers with a stream of rows. Each frame on the wire is an array of rows. */
 export function stream<Name extends string, Q extends Payload, S extends Payload>(
   name: Name,
   trust: TrustLevel,
@@ -58,7 +61,7 @@ export type MethodGroups = readonly Readonly<Record<string, RpcMethod>>[]
 export const indexMethods = (groups: MethodGroups): ReadonlyMap<string, RpcMethod> =>
   new Map(groups.flatMap((group) => Object.values(group)).map((method) => [method.name, method]))
 
-/** The limits of one call. */
+/** The abort signal and the timeout of one call. */
 export interface CallOptions extends AbortOptions {
   readonly timeoutMs?: number
 }

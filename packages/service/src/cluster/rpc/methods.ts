@@ -1,10 +1,16 @@
 /**
- * The table of the core's calls between peers, with the peers that may make them. Requests and answers are CBOR, and the receiver checks them against
- * the schemas below and in `schemas.ts`. The calls that clients make at servers are in `client-methods.ts`, and each feature
- * declares its own in its `calls.ts`.
+ * Declares the core's calls between peers, and which peers may make each call. Requests and responses are encoded as
+ * CBOR. The receiver validates them against the schemas below and in `schemas.ts`. The calls from clients to servers
+ * are in `client-methods.ts`, and each feature declares its own calls in its `calls.ts`.
  *
- * `open`: any peer that knows the cluster's secret, because a joining peer is not a member yet. `member`: servers and clients. `server`: only
- * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
+ * Each method has one of three trust levels:
+ *
+ * - `open`: any peer that knows the cluster secret may call it. This is needed because a joining peer is not a member
+ *   yet.
+ * - `member`: servers and clients may call it.
+ * - `server`: only members of the current Raft configuration may call it.
+ *
+ * Storing members may make only the calls in `allow-lists.ts`.
  */
 
 import * as z from 'zod'
@@ -54,7 +60,7 @@ import {
   statusPage
 } from './schemas.ts'
 
-/** In one answer of `Ipfs.largest`. */
+/** Maximum number of pins in one response of `Ipfs.largest`. */
 export const MAX_LARGEST = 4096
 
 const measuredPin = z.object({ cid, mode: pinMode, bytes: count })
@@ -62,14 +68,23 @@ const checkRequest = z.object({
   cid,
   mode: pinMode,
   /**
-   * `move`: another copy is about to go. `upload`: the content is added again. `shard`: it is added, and need not be read unless the peer has noticed that it
-   * had blocks of it. `removed`: the peer is to take over content of the trash. `peek`: it reads nothing.
+   * Why the copy is checked:
+   *
+   * - `move`: another copy is about to be removed.
+   * - `upload`: the same content is being uploaded again.
+   * - `shard`: a shard is being uploaded. The copy need not be read unless the peer noticed that it already had some of
+   *   its blocks.
+   * - `removed`: the peer should take over content that is in the trash.
+   * - `peek`: the peer only reports what it already knows, and reads no blocks.
    */
   reason: z.enum(['move', 'upload', 'shard', 'removed', 'peek']),
-  /** A check or a fetch counts if it has ended within this time before the call. */
+  /** The result of an earlier check or fetch is reused if it finished at most this long before the call. */
   withinMs: count
 })
-/** `checking` and `fetching`: ask again. `unread`: the peer has the pin, and was not to read it. `detail`: why the copy is not intact. */
+/**
+ * The result of checking a copy. After `checking` or `fetching`, the calling peer should ask again. `unread` means that
+ * the peer has the pin but was not asked to read its blocks. `detail` explains why the copy is not intact.
+ */
 const checkAnswer = z.object({
   state: z.enum(['intact', 'checking', 'fetching', 'failed', 'unread']),
   detail: z.string().max(1024)
@@ -81,18 +96,24 @@ export const rpcMethods = {
   peer: {
     /** Describes the called peer. */
     info: unary('Peer.info', 'open', nothing, peerInfo),
-    /** Makes a call to a client that the caller is not connected to, and returns the items of its answer (`pass-on.ts`). */
+    /**
+     * Asks a server to forward a call to a client that the calling peer is not connected to. Returns the items of that
+     * client's response (`pass-on.ts`).
+     */
     passOn: stream(
       'Peer.passOn',
       'member',
       { to: peerId, method: z.string().max(64), payload: encoded, timeoutMs: count.max(2 ** 31 - 1) },
       encoded
     ),
-    /** Lists connections to other processes with the identity of the caller (`cluster/network/sessions.ts`). */
+    /**
+     * Lists the connections to other processes that have the same identity as the calling peer
+     * (`cluster/network/sessions.ts`).
+     */
     duplicates: unary('Peer.duplicates', 'open', { session }, { duplicates: z.array(duplicate).max(MAX_DUPLICATES) })
   },
   cluster: {
-    /** Whether the caller is a member, and whether its data is up to date. */
+    /** Returns whether the calling peer is a member, and whether its consensus data is up to date. */
     membership: unary(
       'Cluster.membership',
       'open',
@@ -100,19 +121,25 @@ export const rpcMethods = {
       {
         clusterId: z.string(),
         founding,
-        /** Whether a leader has confirmed the answer, which takes a quorum. Otherwise it may be outdated. */
+        /**
+         * Whether a leader has confirmed this response, which requires a quorum. An unconfirmed response may be
+         * outdated.
+         */
         confirmed: z.boolean(),
         member: z.boolean(),
-        /** The names of the caller in the configuration. There are two while it rejoins. */
+        /** The names of the calling peer in the Raft configuration. A peer has two names while it rejoins. */
         names: z.array(nodeName).max(64),
-        /** Whether the caller is a client of the cluster. */
+        /** Whether the calling peer is a client of the cluster. */
         client: z.boolean().optional(),
-        /** Whether the caller has ever been an active member, under any name. */
+        /** Whether the calling peer has ever been an active member, under any name. */
         tookPart: z.boolean(),
-        /** Why the data of the caller must not be used: entries that it acknowledged are missing. */
+        /**
+         * Set if the calling peer's data must not be used. It explains that log entries which the peer once
+         * acknowledged are missing.
+         */
         objection: z.string().max(1024).optional(),
         peers: z.array(member),
-        /** The peer limits members that only store. Missing in older releases. */
+        /** True if the called peer enforces the limits of storing members. Older releases do not send this field. */
         knowsStoring: z.boolean().optional()
       }
     ),
@@ -124,16 +151,23 @@ export const rpcMethods = {
       { voters: z.array(peerId).max(1024) }
     ),
     /**
-     * Asks a server to form a new cluster with others (`cluster/bootstrap/bootstrap-expect.ts`). `refused`: it never will. `undecided`: it may accept later. `round` is
-     * the highest that it knows.
+     * Asks a server to accept a proposal to form a new cluster (`cluster/bootstrap/bootstrap-expect.ts`). `refused`
+     * means that the server will never accept this proposal, and `undecided` that it may accept it later. `round` is
+     * the highest round that the server has seen.
      */
     found: unary('Cluster.found', 'open', proposalSchema, {
       answer: z.enum(['accepted', 'refused', 'undecided']),
       round: z.number().int().nonnegative()
     }),
-    /** Adds the caller to the cluster. Returns once the caller is a learner in the committed configuration. */
+    /**
+     * Adds the calling peer to the cluster as a server. Returns once the peer is a learner in the committed Raft
+     * configuration.
+     */
     join: unary('Cluster.join', 'open', joiner, joined),
-    /** Makes the caller a client, or opens a new session for one. Returns the session for its writes. */
+    /**
+     * Adds the calling peer to the cluster as a client, or opens a new session for an existing client. Returns the
+     * session for its writes.
+     */
     joinClient: unary(
       'Cluster.joinClient',
       'open',
@@ -144,12 +178,15 @@ export const rpcMethods = {
         process: session,
         holdsPins: z.boolean(),
         returns: z.boolean(),
-        /** The caller expects to be a member that only stores. The servers decide whether it is one. */
+        /** The calling peer expects to be a storing member. The servers decide whether it is one. */
         onlyStores: z.boolean().optional()
       },
       { session: count }
     ),
-    /** For clients: the changes of their pins after a log index, and the members. Does not end. */
+    /**
+     * Streams to a client the list of members, and the changes of the client's pins after a log index. The stream does
+     * not end.
+     */
     follow: stream(
       'Cluster.follow',
       'member',
@@ -159,9 +196,12 @@ export const rpcMethods = {
   },
   ...clientMethods,
   consensus: {
-    /** `Cluster.join`, forwarded to the leader for `peer`. */
+    /** Forwards a `Cluster.join` request to the leader on behalf of `peer`. */
     join: unary('Consensus.join', 'server', { peer: peerId, ...joiner }, joined),
-    /** Leader only: appends operations (`state/ops.ts`) to the log. Returns the index and result of each, or why it failed. */
+    /**
+     * Leader only: appends operations (`state/ops.ts`) to the log. For each operation, it returns the log index and the
+     * result, or the reason for the failure.
+     */
     propose: unary(
       'Consensus.propose',
       'server',
@@ -177,7 +217,7 @@ export const rpcMethods = {
   },
   tracker: {
     status: unary('Tracker.status', 'member', { cid, isAwaited: z.boolean().optional() }, pinInfo),
-    /** Only the statuses of some copies, in their order. */
+    /** Returns only the status values of the given copies, in the order of the request. */
     statuses: unary(
       'Tracker.statuses',
       'member',
@@ -187,15 +227,20 @@ export const rpcMethods = {
     statusAll: stream('Tracker.statusAll', 'member', { filter: z.array(status).optional() }, listedPinInfo),
     /** The number of copies in each state. */
     count: unary('Tracker.count', 'member', nothing, z.partialRecord(status, count)),
-    /** The number of copies that the peer has to remove, because of any change that was committed before. */
+    /**
+     * Returns the number of copies that the peer still has to remove, taking into account every change that was
+     * committed before the call.
+     */
     removals: unary('Tracker.removals', 'member', nothing, { count }),
     /**
-     * The same for long lists: an item has many pins.
+     * Lists the status of copies like `statusAll`, but in a compact form for long lists: each row is a page with many
+     * pins.
      *
-     * `index`: the caller has the pinset as of this log index. It wants only the copies whose status does not follow from it. A peer that does not have
-     * the same pinset yet, or does not know `index`, sends all of them.
+     * If `index` is set, the calling peer has the pinset as of that log index, and wants only the copies whose status
+     * it cannot derive from the pinset. A peer sends all copies if it does not have the same pinset yet, or if its
+     * release does not know the field `index`.
      *
-     * `after`: the ID of a pin. The list need not have it, nor those before it.
+     * If `after` is set to the ID of a pin, the list may leave out that pin and all pins before it.
      */
     statusPages: stream(
       'Tracker.statusPages',
@@ -203,7 +248,7 @@ export const rpcMethods = {
       { filter: z.array(status).optional(), index: count.optional(), after: z.string().optional() },
       statusPage
     ),
-    /** Queues the unpins of kept content whose entries were purged from the trash. */
+    /** Makes the peer queue the unpinning of kept content whose trash entries have been purged. */
     releaseKept: unary('Tracker.releaseKept', 'member', nothing, nothing),
     /** Reads the copy of the called peer, and repairs it if it is damaged (`pins/tracker/copy-checks.ts`). */
     check: unary('Tracker.check', 'member', checkRequest, checkAnswer),
@@ -211,7 +256,7 @@ export const rpcMethods = {
     recoverAll: stream('Tracker.recoverAll', 'member', nothing, listedPinInfo)
   },
   monitor: {
-    /** Delivers the metrics of the caller. */
+    /** Delivers the metrics of the calling peer. */
     push: unary('Monitor.push', 'member', { metrics: z.array(metric).max(64) }, nothing)
   },
   health: {
@@ -220,10 +265,13 @@ export const rpcMethods = {
       cluster: z.array(peerId).max(4096),
       ipfsId: peerId.optional(),
       ipfs: z.array(peerId).max(65536),
-      /** The peer knows `Health.check`. Missing in older releases. */
+      /** True if the peer supports `Health.check`. Older releases do not send this field. */
       hasChecks: z.boolean().optional()
     }),
-    /** Dials the ports of these members, at the addresses that the called peer knows of them (`cluster/monitor/checks.ts`). */
+    /**
+     * Makes the called peer dial the ports of the given members, using the addresses that it knows for them
+     * (`cluster/monitor/checks.ts`).
+     */
     check: unary(
       'Health.check',
       'member',
@@ -237,7 +285,7 @@ export const rpcMethods = {
         hasFaultyDenylist: z.boolean().optional()
       }
     ),
-    /** For clients: the alerts, the names of all metrics, and the latest values of one. */
+    /** Gives a client the alerts, the names of all metrics, and the latest values of the requested metric. */
     report: unary(
       'Health.report',
       'member',
@@ -252,9 +300,16 @@ export const rpcMethods = {
   ipfs: {
     repoGc: stream('Ipfs.repoGc', 'member', nothing, { cid }),
     repoStat: unary('Ipfs.repoStat', 'member', nothing, { repoSizeBytes: count, storageMaxBytes: count }),
-    /** Those of the blocks that the IPFS node of the called peer has, each after its position in the request. */
+    /**
+     * Returns the requested blocks that the called peer's IPFS node has. Each row is the block's position in the
+     * request, followed by its bytes.
+     */
     blocks: stream('Ipfs.blocks', 'member', { cids: z.array(encoded).max(MAX_CIDS) }, z.tuple([count, encoded])),
-    /** Which of the pins the IPFS node has whole, a letter for each: `r` recursive, `d` direct, `-` not. `retry`: the peer tries the others at once. */
+    /**
+     * Reports which of the CIDs are completely pinned on the IPFS node. The response has one character for each CID:
+     * `r` for a recursive pin, `d` for a direct pin, and `-` for not pinned. With `retry`, the peer immediately retries
+     * the pins that are incomplete.
+     */
     pinned: unary(
       'Ipfs.pinned',
       'member',
@@ -263,7 +318,10 @@ export const rpcMethods = {
     ),
     /** Whether the called peer has all blocks of each root. */
     checkContent: unary('Ipfs.checkContent', 'member', { roots }, { states: z.array(contentState).max(MAX_ROOTS) }),
-    /** Deletes what owners have left behind (`features/owners/discard.ts`). `remaining`: the positions of the roots that the peer still has. */
+    /**
+     * Deletes content that owners have left behind (`features/owners/discard.ts`). `remaining` lists the positions of
+     * the requested roots that the peer still has.
+     */
     discard: unary(
       'Ipfs.discard',
       'server',
@@ -274,21 +332,27 @@ export const rpcMethods = {
       },
       { remaining: z.array(count).max(MAX_DISCARDED_ROOTS), canDelete: z.boolean() }
     ),
-    /** The measured sizes of pins that the called peer holds; null for unknown ones (`api/operations/sizes.ts`). */
+    /**
+     * Returns the measured sizes of pins that the called peer holds, with null for an unknown size
+     * (`api/operations/sizes.ts`).
+     */
     sizes: unary(
       'Ipfs.sizes',
       'member',
       { pins: z.array(z.object({ cid, mode: pinMode })).max(MAX_CIDS) },
       { bytes: z.array(count.nullable()).max(MAX_CIDS) }
     ),
-    /** The largest pins that the called peer has measured, the largest first. `after`: the last one of the previous answer. */
+    /**
+     * Returns the largest pins that the called peer has measured, largest first. To get the next page, set `after` to
+     * the last pin of the previous response.
+     */
     largest: unary(
       'Ipfs.largest',
       'member',
       { limit: z.number().int().min(1).max(MAX_LARGEST), after: measuredPin.optional() },
       { pins: z.array(measuredPin).max(MAX_LARGEST), isComplete: z.boolean() }
     ),
-    /** The sizes that the root blocks of pins claim, for `rebalance`; 0 for unknown ones. */
+    /** Returns the size that the root block of each pin declares, or 0 if it is unknown. Used by `rebalance`. */
     pinSizes: unary(
       'Ipfs.pinSizes',
       'member',

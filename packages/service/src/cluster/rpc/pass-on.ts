@@ -1,6 +1,6 @@
 /**
- * Lets a client call another one through a server, because two clients behind routers cannot connect to each other. The server makes the call in its own
- * name, so the called client may run any release. Used by `peer-rpc.ts`.
+ * Lets a client call another client through a server, because two clients behind NAT routers cannot connect to each
+ * other. The server makes an ordinary call as itself, so the called client may run any release. Used by `peer-rpc.ts`.
  *
  * @see docs/decisions/0044-servers-pass-on.md
  */
@@ -21,19 +21,25 @@ import { readPayload, writePayload } from './payloads.ts'
 
 const { peer, tracker, ipfs, health } = rpcMethods
 
-/** Every member may call these, and their answer does not depend on the caller. `Peer.passOn` is not among them, so there are no loops. */
+/**
+ * The methods that a server forwards. Every member may call them, and their responses do not depend on who calls.
+ * `Peer.passOn` itself is not included, so forwarding cannot loop.
+ */
 const PASSED_ON: ReadonlySet<string> = new Set(
   [peer.info, health.links, health.check, ...Object.values(tracker), ...Object.values(ipfs)].map(({ name }) => name)
 )
 
-/** The calls that a server passes on at a time: to one client, which accepts 256 from it, and in all. */
+/**
+ * Maximum number of calls that a server forwards at a time, to one client and in total. A client accepts 256 concurrent
+ * calls from a server.
+ */
 const MAX_CALLS_OF_CLIENT = 32
 const MAX_CALLS = 256
-/** As for a direct call. */
+/** The same default timeout as for a direct call. */
 const DEFAULT_TIMEOUT_MS = 10_000
-/** How often a client tries to connect to one that it calls through a server. */
+/** How often a client tries to connect directly to a client that it calls through a server. */
 const DIAL_INTERVAL_MS = 30_000
-/** The code of the error of a server that has not made the call. */
+/** The error code with which a server reports that it has not forwarded the call. */
 const NOT_PASSED_ON = 'not-passed-on'
 
 export interface PassOnComponents {
@@ -45,12 +51,15 @@ export interface PassOnComponents {
 
 export class PassOn {
   readonly #parts: PassOnComponents
-  /** The calls that this server is passing on, by client. Clients without any have no entry. */
+  /**
+   * The number of calls that this server is currently forwarding to each client. Clients without such calls have no
+   * entry.
+   */
   readonly #calls = new Map<string, number>()
   #allCalls = 0
-  /** The clients that were dialled within `DIAL_INTERVAL_MS`. */
+  /** The clients that were dialled within the last `DIAL_INTERVAL_MS`. */
   readonly #dialled = new Set<string>()
-  /** The server of the last call that timed out. It is asked last. */
+  /** The server through which a call most recently timed out. It is tried last. */
   #slowServer: string | undefined
 
   constructor(components: PassOnComponents) {
@@ -65,13 +74,16 @@ export class PassOn {
     return !this.#isConnected(to)
   }
 
-  /** The same as `stream`, for a method with one answer. */
+  /** Makes a call through a server like `stream`, for a method that has a single response. */
   async call(to: string, method: string, payload: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     for await (const item of this.stream(to, method, payload, options)) return item
     return new Uint8Array(0)
   }
 
-  /** Yields the items of the answer. Calls directly if no server passes the call on. Throws as a direct call does. */
+  /**
+   * Makes a call through a server and yields the items of the response. If no server forwards the call, it is made
+   * directly. The errors are the same as for a direct call.
+   */
   async *stream(to: string, method: string, payload: Uint8Array, options: CallOptions): AsyncGenerator<Uint8Array> {
     const { libp2p, endpoint, isServer } = this.#parts
     this.#dial(to)
@@ -96,7 +108,7 @@ export class PassOn {
     return this.#parts.libp2p.getConnections(peerIdFromString(id)).length > 0
   }
 
-  /** Later calls are direct if this succeeds. */
+  /** Tries in the background to connect to a client, so that later calls can be direct. */
   #dial(id: string): void {
     if (this.#dialled.has(id)) return
     this.#dialled.add(id)
@@ -132,13 +144,16 @@ export class PassOn {
 
 const refusal = (message: string): Error => Object.assign(new Error(message), { code: NOT_PASSED_ON })
 
-/** A server of an older release refuses the method. */
+/**
+ * Returns whether the server did not forward the call, so that another server can be tried. A server of an older
+ * release refuses `Peer.passOn` altogether.
+ */
 const isNotPassedOn = (error: unknown): boolean =>
   error instanceof RpcRefusedError ||
   (error instanceof RpcUnreachableError && error.code === 'dial-failed') ||
   (error instanceof RpcRemoteError && error.code === NOT_PASSED_ON)
 
-/** The error that a direct call would have thrown. */
+/** Converts the error of a forwarded call into the error that a direct call would have thrown. */
 function asErrorOf(to: string, method: string, timeoutMs: number, error: unknown): unknown {
   if (error instanceof RpcTimeoutError) return new RpcTimeoutError(to, method, timeoutMs)
   if (!(error instanceof RpcRemoteError)) return error

@@ -1,6 +1,6 @@
 /**
- * Encodes requests and answers as CBOR, and checks received ones against the schema of the method. Invalid bytes always give the same error
- * class, and the work and memory for them are limited. Called by `peer-rpc.ts`.
+ * Encodes requests and responses as CBOR, and validates received ones against the schema of their method. Invalid input
+ * always results in the same error class, and the work and memory spent on it are limited. Called by `peer-rpc.ts`.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -16,8 +16,9 @@ export class MalformedRpcError extends Error {
 }
 
 /**
- * Limit of values in one request or answer, including those in lists and maps. Without it, 1 MB of empty values would take seconds and hundreds
- * of megabytes to check. A frame of rows has at most 65,536 bytes plus one row.
+ * Maximum number of CBOR values in one request or response, including values inside lists and maps. Without this limit,
+ * validating 1 MB of empty values would take seconds and hundreds of megabytes. The limit is enough for a frame of
+ * rows, which has at most 65,536 bytes plus one row.
  */
 const MAX_VALUES = 131_072
 
@@ -63,5 +64,5 @@ export function readPayload<M extends RpcMethod, Part extends 'request' | 'respo
   return checked.data as Part extends 'request' ? RpcRequest<M> : RpcResponse<M>
 }
 
-/** Fields that are `undefined` are left out. */
+/** Encodes a request or response as CBOR. Fields that are `undefined` are left out. */
 export const writePayload = (value: unknown): Uint8Array => encode(value, { ignoreUndefinedProperties: true })

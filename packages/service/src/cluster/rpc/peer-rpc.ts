@@ -1,6 +1,6 @@
 /**
- * Typed calls between peers over `@quorate/wire`, with the methods of `methods.ts`. Checks whether the caller may call a method. Used by
- * `members/`, `consensus/`, `pins/` and `monitor/`.
+ * Provides typed calls between peers on top of `@quorate/wire`, using the methods declared in `methods.ts`. It also
+ * checks whether the calling peer is allowed to use a method.
  */
 
 import type { Libp2p } from '@libp2p/interface'
@@ -18,20 +18,22 @@ import { checkStoringAnswer } from './storing-answers.ts'
 
 export const RPC_PROTOCOL = '/quorate/rpc/1'
 
-/** Approximate size of a frame. Each frame of a streamed answer has many rows. */
+/** The approximate size of one frame of a streamed response. A frame contains many rows. */
 const FRAME_BYTES = 64 * 1024
 
-/** A CBOR array of items that are encoded already: of indefinite length (RFC 8949 §3.2.2). */
+/** Wraps items that are already encoded in a CBOR array of indefinite length (RFC 8949 §3.2.2). */
 const arrayOf = (items: readonly Uint8Array[]): Uint8Array =>
   Buffer.concat([Buffer.of(0x9f), ...items, Buffer.of(0xff)])
 
 export interface CallContext {
-  /** The authenticated peer ID of the caller. */
+  /** The authenticated ID of the calling peer. */
   readonly peer: string
   readonly signal: AbortSignal
 }
 
-/** The handler of a method that answers with `nothing` needs no result. */
+/**
+ * Handles a method that has a single response. If the response schema is `nothing`, the handler's result is ignored.
+ */
 export type Handler<M extends UnaryMethod> = (
   request: RpcRequest<M>,
   context: CallContext
@@ -41,11 +43,20 @@ export interface PeerRpcInit {
   readonly libp2p: Libp2p
   /** The calls of the features. A method that is neither here nor in `rpcMethods` is refused. @default none */
   readonly calls?: MethodGroups | undefined
-  /** Whether the caller is a server or a client of the cluster. */
+  /** Returns whether a peer is a server or a client of the cluster. */
   readonly isMember: (peer: string) => boolean
-  /** Whether the caller is a member of the Raft configuration in force. @default isMember */
+  /**
+   * Returns whether a peer is in the current Raft configuration.
+   *
+   * @default isMember
+   */
   readonly isServer?: (peer: string) => boolean
-  /** Whether a peer, which may be this one, is limited to the calls of `allow-lists.ts`. @default none is */
+  /**
+   * Returns the limit of a peer that may use only the calls in `allow-lists.ts`, or undefined for a peer with full
+   * rights. It is also asked about this peer itself.
+   *
+   * @default no peer is limited
+   */
   readonly limitOf?: (peer: string) => PeerLimit | undefined
 }
 
@@ -97,7 +108,8 @@ export class PeerRpc {
   /**
    * Registers the handler of a method that answers with a stream of rows.
    *
-   * @param frameBytes - rows wait until there are so many bytes. 0: each row is sent at once, for streams that are slow or do not end
+   * @param frameBytes - rows are buffered until they reach this size. Pass 0 to send each row immediately, for streams
+   *   that are slow or never end
    */
   handleStream<M extends StreamMethod>(
     method: M,
@@ -143,7 +155,7 @@ export class PeerRpc {
     }
   }
 
-  /** Calls a peer and yields the rows of its answer as they come. Errors as of `call`. */
+  /** Calls a peer and yields the rows of its response as they arrive. Throws the same errors as `call`. */
   async *stream<M extends StreamMethod>(
     peer: string,
     method: M,
@@ -167,7 +179,8 @@ export class PeerRpc {
 
   #routeTo(peer: string, method: UnaryMethod | StreamMethod): PassOn | RpcEndpoint {
     const isStoring = this.#limitOf(this.#self) === 'storing'
-    // The receiver would refuse it too, but the caller would then try all other servers.
+    // The receiver would refuse the call too. Failing here keeps the calling code from retrying it on every other
+    // server.
     if (isStoring && !CALLS_FROM.storing.has(method.name))
       throw new ApiError('forbidden', `this member only stores, and may not call ${method.name}. Ask another member`)
     const limit = this.#limitOf(peer)

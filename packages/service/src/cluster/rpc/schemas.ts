@@ -1,4 +1,4 @@
-/** The parts of the requests and answers in `methods.ts`, with their limits. */
+/** Schemas and size limits that are shared by the requests and responses in `methods.ts`. */
 
 import { orUndefined } from '@quorate/base'
 import {
@@ -76,7 +76,10 @@ const unreadableCopy = (): PinInfoShort => ({
   priorityPin: false
 })
 
-/** In a list, an item with an unknown form is shown as an error, so that the other items remain readable. */
+/**
+ * A `PinInfo` in a list. An item in an unknown format becomes an item with an error status, so that the rest of the
+ * list stays readable.
+ */
 export const listedPinInfo = z.union([
   pinInfo,
   z.object({ cid }).transform(
@@ -99,12 +102,15 @@ const copyLabel = pinInfoShort
   .pick({ peername: true, ipfsPeerId: true, ipfsPeerAddresses: true })
   .transform((label): CopyLabel => ({ ...label, ipfsPeerId: label.ipfsPeerId }))
 
-/** Many items of a list (`pins/status/status-pages.ts`). */
+/** One page of a status list, with many pins (`pins/status/status-pages.ts`). */
 export const statusPage = z.object({
-  /** Set on the first page if the pins that are not listed are settled. */
+  /**
+   * Set on the first page if the list leaves out copies whose status follows from the pinset. It describes the peer for
+   * those copies.
+   */
   others: copyLabel.optional(),
   pins: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
-  /** What many of the pins share. */
+  /** The distinct copy statuses on this page. Many pins can refer to the same entry. */
   copies: z.array(
     z.union([
       pinInfoShort
@@ -188,7 +194,10 @@ export const raftPeer = z
 
 export const session = z.string().regex(/^[0-9a-f]{32}$/)
 
-/** A peer's name in the configuration, and its start, as in the hello of `@quorate/raft`. */
+/**
+ * A peer's name in the Raft configuration. `nodeStart` below identifies one start of the peer. Both are the same as in
+ * the hello message of `@quorate/raft`.
+ */
 export const nodeName = z.string().min(1).max(256)
 export const nodeStart = z.object({
   boot: count,
@@ -197,17 +206,17 @@ export const nodeStart = z.object({
   lastIndex: count.optional()
 })
 
-/** Limit of pins whose sizes are requested at a time. */
+/** Maximum number of pins in one request of `Ipfs.pinSizes`. */
 export const MAX_PIN_SIZES = 64
 
-/** Limit of duplicates in one answer. */
+/** Maximum number of duplicate identities in one response. */
 export const MAX_DUPLICATES = 64
 
 export const duplicate = z.object({ session, address: z.string().max(1024) })
 
 export const member = z.object({ id: peerId, peername, addresses: multiaddrs })
 
-/** Missing in older releases. */
+/** The datacenter of a joining peer. Older releases do not send it. */
 export const datacenter = z.string().max(64).optional()
 
 /** The request of a joining peer. */
@@ -219,13 +228,19 @@ export const joiner = {
   session,
   /** A random ID for the new data folder. It becomes part of the node name. */
   incarnation: z.string().regex(/^[0-9a-f]{32}$/),
-  /** The cluster of its valid data, and its name there. */
+  /**
+   * Set if the peer has valid consensus data. It names the cluster of that data, and the peer's Raft name in that
+   * cluster.
+   */
   current: z.object({ clusterId: z.string().max(128), name: nodeName }).optional(),
-  /** It was a member and rejoins by itself. */
+  /** True if the peer was a member before and is rejoining automatically. */
   returns: z.boolean().optional()
 }
 
-/** See `cluster/consensus/founding-id.ts`. Missing in older releases, and while the cluster has none. */
+/**
+ * The founding ID of the cluster (`cluster/consensus/founding-id.ts`). It is missing if the sender runs an older
+ * release, or if the cluster has no founding ID yet.
+ */
 export const founding = z.object({ id: z.string().max(128), foundedAtMs: count.exactOptional() }).optional()
 
 export const joined = z.object({
@@ -237,14 +252,17 @@ export const joined = z.object({
   proof: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= MAX_PROOF_BYTES)
 })
 
-/** A pin as `state/pin-codec.ts` writes it. */
+/** A pin in the encoding of `state/pin-codec.ts`. */
 export const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
-/** A request or an answer of another method. */
+/** Bytes that are decoded elsewhere, such as the request of a forwarded call. */
 export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
-/** An access token as `state/access-token.ts` writes it. */
+/** An access token in the encoding of `state/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
-/** The sizes are checked by `checkPin` when the pin is complete. */
+/**
+ * The names of the pin options that a request has stated explicitly. The sizes of the options below are not limited
+ * here, because `checkPin` checks them once the pin is complete.
+ */
 export const statedOptions = z.array(z.enum(pinOptionNames)).max(pinOptionNames.length).readonly()
 export const pinOptions = z
   .object({
@@ -262,13 +280,16 @@ export const pinOptions = z
   })
   .transform((options): PinOptions => ({ ...options, expireAtMs: options.expireAtMs, pinUpdate: options.pinUpdate }))
 
-/** `PinPart` of `ports.ts`. */
+/** The schema of `PinPart` in `@quorate/ports`. */
 export const pinPart = z.object({ type: z.enum(['meta-pin', 'shard-pin']), reference: cid.optional() })
 
-/** Limit of requests in one call of a client that pins many CIDs. */
+/** Maximum number of pin requests in one call of `Pins.pinMany`. */
 export const MAX_PINS_AT_ONCE = 100
 
-/** The number of a write in the session of a client (`SessionStamp`). The same write has the same number at every server. */
+/**
+ * Identifies a write within a client's session (`SessionStamp`). A write keeps its stamp when it is retried on another
+ * server.
+ */
 export const stamp = z.object({ session: count, sequence: count, answeredThrough: count })
 
 export const storingCopies = z.enum(['counted', 'uncounted'])
@@ -283,46 +304,58 @@ const memberState = member.extend({
   holdsPins: z.boolean(),
   storing: storingCopies.optional(),
   ipfsAddresses: multiaddrs,
-  /** Those of `ipfsAddresses` that belong to other datacenters, and the IPFS nodes there that may read here. Missing in older releases. */
+  /**
+   * The entries of `ipfsAddresses` that belong to other datacenters. `farReaders` lists the IPFS nodes of other
+   * datacenters that may read content from this one. Older releases send neither field.
+   */
   farAddresses: multiaddrs.optional(),
   farReaders: z.array(peerId).max(4096).optional()
 })
 
-/** What happened since the previous row. */
-/** What a write has warned of. Servers up to 0.12.2 send none. */
+/** The warnings that a write produced. Servers up to release 0.12.2 do not send them. */
 export const warnings = z.array(z.tuple([z.string(), cid])).optional()
 
-/** See `Hidden` in `ports/src/pins.ts`. */
+/** Whether a change concerns a pin that the API does not list. See `Hidden` in `ports/src/pins.ts`. */
 const hidden = z.enum(['now', 'already']).optional()
 
+/** One row of `Cluster.follow` or `Pins.changes`. It describes what has changed since the previous row. */
 export const followed = z.object({
   /** The server has applied the log up to this index. */
   index: count,
-  /** The number of pins there. */
+  /** The number of pins in the pinset at that index. */
   pinCount: count,
   leader: peerId.optional(),
   foundingId: z.string().max(128).optional(),
-  /** The cluster admits by invitation only. */
+  /** True if the cluster is invitation-only. */
   inviteOnly: z.boolean().optional(),
-  /** Changes of pins that the caller holds, or held before; of all pins for `Pins.changes`. */
+  /**
+   * The changed pins. `Cluster.follow` sends only pins that the calling peer holds or held before the change.
+   * `Pins.changes` sends all pins.
+   */
   changes: z.array(
     z.discriminatedUnion('type', [
       z.object({ type: z.literal('pin'), pin: pinRecord, hidden }),
       z.object({ type: z.literal('unpin'), pin: pinRecord, hidden }),
-      /** Changes are missing: the caller has to compare everything. */
+      /** Some changes are missing from the stream, so the calling peer must compare its pins with the whole pinset. */
       z.object({ type: z.literal('restored') })
     ])
   ),
-  /** All members, if one has changed. */
+  /** The full list of members. Sent only if a member has changed. */
   members: z.array(memberState).max(8192).optional(),
-  /** All access tokens without limits, if one has changed. */
+  /** The full list of the access tokens that have no limits. Sent only if a token has changed. */
   tokens: z.array(tokenRecord).max(MAX_TOKENS).optional(),
-  /** In place of `tokens`, for callers that ask for it. From a row with `isFirst` to the next with `isLast`, they replace all tokens. */
+  /**
+   * Sent instead of `tokens` to peers that ask for it. The rows from one with `isFirst` to the next one with `isLast`
+   * together replace the whole list of tokens.
+   */
   tokenChanges: z
     .object({ isFirst: z.boolean(), added: z.array(tokenRecord), removed: z.array(z.string()), isLast: z.boolean() })
     .optional(),
   names: followedNames.optional(),
-  /** The changes of the denied blocks, up to a row with `isLast`. From a row with `isFirst` on, they replace all. Without `erasedIndex`, the denial has ended. */
+  /**
+   * Changes to the denied blocks. A batch of changes may span several rows, and ends with `isLast`. A batch that begins
+   * with `isFirst` replaces the whole list. A change without `erasedIndex` means that the denial was lifted.
+   */
   denials: z
     .object({
       isFirst: z.boolean(),
@@ -343,7 +376,7 @@ export const healthMetric = z.object({
   expireAtMs: z.number()
 })
 
-/** Limits of the peers that one call asks to check, and of the stalled pins in its answer. */
+/** Maximum number of peers in one request of `Health.check`, and of stalled pins in its response. */
 export const MAX_CHECKED_PEERS = 12
 export const MAX_STALLED_PINS = 16
 
@@ -356,7 +389,7 @@ export const portCheck = z.object({
   error: z.string().max(4096)
 })
 
-/** Limit of operations in one call. */
+/** Maximum number of operations in one call of `Consensus.propose`. */
 export const MAX_PROPOSED_OPS = 1024
 
 export const proposeOutcome = z.union([
@@ -365,15 +398,20 @@ export const proposeOutcome = z.union([
 ])
 export type ProposeOutcome = z.infer<typeof proposeOutcome>
 
-/** In one call of a backup, or for sizes. */
+/** Maximum number of CIDs in one call that takes a list, such as a request for blocks, statuses or sizes. */
 export const MAX_CIDS = 1024
-/** In one call about the content of removed pins. */
+/** Maximum number of roots in one call about the content of removed pins. */
 export const MAX_ROOTS = 512
-/** With the longest CIDs, one request to discard content has almost the 4 MiB that a message may have. */
+/**
+ * The limits of one `Ipfs.discard` request. With the longest CIDs, a full request is just below the message size limit
+ * of 4 MiB.
+ */
 export const MAX_DISCARDED_BLOCKS = 12_000
 export const MAX_DISCARDED_ROOTS = 2048
 export const MAX_SPARED_ROOTS = 6000
-/** The time limit of such a request. A node reads all its pins before it deletes anything. */
+/**
+ * The timeout of an `Ipfs.discard` request. It is long because a node reads all its pins before it deletes anything.
+ */
 export const DISCARD_MS = 3_600_000
 
 export const pinMode = z.enum(['recursive', 'direct'])

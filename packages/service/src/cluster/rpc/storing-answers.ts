@@ -1,6 +1,7 @@
 /**
- * Checks the answers of members that only store more strictly than the schemas do. The API passes these values on, and its callers cannot read a list
- * with one invalid ID or time. So such a member could break `status` and `peers rm` for the whole cluster. Used by `peer-rpc.ts`.
+ * Validates the responses of storing members more strictly than the schemas do. The HTTP API passes these values on,
+ * and its callers cannot parse a list that contains even one invalid ID or time. Without this check, a storing member
+ * could break `status` and `peers rm` for the whole cluster. Used by `peer-rpc.ts`.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -11,14 +12,21 @@ const ADDRESS_KEYS = /^(?:addresses|ipfsPeerAddresses|clusterPeersAddresses|orig
 /** The end of the year 9999. */
 export const MAX_TIME_MS = 253_402_300_799_999
 const MAX_BYTES = 2 ** 52
-/** The sum over all members is still exact. */
+/**
+ * The largest count that a member may report. It is low enough that the sum over all members is still an exact integer.
+ */
 const MAX_COUNT = 2 ** 40
 
-/** @param answer - has passed the schema of its method. @throws {Error} naming the first invalid field */
+/**
+ * Checks the IDs, addresses and numbers in a response, recognizing each by the name of its field.
+ *
+ * @param answer - a response that has already passed the schema of its method
+ * @throws {Error} whose message names the first invalid field
+ */
 export function checkStoringAnswer(answer: unknown, key = ''): void {
   if (Array.isArray(answer)) for (const item of answer) checkStoringAnswer(item, key)
   else if (typeof answer !== 'object') checkValue(answer, key)
-  // The keys of metadata are data.
+  // Metadata is skipped, because its keys are chosen by users and are not field names.
   else if (answer !== null && !(answer instanceof Uint8Array) && key !== 'metadata')
     for (const [name, value] of Object.entries(answer)) {
       // The addresses of a port check are free text.

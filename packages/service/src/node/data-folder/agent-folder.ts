@@ -1,6 +1,6 @@
 /**
- * Prepares the folder of `quorate-service agent`, which does not need `init`. Writes a `service.json` and an `identity.json` if they do not
- * exist. Called by `agent/run.ts`.
+ * Prepares the data folder for `quorate-service agent`, which can start without a previous `init`. Called by
+ * `agent/run.ts`.
  */
 
 import { exists } from '@quorate/base/disk'
@@ -11,10 +11,11 @@ import { newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 
 /**
- * Sets no secret unless `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.
+ * Writes `service.json` and `identity.json` if they do not exist. The configuration gets a secret only if
+ * `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.
  *
- * @param name - how the user has named the folder, such as `-data-dir`
- * @returns whether a configuration was written
+ * @param name - the option with which the user specified the folder, such as `-data-dir`, for error messages
+ * @returns whether a new configuration was written
  */
 export async function prepareAgentFolder(folder: string, env: Environment, name = 'the data folder'): Promise<boolean> {
   const layout = folderLayout(folder)

@@ -1,6 +1,8 @@
 /**
- * `client.json` is what a client remembers of its cluster: the ID of the cluster, and where its servers are. A client that restarts finds them here.
- * If the file is lost, the client joins again with `--bootstrap`. `denied.json` has the CIDs that it last knew as denied.
+ * Reads and writes the two files in which a client remembers its cluster across restarts.
+ *
+ * `client.json` contains the cluster ID and the addresses of the servers. If the file is lost, the client must join
+ * again with `--bootstrap`. `denied.json` contains the last list of denied CIDs that the client received.
  */
 
 import { rm } from 'node:fs/promises'
@@ -13,14 +15,19 @@ const DENIED_FILE = 'denied.json'
 
 const schema = z.object({
   clusterId: z.string().min(1).max(128),
-  /** An operator has removed the client. It does not join again by itself. */
+  /** True if an operator has removed the client from the cluster. A removed client does not rejoin by itself. */
   removed: z.boolean(),
   servers: z.array(z.object({ id: z.string().max(128), addresses: z.array(z.string().max(1024)).max(256) })).max(1024)
 })
 
 export type ClientRecord = z.infer<typeof schema>
 
-/** @returns undefined if this peer was never a client. @throws {DamagedFileError | StartError} */
+/**
+ * Reads `client.json`.
+ *
+ * @returns undefined if this peer was never a client
+ * @throws {DamagedFileError | StartError} if the file is damaged or cannot be read
+ */
 export const readClientFile = (folder: string): Promise<ClientRecord | undefined> =>
   readChecked(join(folder, CLIENT_FILE), schema)
 
@@ -34,7 +41,12 @@ export async function removeClientFile(folder: string): Promise<void> {
 const deniedSchema = z.object({ clusterId: z.string(), cids: z.array(z.string()) })
 type DeniedRecord = z.infer<typeof deniedSchema>
 
-/** @throws {DamagedFileError | StartError} */
+/**
+ * Reads `denied.json`.
+ *
+ * @returns undefined if the file does not exist
+ * @throws {DamagedFileError | StartError} if the file is damaged or cannot be read
+ */
 export const readDeniedFile = (folder: string): Promise<DeniedRecord | undefined> =>
   readChecked(join(folder, DENIED_FILE), deniedSchema)
 

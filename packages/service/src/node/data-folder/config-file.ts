@@ -1,19 +1,25 @@
-/** Writes `service.json` and `identity.json`. `config/src/load.ts` and `identity.ts` read them. */
+/**
+ * Writes the JSON files that users may edit: `service.json` and `identity.json`. They are read by `config/src/load.ts`
+ * and `identity.ts`.
+ */
 
 import { replaceFile } from '@quorate/base/disk'
 import { editJson, type JsonObject, readTextFile } from '@quorate/config'
 import { folderLayout } from './paths.ts'
 
 /**
- * Writes a document as the `service.json` of a folder. See {@link saveJson}.
+ * Writes a document as the `service.json` of a folder, in the way that {@link saveJson} describes.
  *
- * @param folder must exist
+ * @param folder - the data folder, which must exist
  */
 export async function saveConfig(folder: string, document: JsonObject): Promise<void> {
   await saveJson(folderLayout(folder).config, document, '  ')
 }
 
-/** Writes a file atomically, in UTF-8, and readable only by its owner. An existing file keeps its comments, layout and line ends. */
+/**
+ * Writes a JSON file atomically in UTF-8, readable only by the system user that owns it. If the file exists, its
+ * comments, layout and line endings are preserved.
+ */
 export async function saveJson(path: string, document: JsonObject, indent: string): Promise<void> {
   const written = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return ''

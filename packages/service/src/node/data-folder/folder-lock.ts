@@ -21,15 +21,21 @@ export interface FolderLock {
   release(): void
 }
 
-/** The locks that this process holds. Without this reference, garbage collection could close a database and release its lock. */
+/**
+ * The locks that this process holds. Without these references, JavaScript's garbage collector could close a database
+ * and so release its lock.
+ */
 const held = new Set<DatabaseSync>()
 
 const busy = 5
 const notADatabase = 26
 
 /**
- * @param folder must exist
- * @throws {ConfigFolderError} `LOCKED` if this or another process holds the lock; `LOCK_FAILED` if the file cannot be locked
+ * Takes the lock of a data folder without waiting.
+ *
+ * @param folder - the data folder, which must exist
+ * @throws {ConfigFolderError} `LOCKED` if this or another process holds the lock, or `LOCK_FAILED` if the file cannot
+ *   be locked
  */
 export function lockFolder(folder: string): FolderLock {
   const file = folderLayout(folder).lock
@@ -67,8 +73,8 @@ function lockError(file: string, error: unknown): ConfigFolderError {
 }
 
 /**
- * Returns the ID of the process that holds the lock, for the error message. Undefined if the system does not provide it. Only Linux does,
- * within a container.
+ * Returns the ID of the process that holds the lock, for the error message. The result is undefined if the system does
+ * not reveal the ID. Only Linux reveals it, and only for a process in the same container.
  */
 function pidWithLock(file: string): number | undefined {
   try {

@@ -1,19 +1,25 @@
 /**
- * The stores of a data folder and the versions of their formats. `markers.ts` writes this table into each folder, and `docs/reference/data-folder.md` shows it.
+ * Lists the stores in a data folder and the version of each store's format. `markers.ts` writes these versions into
+ * marker files (`formats.json`) in each data folder, and `docs/reference/data-folder.md` shows the table.
  *
- * Rules for a new format:
+ * To introduce a new format, follow these rules:
  *
- * 1. It gets a number above all that its store has ever had, and the current version becomes a predecessor, which stays readable.
- * 2. It is written only after the feature level of the cluster has risen (`state/feature-levels.ts`). Until then an operator may go back to the
- *    previous release.
- * 3. The marker names it before the first byte of it is written. Older releases then refuse the folder before they change anything.
- * 4. A folder with it is added to `test/e2e/folders/`.
+ * 1. Give it a version number higher than any that the store has ever had. The current version becomes a predecessor,
+ *    and must stay readable.
+ * 2. Write the new format only after the feature level of the cluster has risen (`state/feature-levels.ts`). Until then
+ *    an operator may go back to the previous release.
+ * 3. Record the new version in the marker before writing any data in the new format. Older releases then refuse the
+ *    folder before they change anything.
+ * 4. Add a folder in the new format to `test/e2e/folders/`.
  */
 
 import { StartError } from '@quorate/config/errors'
 
 export interface StoreFormat {
-  /** The marker that names the store. `ipfs/` has its own, because it is often on another disk. */
+  /**
+   * The marker file that records the version of this store. `ipfs/` has its own marker, because it is often on another
+   * disk.
+   */
   readonly marker: 'peer' | 'ipfs'
   /** The version that this release writes. */
   readonly version: number
@@ -26,7 +32,7 @@ export const storeFormats = {
   config: { marker: 'peer', version: 1, predecessors: [] },
   /** `membership.json`, `client.json`, and the files in `raft/` that name the cluster and its members. */
   membership: { marker: 'peer', version: 1, predecessors: [] },
-  /** The segments, the base and the hard state in `raft/`. */
+  /** The Raft log in `raft/`: its segments, its base and the hard state. */
   log: { marker: 'peer', version: 1, predecessors: [] },
   snapshots: { marker: 'peer', version: 1, predecessors: [{ version: 2, opening: 'read without its digest' }] },
   state: { marker: 'peer', version: 1, predecessors: [{ version: 2, opening: 'read without its digest' }] },
@@ -41,15 +47,18 @@ export const storeFormats = {
 
 export type StoreName = keyof typeof storeFormats
 
-/** The lowest number that a store has never had. It is not always `version + 1`, because state and snapshots had 2 before they had 1. */
+/**
+ * Returns the lowest version number above all that the store has ever had. This is not always `version + 1`, because
+ * the state and the snapshots used version 2 before they used version 1.
+ */
 export function nextVersion(store: StoreName): number {
   const { version, predecessors }: StoreFormat = storeFormats[store]
   return Math.max(version, ...predecessors.map((earlier) => earlier.version)) + 1
 }
 
-/** A newer release has written the folder. */
+/** Thrown when a data folder was written by a newer release, in a format that this release cannot read. */
 export class NewerFormatError extends StartError {
-  /** @param what - the store or file, and what is newer about it */
+  /** @param what - names the store or file, and says what is newer about it */
   constructor(what: string, options?: ErrorOptions) {
     super(
       `a newer release of Quorate has written this folder: ${what}. Nothing was changed. Use that release, or a later one`,
@@ -58,7 +67,11 @@ export class NewerFormatError extends StartError {
   }
 }
 
-/** @throws {NewerFormatError} if no release up to this one has used the version */
+/**
+ * Checks that this release knows the given format version of a store.
+ *
+ * @throws {NewerFormatError} if the version is higher than any that this or an earlier release has used
+ */
 export function refuseNewerVersion(store: StoreName, version: number, path: string): void {
   const next = nextVersion(store)
   if (version < next) return

@@ -1,4 +1,7 @@
-/** `founding.json` has the founding ID of the cluster whose content this peer stores. It outlasts the consensus data and the membership. */
+/**
+ * Reads and writes `founding.json`, which contains the founding ID of the cluster whose content this peer stores. The
+ * file remains when the peer loses its consensus data or its membership.
+ */
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,7 +10,10 @@ import { DamagedFileError, readChecked, writeChecked } from './group-file.ts'
 
 const FILE = 'founding.json'
 
-/** @returns undefined if the file is missing or damaged. It is written again once the peer takes part in its cluster */
+/**
+ * Returns the stored founding ID, or undefined if the file is missing or damaged. The peer writes the file again once
+ * it takes part in its cluster.
+ */
 export async function readFoundingId(folder: string): Promise<string | undefined> {
   try {
     return (await readChecked(join(folder, FILE), z.object({ id: z.string() })))?.id
@@ -17,7 +23,7 @@ export async function readFoundingId(folder: string): Promise<string | undefined
   }
 }
 
-/** @param id - undefined if the cluster has none */
+/** Stores the founding ID. If `id` is undefined because the cluster has no founding ID, the file is deleted. */
 export async function writeFoundingId(folder: string, id: string | undefined): Promise<void> {
   if (id === undefined) await rm(join(folder, FILE), { force: true })
   else if (id !== (await readFoundingId(folder))) await writeChecked(folder, FILE, { id })

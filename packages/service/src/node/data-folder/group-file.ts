@@ -1,14 +1,17 @@
 /**
- * Small files that say which cluster this peer belongs to:
+ * Reads and writes the small files that record which cluster this peer belongs to:
  *
- * - `raft/group.json` is part of the consensus data. It names the cluster of that data, and this peer's name in the Raft configuration.
- *   When the data is moved to a backup, the file moves with it.
- * - `membership.json` says whether this peer is a member or was removed. It stays when the consensus data is moved or lost. A member
- *   without data then rejoins under a new name, and a removed peer does not start. Neither forms a new cluster (`cluster/bootstrap/plan.ts` decides).
- * - `raft/promise.json` says which new cluster this server has promised to form (`bootstrap-expect.ts`), until it has done so.
+ * - `raft/group.json` is part of the consensus data. It names the cluster that the data belongs to, and this peer's
+ *   name in the Raft configuration. When the data is moved to a backup, the file moves with it.
+ * - `membership.json` records whether this peer is a member or was removed. It remains when the consensus data is moved
+ *   or lost. A member without data then rejoins under a new name, and a removed peer refuses to start. In both cases
+ *   the peer does not form a new cluster (see `cluster/bootstrap/plan.ts`).
+ * - `raft/promise.json` records which new cluster this server has promised to form
+ *   (`cluster/bootstrap/bootstrap-expect.ts`). It matters only until the cluster is formed.
  *
- * The files have a checksum, and are replaced atomically and synced. `group.json` also has a copy, which is used if the file is damaged or
- * missing, because nothing else says which cluster the data belongs to. `membership.json` has no copy: an operator deletes it to start a new cluster.
+ * Each file has a checksum, and is replaced atomically and synced. `group.json` has a second copy, which is used if the
+ * file is damaged or missing, because nothing else records which cluster the data belongs to. `membership.json` has no
+ * copy, because an operator deletes it to start a new cluster.
  */
 
 import { createHash, randomBytes } from 'node:crypto'
@@ -24,15 +27,21 @@ import * as z from 'zod'
 const groupSchema = z.object({
   clusterId: z.string().min(1).max(128),
   incarnation: z.string().regex(/^[0-9a-f]{32}$/),
-  /** This peer's name in the configuration. Absent: its peer ID alone, as of the first members by `init_peerset`. */
+  /**
+   * This peer's name in the Raft configuration. If absent, the name is the plain peer ID, as it is for the first
+   * members of a cluster that was formed from `init_peerset`.
+   */
   name: z.string().min(1).max(256).optional(),
-  /** Why this data must not be used any more, according to the other members. */
+  /** The reason why this data must not be used any more, as reported by the other members. */
   quarantined: z.string().max(1024).optional(),
-  /** Of a peer that joined: who was a member then, at an index of the log, and its proof in base64 (`grants.ts`). */
+  /**
+   * Set if this peer joined an existing cluster. It contains the log index of the join, the members at that index, and
+   * the proof of the join in base64 (`cluster/consensus/grants.ts`).
+   */
   joined: z
     .object({ index: z.number().int().nonnegative(), peers: z.array(z.string().max(128)), proof: z.string().max(8192) })
     .optional(),
-  /** The first members that `--bootstrap-expect` found. Absent for other clusters. */
+  /** The first members of a cluster that was formed with `--bootstrap-expect`. Absent for other clusters. */
   founders: z.array(z.string().max(128)).max(64).optional(),
   /** Set by `quorate-service recover`: the peers that should rejoin the recovered cluster. */
   awaited: z.array(z.string().max(128)).max(1024).optional()
@@ -46,29 +55,35 @@ export const proposalSchema = z.object({
 })
 const promiseSchema = z.object({ round: z.number().int().nonnegative(), accepted: proposalSchema.optional() })
 
-/** A new cluster that these servers may form together. A later proposal has a higher round. */
+/** A proposal that the listed servers form a new cluster together. A later proposal has a higher round number. */
 export type Proposal = z.infer<typeof proposalSchema>
-/** The highest round that this server knows, and the proposal that it has accepted. */
+/** The highest round number that this server has seen, and the proposal that it has accepted, if any. */
 export type BootstrapPromise = z.infer<typeof promiseSchema>
 
-/** Which cluster the consensus data is of, and the random incarnation ID of that data. */
+/**
+ * The content of `group.json`: the cluster that the consensus data belongs to, and the random incarnation ID of that
+ * data.
+ */
 export type Group = z.infer<typeof groupSchema>
-/** What this peer was when it last knew. */
+/** The content of `membership.json`: the last known state of this peer's membership. */
 export type MembershipRecord = z.infer<typeof membershipSchema>
 
 const GROUP_FILE = 'group.json'
 const GROUP_COPY_FILE = 'group-copy.json'
 const MEMBERSHIP_FILE = 'membership.json'
-/** May be in the folder of a server that has no consensus data yet. */
+/** The file with a server's bootstrap promise. It may exist in a `raft/` folder that has no consensus data yet. */
 export const PROMISE_FILE = 'promise.json'
 
-/** A file is damaged, and so is its copy if it has one. */
+/** Thrown when a file is damaged and has no intact copy. */
 export class DamagedFileError extends StartError {}
 
-/** A new cluster of one peer that grows by joins. */
+/** Returns a random ID for a new cluster that starts with one peer and grows as others join. */
 export const randomClusterId = (): string => randomBytes(16).toString('hex')
 
-/** The cluster ID for a fixed peerset. It is a hash of the list, so that all peers compute the same ID without a message. */
+/**
+ * Returns the cluster ID for a fixed list of first members. The ID is a hash of the list, so all peers compute the same
+ * ID without communicating.
+ */
 export function clusterIdOfPeerset(peers: readonly string[]): string {
   return createHash('sha256')
     .update('quorate peerset\n')
@@ -79,30 +94,40 @@ export function clusterIdOfPeerset(peers: readonly string[]): string {
 
 export const newIncarnation = (): string => randomBytes(16).toString('hex')
 
-/** For a first member by `init_peerset`. Its name is its peer ID, because that is all the other peers know of it. */
+/**
+ * Creates the group record for one of several first members of a new cluster. Its Raft name is its plain peer ID,
+ * because the other first members know nothing else about it.
+ */
 export const bootstrapGroup = (clusterId: string): Group => ({ clusterId, incarnation: newIncarnation() })
 
-/** For any other new data folder: a name that was never used before. */
+/**
+ * Creates the group record for any other new consensus data. The peer gets a Raft name that has never been used before.
+ */
 export const newGroup = (clusterId: string, peer: string, incarnation = newIncarnation()): Group => ({
   clusterId,
   incarnation,
   name: nodeNameOf(peer, incarnation)
 })
 
-/** This peer's name in the configuration, as the data has it. */
+/** Returns the name that this peer has in the Raft configuration, according to its consensus data. */
 export const nameIn = (group: Group, peer: string): NodeId => group.name ?? peer
 
-/** Part of the checksums of the log, so that log files of another cluster, or of an earlier data folder of this peer, are rejected. */
+/**
+ * Returns the seed of the log's checksums. The seed ensures that log files of another cluster, or of an earlier data
+ * folder of this peer, are rejected.
+ */
 export const seedOf = (group: Group): Uint8Array => Buffer.from(`${group.clusterId}/${group.incarnation}`)
 
 /**
- * @returns undefined if there is neither the file nor its copy
- * @throws {DamagedFileError} when what is there of the two is damaged
- * @throws {StartError} when it cannot be read
+ * Reads `group.json`, or its copy if the file is damaged or missing.
+ *
+ * @returns undefined if neither the file nor its copy exists
+ * @throws {DamagedFileError} if at least one of the two files exists, but neither is intact
+ * @throws {StartError} if a file cannot be read
  */
 export const readGroup = async (raftFolder: string): Promise<Group | undefined> => (await readBoth(raftFolder)).group
 
-/** As `readGroup`, and writes the file and its copy again unless both are sound and the same. */
+/** Reads the group like `readGroup`. Unless the file and its copy are both intact and equal, it also rewrites both. */
 export async function mendGroup(raftFolder: string): Promise<Group | undefined> {
   const { group, isWhole } = await readBoth(raftFolder)
   if (group !== undefined && !isWhole) await writeGroup(raftFolder, group)
@@ -114,9 +139,11 @@ export async function writeGroup(raftFolder: string, group: Group): Promise<void
 }
 
 /**
- * @returns undefined if there is no such file
- * @throws {DamagedFileError} when it is damaged
- * @throws {StartError} when it cannot be read
+ * Reads `membership.json`.
+ *
+ * @returns undefined if the file does not exist
+ * @throws {DamagedFileError} if the file is damaged
+ * @throws {StartError} if the file cannot be read
  */
 export const readMembership = (folder: string): Promise<MembershipRecord | undefined> =>
   readChecked(join(folder, MEMBERSHIP_FILE), membershipSchema)
@@ -124,17 +151,22 @@ export const readMembership = (folder: string): Promise<MembershipRecord | undef
 export const writeMembership = (folder: string, record: MembershipRecord): Promise<void> =>
   writeChecked(folder, MEMBERSHIP_FILE, record)
 
-/** @returns undefined if this server has not been asked to form a cluster yet. @throws {DamagedFileError} */
+/**
+ * Reads `promise.json`.
+ *
+ * @returns undefined if this server has not been asked to form a cluster yet
+ * @throws {DamagedFileError} if the file is damaged
+ */
 export const readPromise = (raftFolder: string): Promise<BootstrapPromise | undefined> =>
   readChecked(join(raftFolder, PROMISE_FILE), promiseSchema)
 
 export const writePromise = (raftFolder: string, promise: BootstrapPromise): Promise<void> =>
   writeChecked(raftFolder, PROMISE_FILE, promise)
 
-/** The peer was never a member of a cluster, as far as it knows from now on. */
+/** Deletes `membership.json`, so that the peer forgets that it was ever a member of a cluster. */
 export const removeMembership = (folder: string): Promise<void> => rm(join(folder, MEMBERSHIP_FILE), { force: true })
 
-/** `isWhole`: both files hold it. */
+/** Reads `group.json` and its copy. `isWhole` is true if both files have the same content. */
 async function readBoth(raftFolder: string): Promise<{ readonly group: Group | undefined; readonly isWhole: boolean }> {
   const [group, copy] = await Promise.all(
     [GROUP_FILE, GROUP_COPY_FILE].map((name) =>
@@ -153,11 +185,11 @@ async function readBoth(raftFolder: string): Promise<{ readonly group: Group | u
 }
 
 /**
- * Reads a file with a checksum.
+ * Reads a JSON file that has a checksum, and validates it against the schema.
  *
- * @returns undefined if there is no such file
- * @throws {DamagedFileError} when it is damaged
- * @throws {StartError} when it cannot be read
+ * @returns undefined if the file does not exist
+ * @throws {DamagedFileError} if the file is damaged
+ * @throws {StartError} if the file cannot be read
  */
 export async function readChecked<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   let bytes: Uint8Array
@@ -166,7 +198,7 @@ export async function readChecked<T>(path: string, schema: z.ZodType<T>): Promis
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') return undefined
-    // EIO: the disk has a bad sector there.
+    // EIO means that the file lies on a bad sector, so it is treated as damaged.
     const Failure = code === 'EIO' ? DamagedFileError : StartError
     throw new Failure(`Cannot read ${path}: ${errorMessage(error)}`, { cause: error })
   }
@@ -175,7 +207,7 @@ export async function readChecked<T>(path: string, schema: z.ZodType<T>): Promis
   return read.data
 }
 
-/** Replaces a file by one with a checksum, atomically and synced. */
+/** Writes a JSON file with a checksum. The file is replaced atomically and synced to disk. */
 export async function writeChecked(folder: string, name: string, value: object): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
   await replaceFile(join(folder, name), encodeCheckedJson(value), { mode: 0o600 })

@@ -1,9 +1,10 @@
 /**
- * Reads and writes `identity.json`, which contains the private key and the peer ID in the format of IPFS Cluster. New peers get an Ed25519 key. Existing
- * RSA and secp256k1 keys also work. Called by `init` and by the daemon.
+ * Reads and writes `identity.json`, which contains the private key and the peer ID in the format of IPFS Cluster. New
+ * peers get an Ed25519 key. Existing RSA and secp256k1 keys also work. Called by `init` and by the daemon.
  *
- * `CLUSTER_ID` and `CLUSTER_PRIVATEKEY` override the file. Before version 0.11, IPFS Cluster stored both in the `cluster` section of `service.json`.
- * They are copied from there to `identity.json`.
+ * The variables `CLUSTER_ID` and `CLUSTER_PRIVATEKEY` override the file. Before version 0.11, IPFS Cluster stored the
+ * ID and the key in the `cluster` section of `service.json`. If they are found there, they are copied to
+ * `identity.json`.
  */
 
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys'
@@ -22,7 +23,10 @@ import { ConfigFolderError, fileFault } from '@quorate/config/errors'
 import { saveJson } from './config-file.ts'
 import { folderLayout } from './paths.ts'
 
-/** In the folder itself, `init` would also replace `service.json`, and with it the secret of the cluster. */
+/**
+ * The advice names a new folder, because running `init` in the existing folder would also replace `service.json` and
+ * the cluster secret in it.
+ */
 const ADVICE =
   'Put back a copy of the file, or set CLUSTER_ID and CLUSTER_PRIVATEKEY. To get a new identity, run `quorate-service --config NEW-FOLDER init`, ' +
   'and copy its identity.json'
@@ -33,18 +37,21 @@ export async function createIdentity(): Promise<Identity> {
   return { peerId: peerIdFromPrivateKey(privateKey), privateKey }
 }
 
-/** Writes `identity.json`, readable only by its owner. */
+/** Writes `identity.json`, readable only by the system user that owns it. */
 export async function saveIdentity(folder: string, { peerId, privateKey }: Identity): Promise<void> {
   const json = {
     id: peerId.toString(),
     private_key: Buffer.from(privateKeyToProtobuf(privateKey)).toString('base64')
   }
-  // Four spaces, as in IPFS Cluster.
+  // The file is indented with four spaces, as in IPFS Cluster.
   await saveJson(folderLayout(folder).identity, json, '    ')
 }
 
 /**
- * @throws {ConfigFolderError} `NO_IDENTITY` if there is none, `BAD_IDENTITY` if the key is invalid or does not match the ID
+ * Loads the identity of the peer from the environment or from the data folder.
+ *
+ * @throws {ConfigFolderError} `NO_IDENTITY` if no identity is found, or `BAD_IDENTITY` if the key is invalid or does
+ *   not match the ID
  */
 export async function loadIdentity(folder: string, env: Environment): Promise<Identity> {
   const { identity: file, config } = folderLayout(folder)
@@ -63,7 +70,10 @@ export async function loadIdentity(folder: string, env: Environment): Promise<Id
   return identity
 }
 
-/** Returns `id` and `private_key` of a file, or of an object in it. Undefined if the file does not exist or has neither. */
+/**
+ * Reads the fields `id` and `private_key` from a JSON file, or from the named section of the file. Returns undefined if
+ * the file does not exist or has neither field.
+ */
 async function readKeys(file: string, section?: string): Promise<{ id?: string; private_key?: string } | undefined> {
   let text = ''
   let json: unknown

@@ -1,9 +1,10 @@
 /**
- * Creates a configuration folder for `quorate-service init`: `service.json`, `peerstore`, and `identity.json` if it does not exist. Called by
- * the command line, the demo and tests.
+ * Creates a configuration folder for `quorate-service init`. It writes `service.json` and `peerstore`, and also
+ * `identity.json` if that file does not exist yet. Called by the command line, the demo and tests.
  *
- * There are two differences from IPFS Cluster. The new configuration is checked as the daemon would check it before anything is written. An
- * existing peerstore file keeps its lines, whereas `init --force` of IPFS Cluster empties it.
+ * This differs from IPFS Cluster in two ways. First, nothing is written until the new configuration has passed the same
+ * checks as in the daemon. Second, an existing peerstore file keeps its lines, whereas `init --force` of IPFS Cluster
+ * empties it.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -33,15 +34,24 @@ import { PeerstoreFile } from './peerstore-file.ts'
 import { closeNewFolder } from './permissions.ts'
 
 export interface InitOptions {
-  /** Created if it does not exist. */
+  /** The configuration folder. It is created if it does not exist. */
   readonly folder: string
-  /** The values of the `CLUSTER_*` variables are written into the file. */
+  /** The environment. The values of its `CLUSTER_*` variables are written into `service.json`. */
   readonly env: Environment
-  /** The IPFS node. @default the Kubo of `CLUSTER_IPFSHTTP_NODEMULTIADDRESS`, or else the embedded one */
+  /**
+   * The IPFS node to use.
+   *
+   * @default the Kubo daemon named by `CLUSTER_IPFSHTTP_NODEMULTIADDRESS`, or the embedded node if that variable is not
+   *   set
+   */
   readonly ipfs?: IpfsChoice
   /** Addresses of the other first members, each ending in `/p2p/<peer ID>`. @default none */
   readonly peers?: readonly string[]
-  /** The secret of the cluster, in hexadecimal. Called only if `CLUSTER_SECRET` is not set. @default a random one */
+  /**
+   * Supplies the cluster secret in hexadecimal. It is called only if `CLUSTER_SECRET` is not set.
+   *
+   * @default a random secret
+   */
   readonly secret?: () => Promise<string>
   /** Use free ports instead of the default ones. @default false */
   readonly randomPorts?: boolean
@@ -54,8 +64,10 @@ export interface InitOptions {
 }
 
 /**
+ * Writes the files of a new configuration folder.
+ *
  * @returns false if `confirmOverwrite` declined
- * @throws {ConfigError} if an option or an environment variable is invalid. Nothing has been written then
+ * @throws {ConfigError} if an option or an environment variable is invalid. In that case nothing has been written
  * @throws {ConfigFolderError} if the folder is in use, or its identity cannot be read
  */
 export async function initFolder(options: InitOptions): Promise<boolean> {
@@ -79,7 +91,8 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
     const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
 
     await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
-    // The configuration comes last, because scripts repeat an interrupted `init` only if it is missing.
+    // The configuration is written after the identity, because scripts repeat an interrupted `init` only if
+    // `service.json` is missing.
     const isNewIdentity = !(await exists(layout.identity))
     if (isNewIdentity) await saveIdentity(folder, identity)
     await saveConfig(folder, document)
@@ -101,7 +114,10 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
   }
 }
 
-/** For a configuration that only names a source. The identity is written. */
+/**
+ * Returns a warning about the `CLUSTER_*` variables that are not stored when `service.json` only names a source URL.
+ * The variables of the identity need no warning, because `identity.json` is still written.
+ */
 function notWritten(env: Environment): readonly string[] {
   const names = Object.keys(env).filter((name) => /^CLUSTER_(?!(?:ID|PRIVATEKEY|CREDENTIALS)$)/.test(name))
   if (names.length === 0) return []
@@ -121,12 +137,12 @@ async function makeDocument(options: InitOptions, peers: readonly string[]): Pro
   if (options.randomPorts === true) await replacePorts(document)
   const cluster = objectAt(document, ['cluster'])!
   cluster.secret = randomBytes(32).toString('hex')
-  // Set before the environment is applied, so that a variable can override it.
+  // The peer list is set before the environment is applied, so that a variable can override it.
   const raft = objectAt(document, ['consensus', 'raft'])!
   const ids = new Set(peers.flatMap((address) => peerIdOf(address) ?? []))
   if (ids.size > 0) raft.init_peerset = [...ids]
   applyEnvironment(document, options.env)
-  // The variable comes first, so that scripts that set it are not asked for input.
+  // `CLUSTER_SECRET` takes precedence, so that scripts that set it are not asked for input.
   if (options.secret !== undefined && options.env.CLUSTER_SECRET === undefined) {
     const secret = (await options.secret()).trim()
     if (!/^[\da-fA-F]{64}$/.test(secret)) {
@@ -169,7 +185,10 @@ async function replacePorts(document: JsonObject): Promise<void> {
   }
 }
 
-/** Finds different free ports, by listening on all of them at the same time. Another process may take one of them afterwards. */
+/**
+ * Finds `count` distinct free ports by listening on all of them at the same time. Another process may still take one of
+ * them afterwards.
+ */
 async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '0.0.0.0'))
   await Promise.all(servers.map((server) => once(server, 'listening')))

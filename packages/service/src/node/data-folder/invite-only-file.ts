@@ -1,6 +1,7 @@
 /**
- * `invite-only.json` says that the cluster of this node admits by invitation only, and names its full members. The node needs both from its first
- * connection on, which is before it has the replicated state. Used by `cluster/access/trust.ts`.
+ * Reads and writes `invite-only.json`. The file records that this node's cluster is invitation-only, and lists its full
+ * members (all except storing members). The node needs this information from its first connection on, before it has the
+ * replicated state. Used by `cluster/access/trust.ts`.
  */
 
 import { join } from 'node:path'
@@ -11,7 +12,11 @@ const FILE = 'invite-only.json'
 
 const schema = z.object({ members: z.array(z.string().max(128)) })
 
-/** @returns undefined if the secret admits peers. @throws {DamagedFileError | StartError} */
+/**
+ * Returns the peer IDs of the full members, or undefined if the cluster is not known to be invitation-only.
+ *
+ * @throws {DamagedFileError | StartError} if the file is damaged or cannot be read
+ */
 export const readInviteOnly = async (folder: string): Promise<readonly string[] | undefined> =>
   (await readChecked(join(folder, FILE), schema))?.members
 

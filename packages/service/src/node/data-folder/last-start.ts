@@ -1,9 +1,11 @@
 /**
- * `last-start.json` says under which name, in which datacenter and on which port a node last started, and where its REST API listens. Options and files
- * outside the folder may set these, so nothing else in the folder knows them. `consul-settings.ts` and `node/data-folder/running-peer.ts` read the file, and
- * `agent/run.ts` writes it.
+ * Reads and writes `last-start.json`, which records the name, datacenter and port with which a node last started, and
+ * the address of its REST API. These settings may come from options or from files outside the data folder, so no other
+ * file in the folder records them. `agent/run.ts` writes the file. `agent/process/consul-settings.ts` and
+ * `running-peer.ts` read it.
  *
- * A member without this file last ran without Consul's keys. A damaged file counts as missing.
+ * If a member has no such file, its last run did not use Consul's configuration keys. A damaged file is treated as
+ * missing.
  */
 
 import { join } from 'node:path'
@@ -15,18 +17,24 @@ import { readChecked, readMembership, writeChecked } from './group-file.ts'
 
 const FILE = 'last-start.json'
 
-/** The settings that a member keeps, by the long name of their option. */
+/** The settings that a member keeps across restarts, identified by the long names of their options. */
 export const KEPT_OPTIONS = ['datacenter', 'node', 'serf-lan-port'] as const
 
 const schema = z.object({
   inUse: z.record(z.enum(KEPT_OPTIONS), z.string()),
-  /** The value of Consul's key when it was last in use. It counts again after a start with another option. */
+  /**
+   * For each setting, the value that Consul's configuration key had when the key was last in effect. That value applies
+   * again after a start in which another option overrode the key.
+   */
   followed: z.partialRecord(z.enum(KEPT_OPTIONS), z.string()),
-  /** Whether the secret was ever derived from a gossip key. */
+  /** Whether the cluster secret was ever derived from a Consul gossip key. */
   usedEncrypt: z.boolean(),
-  /** Refused keys that the node had already when a release ignored them. They do not stop it. */
+  /**
+   * Consul keys that are normally refused, but that the node already had under a release that ignored them. They do not
+   * prevent the node from starting.
+   */
   tolerated: z.array(z.string()),
-  /** Releases before 0.13.0 write neither the ID nor the API. */
+  /** Releases before 0.13.0 write neither `peerId` nor `restApi`. */
   peerId: z.string().optional(),
   restApi: z.object({ address: z.string(), https: z.boolean() }).optional()
 })
@@ -36,7 +44,7 @@ type LastStart = z.infer<typeof schema>
 export const readLastStart = (folder: string): Promise<LastStart | undefined> =>
   readChecked(join(folder, FILE), schema).catch(() => undefined)
 
-/** Writes the file if it has changed. The caller must hold the lock of the folder. */
+/** Writes `last-start.json` if its content has changed. The caller must hold the lock of the folder. */
 export async function saveLastStart(
   config: ServiceConfig,
   flags: readonly ConfigFlag[],
@@ -63,7 +71,7 @@ export async function saveLastStart(
   if (!isDeepStrictEqual(record, last)) await writeChecked(config.folder, FILE, record)
 }
 
-/** The first address of the REST API. Undefined if it has none. */
+/** Returns the first listen address of the REST API, or undefined if the API has no address. */
 export function restApiOf({ api: { restapi } }: ServiceConfig): LastStart['restApi'] {
   const address = restapi?.httpListenMultiaddress[0]
   return address === undefined ? undefined : { address, https: restapi?.sslCertFile !== undefined }
@@ -75,17 +83,23 @@ export const keptValues = ({ cluster }: ServiceConfig): LastStart['inUse'] => ({
   'serf-lan-port': cluster.listenMultiaddress[0]?.split('/').at(-1) ?? ''
 })
 
-/** The case of a name does not matter, as in DNS. */
+/** Compares two values of a setting. As with DNS names, case is ignored. */
 export const isSame = (value: unknown, kept: string | undefined): boolean =>
   typeof value === 'string' && value.toLowerCase() === kept?.toLowerCase()
 
-/** What the node of this folder is in its cluster. Undefined if it is in none. The start itself reports damaged files. */
+/**
+ * Returns the role that the node of this folder has in its cluster, or undefined if it is not in a cluster. Damaged
+ * files are ignored here, because a later step of the start reports them.
+ */
 export async function roleIn(folder: string): Promise<'server' | 'client' | undefined> {
   if ((await readMembership(folder).catch(() => undefined))?.state === 'member') return 'server'
   return (await readClientFile(folder).catch(() => undefined))?.removed === false ? 'client' : undefined
 }
 
-/** Those of the refused keys that do not stop the node of this folder. */
+/**
+ * Returns the refused Consul keys that are tolerated for the node of this folder, and so do not prevent it from
+ * starting.
+ */
 export async function toleratedIn(folder: string, refused: readonly string[]): Promise<readonly string[]> {
   if (refused.length === 0 || (await roleIn(folder)) === undefined) return []
   const last = await readLastStart(folder)

@@ -1,9 +1,10 @@
 /**
- * The files `formats.json` and `ipfs/formats.json`, which name the format of each store (`formats.ts`). Every command reads them before it locks the
- * folder, and the daemon writes them.
+ * Reads and writes the marker files `formats.json` and `ipfs/formats.json`, which record the format version of each
+ * store (`formats.ts`). Every command reads the markers before it locks the folder, and the daemon writes them.
  *
- * A marker has a checksum, so damage cannot look like a newer format. A damaged or missing marker is ignored: the first two releases write none, and the
- * log, the snapshots and the state also contain their own versions (`stored-versions.ts`).
+ * A marker has a checksum, so damage cannot be mistaken for a newer format. A damaged or missing marker is ignored, for
+ * two reasons: the first two releases wrote no markers, and the log, the snapshots and the state also contain their own
+ * versions (`state/stored-versions.ts`).
  */
 
 import { mkdir, readFile } from 'node:fs/promises'
@@ -18,29 +19,30 @@ import { folderLayout } from './paths.ts'
 
 const MARKER_FILE = 'formats.json'
 
-/** The version of each store, by its name. */
+/** Maps the name of each store to its format version. */
 const markerSchema = z.record(z.string(), z.int())
 
 const pathOf = (folder: string, marker: StoreFormat['marker']): string =>
   join(marker === 'ipfs' ? folderLayout(folder).ipfs : folder, MARKER_FILE)
 
 /**
- * Locks a folder, unless a marker names a newer format. The markers are read first, because locking may create a file.
+ * Locks a data folder after checking that this release can read it. The markers are read first, because locking may
+ * create a file.
  *
- * @throws {NewerFormatError}
- * @throws {ConfigFolderError} as `lockFolder`
+ * @throws {NewerFormatError} if a marker names a newer format
+ * @throws {ConfigFolderError} if the folder cannot be locked (see `lockFolder`)
  */
 export async function lockDataFolder(folder: string): Promise<FolderLock> {
   for (const path of [pathOf(folder, 'peer'), pathOf(folder, 'ipfs')]) {
     for (const [store, version] of Object.entries(await readMarker(path))) {
-      // A newer release may add a store that this one does not need.
+      // Unknown stores are ignored, because a newer release may add a store that this release does not need.
       if (Object.hasOwn(storeFormats, store)) refuseNewerVersion(store as StoreName, version, path)
     }
   }
   return lockFolder(folder)
 }
 
-/** Writes a marker, unless it is up to date. It keeps the stores that only newer releases know. */
+/** Writes a marker unless it is already up to date. Entries for stores that only newer releases know are preserved. */
 export async function writeMarker(folder: string, marker: StoreFormat['marker']): Promise<void> {
   const path = pathOf(folder, marker)
   const found = await readMarker(path)
@@ -53,12 +55,16 @@ export async function writeMarker(folder: string, marker: StoreFormat['marker'])
   await replaceFile(path, encodeCheckedJson(versions), { mode: 0o644 })
 }
 
-/** Returns no stores if the marker is missing or damaged. @throws other errors of the system, because the marker may name a newer format */
+/**
+ * Reads the versions in a marker. Returns an empty record if the marker is missing or damaged.
+ *
+ * @throws any other file system error, because the unreadable marker might name a newer format
+ */
 async function readMarker(path: string): Promise<Record<string, number>> {
   try {
     return markerSchema.safeParse(decodeCheckedJson(await readFile(path))).data ?? {}
   } catch (error) {
-    // EIO: the disk has a bad sector there.
+    // EIO means that the file lies on a bad sector, so it is treated as damaged.
     if (['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return {}
     throw error
   }

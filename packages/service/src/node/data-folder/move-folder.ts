@@ -1,6 +1,6 @@
 /**
- * Moves a folder, also to another file system, because `raft.data_folder` may be on another disk. Called to back up old data
- * (`cluster/bootstrap/back-up-data.ts`, `cluster/bootstrap/recover.ts`).
+ * Moves a folder, even to another file system, because `raft.data_folder` may be on a separate disk. Used to back up
+ * old data (`cluster/bootstrap/back-up-data.ts`, `cluster/bootstrap/recover.ts`).
  */
 
 import { cp, readdir, rename, rm } from 'node:fs/promises'
@@ -9,10 +9,11 @@ import { errorCode } from '@quorate/base'
 import { exists, syncFile, syncFolder } from '@quorate/base/disk'
 
 /**
- * Renames the folder if possible. Otherwise this copies it, syncs the copy, and then deletes the original. After a crash at least one of them
- * is complete.
+ * Renames the folder if possible. Otherwise it copies the folder, syncs the copy, and then deletes the original. After
+ * a crash, at least one of the two folders is complete.
  *
- * @param to must not exist, unless an earlier call was interrupted; its parent folder must exist
+ * @param to - the new path, whose parent folder must exist. The path itself must not exist, unless an earlier call was
+ *   interrupted
  */
 export async function moveFolder(from: string, to: string): Promise<void> {
   try {

@@ -1,4 +1,7 @@
-/** The `service.json` of a new folder, and what its owner must know about it. Called by `init.ts` and for the folder of an agent. */
+/**
+ * Creates the content of `service.json` for a new data folder, and the messages that explain it to the operator. Called
+ * by `init.ts` and `agent-folder.ts`.
+ */
 
 import { spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
@@ -17,14 +20,17 @@ import {
 } from '@quorate/config'
 import { ConfigError } from '@quorate/config/errors'
 
-/** The share of the disk for content. The rest is for the pinset, the log, and the other programs of the machine. */
+/**
+ * The fraction of the disk that content may use by default. The rest is left for the pinset, the log and other programs
+ * on the machine.
+ */
 const CONTENT_SHARE = 0.8
 
 /**
- * The defaults for this machine. The caller sets the secret and applies the environment.
+ * Returns the default configuration for this machine. The caller then sets the secret and applies the environment.
  *
- * @param folder - must exist
- * @param chosen - the IPFS node that the user has named. Without one, the environment decides
+ * @param folder - the data folder, which must exist
+ * @param chosen - the IPFS node that the user has chosen. If it is undefined, the environment decides
  * @throws {ConfigError} if the address of Kubo is invalid
  */
 export async function newDocument(folder: string, env: Environment, chosen?: IpfsChoice): Promise<JsonObject> {
@@ -52,7 +58,7 @@ async function choiceOfEnvironment(folder: string, env: Environment): Promise<Ip
   return { kind: 'ipfshttp', nodeMultiaddress }
 }
 
-/** Tells the owner of a new folder where content goes, how much of it, and who can read it. */
+/** Returns messages that tell the operator where content is stored, how much can be stored, and who can read it. */
 export function describeIpfsNode({ folder, ipfsConnector: node }: ServiceConfig): readonly string[] {
   if (node.kind === 'ipfshttp') return [`the IPFS node is the Kubo at ${node.nodeMultiaddress}.`]
   const space = spaceOf(folder)

@@ -1,45 +1,52 @@
 /**
- * The `peerstore` file: addresses of other peers, one per line, in the order in which they are tried. The daemon reads it when it starts, and
- * writes it when addresses change. `init` and operators edit it while the daemon is stopped.
+ * Reads and writes the `peerstore` file, which lists addresses of other peers, one per line, in the order in which they
+ * are tried. The daemon reads the file at startup and writes it when addresses change. `init` and operators edit it
+ * while the daemon is stopped.
  *
- * The daemon replaces only the lines below a marker, which it appends to a file without one. IPFS Cluster rewrites the whole file when it
- * stops, which deletes comments and the addresses of peers that were offline.
+ * The daemon replaces only the lines below a marker line, and appends the marker if the file has none. In contrast,
+ * IPFS Cluster rewrites the whole file when it stops, which deletes comments and the addresses of peers that were
+ * offline.
  */
 
 import { errorCode, errorMessage, Lock } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { lineEndOf, peerAddressFault, readTextFile } from '@quorate/config'
 
-/** The first words of the marker. The daemon finds the marker by them, so that a later version can change the rest. */
+/**
+ * The first words of the marker line. The daemon recognizes the marker by these words alone, so a later version can
+ * change the rest of the line.
+ */
 const markerStart = '# Learned by quorate-service'
 const marker = `${markerStart}; everything below this line is replaced when addresses change. Your own lines go above it.`
 
 export interface PeerstoreContents {
-  /** In the order of the file, without duplicates. */
+  /** The valid addresses in the order of the file, without duplicates. */
   readonly addresses: readonly string[]
-  /** Lines that are meant as addresses and are not valid. Line numbers start at 1. */
+  /** Lines that look like addresses but are not valid. Line numbers start at 1. */
   readonly problems: readonly { readonly line: number; readonly text: string; readonly reason: string }[]
 }
 
-/** One peerstore file. Concurrent writes run one after the other. */
+/** Gives access to one peerstore file. Concurrent writes run one after the other. */
 export class PeerstoreFile {
   readonly path: string
   readonly #writing = new Lock()
 
-  /** @param path absolute; the file need not exist */
+  /** @param path - the absolute path of the file, which need not exist */
   constructor(path: string) {
     this.path = path
   }
 
-  /** A missing file counts as empty. */
+  /** Reads and parses the file. A missing file is treated as empty. */
   async read(): Promise<PeerstoreContents> {
     return parsePeerstore((await this.#text()) ?? '')
   }
 
   /**
-   * Replaces the addresses below the marker, except for those that are already above it. The file is not written if nothing changes.
+   * Replaces the addresses below the marker. Addresses that already appear above the marker are left out. The file is
+   * not written if nothing changes.
    *
-   * @param learned addresses that end in `/p2p/<peer ID>`, in the order in which they are tried; only those of members, so that the file stays small
+   * @param learned - addresses that end in `/p2p/<peer ID>`, in the order in which they should be tried. Pass only
+   *   addresses of members, so that the file stays small
    */
   write(learned: readonly string[]): Promise<void> {
     return this.#enqueue((text) => {
@@ -76,7 +83,7 @@ export class PeerstoreFile {
     })
   }
 
-  /** Undefined if there is no file. */
+  /** Returns the text of the file, or undefined if the file does not exist. */
   async #text(): Promise<string | undefined> {
     try {
       return await readTextFile(this.path)
@@ -88,15 +95,17 @@ export class PeerstoreFile {
 }
 
 /**
- * Reads the text of a peerstore file. As in IPFS Cluster, a line that does not begin with a slash is a comment. An address after a bullet, a number or a
- * quote is reported, because it was probably copied from a list.
+ * Parses the text of a peerstore file. As in IPFS Cluster, a line that does not begin with a slash is a comment.
+ * However, an address that follows a bullet, a number or a quotation mark is reported as a problem, because it was
+ * probably copied from a list.
  */
 export function parsePeerstore(text: string): PeerstoreContents {
   const addresses = new Set<string>()
   const problems: { line: number; text: string; reason: string }[] = []
   for (const [at, line] of linesOf(text).entries()) {
     const address = addressIn(line)
-    // `>>` of PowerShell appends UTF-16 to a file of any encoding, and that of other shells UTF-8.
+    // A file can mix encodings: whatever its own encoding is, `>>` appends UTF-16 in PowerShell and UTF-8 in other
+    // shells.
     const isMixed = address.includes('/\0') || /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
     if (!isMixed && !/^(?:[-*•–]\s*|\d+[.)]\s*|["'`“„‘])?\/(?!\/)/.test(address)) continue
     const reason = isMixed ? 'the file mixes encodings. Save it as UTF-8' : peerAddressFault(address)
@@ -106,10 +115,13 @@ export function parsePeerstore(text: string): PeerstoreContents {
   return { addresses: [...addresses], problems }
 }
 
-/** The line without a comment at its end, and without the invisible characters of text from web pages. */
+/**
+ * Removes a trailing comment from a line, and also the invisible characters that text copied from web pages may
+ * contain.
+ */
 const addressIn = (line: string): string => line.replace(/\s#.*|\p{Cf}/gu, '').trim()
 
-/** The lines, without the empty one after the last line break. */
+/** Splits a text into lines, without an empty line after the final line break. */
 function linesOf(text: string): readonly string[] {
   const lines = text.split(/\r\n|\r|\n/)
   return lines.at(-1) === '' ? lines.slice(0, -1) : lines

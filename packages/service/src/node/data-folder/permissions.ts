@@ -1,8 +1,10 @@
 /**
- * Closes the data folder to other users of the machine. Quorate creates it that way, but an operator, a package or a volume may have made it first.
- * Called by `init.ts`, and by the daemon at each start.
+ * Removes the permissions of other system users from the data folder. Quorate creates the folder without such
+ * permissions, but an operator, a package or a volume may have created it first. Called by `init.ts`, and by the daemon
+ * at each start.
  *
- * A folder with the set-group-ID bit stays open to its group, because that is how `fsGroup` of Kubernetes gives a volume to a pod.
+ * A folder with the set-group-ID bit keeps its group permissions, because Kubernetes uses them to give a pod access to
+ * a volume (`fsGroup`).
  */
 
 import { chmod, stat } from 'node:fs/promises'
@@ -15,26 +17,29 @@ const GROUP = 0o070
 const OTHERS = 0o007
 const OTHERS_ENTER = 0o001
 const SET_GROUP_ID = 0o2000
-/** Marks a folder that all users share, such as `/tmp`. */
+/** The sticky bit, which marks a folder that all users share, such as `/tmp`. Such a folder is never changed. */
 const STICKY = 0o1000
 
 /**
- * For a folder that gets its configuration. One that its owner has opened only to a group stays as it is.
+ * Restricts the permissions of a folder that is about to get its configuration. A folder that is accessible only to its
+ * owner and its group is left unchanged.
  *
- * @param hasSocket - whether other users must be able to reach a Unix socket in it
+ * @param hasSocket - whether other users must be able to reach a Unix socket in the folder
  */
 export async function closeNewFolder(folder: string, hasSocket: boolean): Promise<void> {
   const closed = (mode: number): number => {
     if (hasSocket) return OTHERS - OTHERS_ENTER
     return (mode & OTHERS) === 0 ? 0 : allButOwner(mode)
   }
-  // The root of a volume belongs to another user. `closeStores` protects what is in it.
+  // This fails for the root folder of a volume, which belongs to another user. `closeStores` still protects the stores
+  // in it.
   await removeBits(folder, closed).catch(() => undefined)
 }
 
 /**
- * Closes the stores of a peer and their backups, and warns of those that stay open. Others can still pass through the data folder itself, because they
- * may use a socket or a file of the operator in it.
+ * Restricts the permissions of a peer's stores and their backups, and logs a warning for each store that cannot be
+ * restricted. Other users can still traverse the data folder itself, because they may need a socket in it, or a file
+ * that the operator has put there.
  */
 export async function closeStores(folder: string, raftFolder: string, logger: Pick<Logger, 'warn'>): Promise<void> {
   await removeBits(folder, () => OTHERS - OTHERS_ENTER).catch(() => undefined)

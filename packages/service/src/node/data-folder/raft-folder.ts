@@ -1,6 +1,7 @@
 /**
- * Checks the folder of consensus data, and renames it as a backup. Called by the daemon before it opens the log, after a confirmed join,
- * and when this peer was removed. `@quorate/raft` reads and writes the contents.
+ * Checks the folder with the consensus data, and backs it up by renaming it. The daemon uses this before it opens the
+ * log, after a confirmed join, and when this peer was removed. The contents of the folder are read and written by
+ * `@quorate/raft`.
  *
  * IPFS Cluster deletes the folder if it has no snapshot yet, which loses the log. Quorate always renames it.
  */
@@ -11,7 +12,10 @@ import { errorCode } from '@quorate/base'
 import { syncFolder } from '@quorate/base/disk'
 import { ConfigFolderError } from '@quorate/config/errors'
 
-/** Whether the folder has the data of IPFS Cluster: its log (`raft.db`), or only a snapshot, as after its command `state import`. */
+/**
+ * Returns whether the folder contains Raft data of IPFS Cluster. That is either its log (`raft.db`) or only a snapshot,
+ * which is what its command `state import` leaves.
+ */
 export async function isIpfsClusterRaft(dataFolder: string): Promise<boolean> {
   if ((await namesIn(dataFolder)).includes('raft.db')) return true
   const snapshots = join(dataFolder, 'snapshots')
@@ -35,22 +39,22 @@ export async function refuseForeignRaft(dataFolder: string): Promise<void> {
   )
 }
 
-/** @param number - 0 is the newest */
+/** Returns the path of a backup of the Raft folder. Backup number 0 is the newest. */
 export const backupFolder = (dataFolder: string, number = 0): string => `${dataFolder}.old.${number}`
 
 /**
- * Renames the folder to `<folder>.old.0`; older backups move up by one, `.old.0` to `.old.1` and so on. If there are
- * `backupsRotate` backups already, the oldest one is deleted.
+ * Renames the folder to `<folder>.old.0`. Older backups are renumbered first: `.old.0` becomes `.old.1`, and so on. If
+ * there are already `backupsRotate` backups, the oldest is deleted.
  *
- * A crash loses no data, but may leave a gap in the numbers, which the next call closes.
+ * A crash loses no data. It may leave a gap in the numbers, which the next call closes.
  *
- * @param backupsRotate how many backups to keep, at least 1
- * @returns the path of the backup; undefined if there was nothing to move
+ * @param backupsRotate - how many backups to keep, at least 1
+ * @returns the path of the backup, or undefined if there was nothing to back up
  */
 export async function backUpRaft(dataFolder: string, backupsRotate: number): Promise<string | undefined> {
   const names = await namesIn(dataFolder)
   if (names.length === 0) return undefined
-  // Disk space that the log reserves (`openDiskReserve`). A backup does not need it.
+  // The ballast file only reserves disk space for the log (`openDiskReserve`), so a backup does not need it.
   await rm(join(dataFolder, 'ballast'), { force: true })
   const backup = (number: number): string => backupFolder(dataFolder, number)
   const taken = new Set((await namesIn(dirname(dataFolder))).map((name) => join(dirname(dataFolder), name)))
@@ -66,7 +70,7 @@ export async function backUpRaft(dataFolder: string, backupsRotate: number): Pro
   return backup(0)
 }
 
-/** A missing folder counts as empty. */
+/** Lists the names in a folder. A missing folder is treated as empty. */
 export async function namesIn(folder: string): Promise<readonly string[]> {
   try {
     return await readdir(folder)

@@ -1,8 +1,10 @@
 /**
- * Finds the REST API of the peer that runs in a folder. Called by `state-command.ts` and `migrate-source-command.ts`.
+ * Finds the REST API of the peer that is running in a data folder. Called by `cli/state-command.ts` and
+ * `features/move-in/copy-pins/command.ts`.
  *
- * `service.json` does not always have its address, because `--client-addr`, `--config-dir` and the variables of the daemon can move the API. Another
- * peer may then listen on the configured address, and a command must not read or change the pins of that peer's cluster.
+ * The address in `service.json` is not always correct, because `--client-addr`, `--config-dir` and the daemon's
+ * environment variables can override it. A different peer may then be listening on the configured address, and a
+ * command must not read or change the pins of that peer's cluster.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -14,10 +16,11 @@ import { readLastStart, restApiOf } from './last-start.ts'
 const ID_TIMEOUT_MS = 30_000
 
 /**
- * Tries the address of the last start, and then the configured one, because earlier releases do not record their address.
+ * Tries the address that the peer recorded at its last start. It then tries the configured address, because earlier
+ * releases do not record their address.
  *
- * @param advice - what the user can do if the peer is not found
- * @returns the options for a client of this peer, with the credentials
+ * @param advice - text for the error message that says what the user can do if the peer is not found
+ * @returns the options for `createClient` that connect to this peer, including the credentials
  * @throws {Error} if the peer answers at neither address
  */
 export async function findRunningPeer(
@@ -33,14 +36,15 @@ export async function findRunningPeer(
     if (api === undefined) continue
     // Some systems cannot connect to the wildcard address.
     const multiaddr = api.address.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
-    // The peer is on this machine, and its certificate has its public name.
+    // The certificate is not verified, because it is issued for the peer's public name, while this connection is local.
     const options = { ...credentials, multiaddr, https: api.https, verifyCertificate: false }
     try {
       const { id } = await createClient(options).id({ signal: AbortSignal.timeout(ID_TIMEOUT_MS) })
       if (id === ownId) return options
       failures.add(`${multiaddr} is the API of another peer, ${id}`)
     } catch (error) {
-      // The command reports missing rights itself. The token of an owner may be allowed to pin, but not to ask for the ID.
+      // The command itself reports missing permissions. An owner's token may be allowed to pin but not to ask for the
+      // peer ID.
       if (error instanceof ApiError && (error.status === 401 || error.status === 403)) return options
       failures.add(`${multiaddr}: ${errorMessage(error)}`)
     }

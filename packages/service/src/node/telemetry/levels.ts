@@ -6,12 +6,12 @@
 type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'fatal'
 
 export interface LogLevels {
-  /** For components without a level of their own. */
+  /** The level for components that have no level of their own. */
   readonly base: LogLevel
   readonly components: ReadonlyMap<string, LogLevel>
 }
 
-/** The level for each name, including the names that only IPFS Cluster or Consul uses. */
+/** Maps each accepted name to its level. This includes names that only IPFS Cluster or Consul uses. */
 const levels: ReadonlyMap<string, LogLevel> = new Map([
   ['trace', 'debug'],
   ['debug', 'debug'],
@@ -26,8 +26,11 @@ const levels: ReadonlyMap<string, LogLevel> = new Map([
 ])
 
 /**
- * @param text comma-separated list of `level` and `component:level`; empty for the default. Later entries override earlier ones.
- * @throws {RangeError} with the invalid entry and the allowed values
+ * Parses a list of log levels.
+ *
+ * @param text - a comma-separated list of `level` and `component:level` entries. Later entries override earlier ones.
+ *   An empty text selects the default, `info`
+ * @throws {RangeError} if an entry is invalid. The message names the entry and the allowed values
  */
 export function parseLogLevels(text: string): LogLevels {
   let base: LogLevel = 'info'

@@ -17,7 +17,7 @@ const levelNames: ReadonlyMap<unknown, string> = new Map([
   [60, 'FATAL']
 ])
 
-/** @param record one record of pino: a line of JSON */
+/** Formats one pino record, which is a line of JSON, as a line of text. */
 export function formatLine(record: string): string {
   const fields = JSON.parse(record) as Readonly<Record<string, unknown>>
   const time = new Date(Number(fields.time)).toISOString()
@@ -30,11 +30,11 @@ export function formatLine(record: string): string {
 }
 
 function formatValue(value: unknown): string {
-  // An error as pino serializes it. The stack trace is left out, because it has several lines.
+  // This is an error that pino has serialized. Its stack trace is left out, because it spans several lines.
   if (typeof value === 'object' && value !== null && 'type' in value && 'message' in value && 'stack' in value) {
     return JSON.stringify(`${String(value.type)}: ${String(value.message)}`)
   }
-  // A simple word needs no quotes; an address with its colons and slashes counts as one.
+  // A single word needs no quotes. Colons and slashes are allowed in it, so that addresses are not quoted.
   if (typeof value === 'string' && /^[\w./:@+-]+$/.test(value)) return value
   return escapeControls(JSON.stringify(value))
 }

@@ -1,27 +1,30 @@
-/** Passes the log of this process on to callers that follow it (`quorate-ctl monitor`). Filled by `logger.ts`. */
+/**
+ * Streams the log of this process to API callers that follow it (`quorate-ctl monitor`). The records come from
+ * `logger.ts`.
+ */
 
 import { Wakeup } from '@quorate/base'
 import type { LogLine, LogQuery } from '@quorate/client/api'
 import { formatLine } from './line-format.ts'
 
-/** Lines that wait for a slow caller. Later ones are left out. */
+/** Maximum number of lines that are buffered for a slow caller. Further lines are dropped. */
 const MAX_WAITING_LINES = 1_000
 const levels = { debug: 20, info: 30, warn: 40, error: 50 } as const
 
 export class LogFollowers {
-  /** With the lowest level of each. */
+  /** Maps the callback of each follower to the lowest log level that the follower wants. */
   readonly #followers = new Map<(record: string) => void, number>()
 
-  /** Takes a record of pino. */
+  /** Passes one pino record to all followers. */
   readonly publish = (record: string): void => {
     for (const follower of this.#followers.keys()) follower(record)
   }
 
-  /** Whether a caller wants the lines of this level. */
+  /** Returns whether any follower wants lines of this level. */
   readonly isFollowed = (level: LogQuery['level']): boolean =>
     this.#followers.size > 0 && this.#followers.values().some((lowest) => lowest <= levels[level])
 
-  /** Yields the lines from now on until the signal aborts. */
+  /** Yields each new log line of at least the given level, until the signal aborts. */
   async *follow(level: LogQuery['level'], signal: AbortSignal): AsyncIterable<LogLine> {
     const waiting: string[] = []
     let omitted = 0

@@ -1,8 +1,9 @@
 /**
- * The log of a peer, written by pino to stderr: readable lines, or JSON with `QUORATE_LOG_FORMAT=json`. The daemon creates it once, and passes
- * a child logger to each component as `Logger` of `@quorate/base`.
+ * Sets up the logging of a peer. Pino writes to stderr, either as readable lines or, with `QUORATE_LOG_FORMAT=json`, as
+ * JSON. The daemon does this once, and passes each component a child logger that implements `Logger` of
+ * `@quorate/base`.
  *
- * Callers must not log secrets. As an additional protection, fields with the names of secrets are redacted.
+ * Code must not log secrets. As an additional protection, fields whose names suggest a secret are redacted.
  */
 
 import type { Logger } from '@quorate/base'
@@ -13,15 +14,30 @@ import { type LogLevels, parseLogLevels } from './levels.ts'
 import { formatLine } from './line-format.ts'
 
 export interface LoggingInit {
-  /** As `--loglevel`: `info,raft:debug`. @default 'info' */
+  /**
+   * The log levels in the format of `--loglevel`, such as `info,raft:debug`.
+   *
+   * @default 'info'
+   */
   readonly levels?: string | undefined
-  /** `text`: readable lines. `json`: one JSON object per line. @default 'text' */
+  /**
+   * `text` writes readable lines, and `json` writes one JSON object per line.
+   *
+   * @default 'text'
+   */
   readonly format?: 'text' | 'json' | undefined
-  /** Called once for each line. @default stderr */
+  /**
+   * Writes one line of the log.
+   *
+   * @default writes to stderr
+   */
   readonly write?: ((line: string) => void) | undefined
-  /** Called for each record of pino: a line of JSON. */
+  /** Called with each pino record, which is a line of JSON. */
   readonly onRecord?: ((record: string) => void) | undefined
-  /** While this is true, `onRecord` also gets the records of a level that is too low to be written. */
+  /**
+   * While this returns true for a level, `onRecord` gets the records of that level even if they are below the
+   * configured level and are not written.
+   */
   readonly isFollowed?: ((level: LogQuery['level']) => boolean) | undefined
 }
 
@@ -40,7 +56,11 @@ const secretNames = [
   'basic_auth_credentials'
 ]
 
-/** @throws {RangeError} when the levels cannot be read */
+/**
+ * Creates the logging of a process.
+ *
+ * @throws {RangeError} if `init.levels` is invalid
+ */
 export function createLogging(init: LoggingInit = {}): Logging {
   const levels: LogLevels = parseLogLevels(init.levels ?? '')
   const write = init.write ?? writeToStderr()
@@ -54,7 +74,8 @@ export function createLogging(init: LoggingInit = {}): Logging {
     // The child loggers filter by level, so the root must accept all levels.
     level: 'debug',
     base: null,
-    // Pino itself does this only for `err`. Without it, the message of an error is lost.
+    // By default, pino serializes errors only in the field `err`. Without this setting, an error in the field `error`
+    // would lose its message.
     serializers: { error: pino.stdSerializers.err },
     redact: { paths: secretNames.flatMap((name) => [name, `*.${name}`]), censor: '[hidden]' }
   }
@@ -73,7 +94,7 @@ export function createLogging(init: LoggingInit = {}): Logging {
   }
 }
 
-/** The format that the environment sets. */
+/** Returns the log format that `QUORATE_LOG_FORMAT` selects. */
 export function logFormat(env: Readonly<Record<string, string | undefined>>): 'text' | 'json' {
   return env.QUORATE_LOG_FORMAT === 'json' ? 'json' : 'text'
 }

@@ -1,11 +1,14 @@
-/** Reads the configuration for a command that works on the folder of a stopped peer. */
+/** Loads the configuration and takes the folder lock for commands that work on the data folder of a stopped peer. */
 
 import { loadConfig, type ServiceConfig, warningsOf } from '@quorate/config'
 import { ConfigFolderError } from '@quorate/config/errors'
 import type { FolderLock } from '../data-folder/folder-lock.ts'
 import type { CommandIo } from './io.ts'
 
-/** Warns of variables without an effect, because one of them may have been meant to name the data. The daemon reports the other warnings. */
+/**
+ * Loads the configuration, and warns about environment variables that have no effect, because the user may have set one
+ * of them to select the data. Other configuration warnings are left to the daemon.
+ */
 export async function loadCommandConfig(folder: string, io: CommandIo): Promise<ServiceConfig> {
   const config = await loadConfig(folder, io.env)
   for (const warning of warningsOf(config))
@@ -13,7 +16,7 @@ export async function loadCommandConfig(folder: string, io: CommandIo): Promise<
   return config
 }
 
-/** Returns undefined if a daemon is using the folder. */
+/** Locks the data folder. Returns undefined if a daemon is using the folder. */
 export async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   try {

@@ -20,7 +20,7 @@ export interface CommandIo {
 
 const MAX_ANSWER_BYTES = 64 * 1024
 
-/** The lines of a pipe, or of a file in any encoding. */
+/** Yields the lines of stdin, which may be a pipe or a file in any encoding. */
 async function* linesOf(stdin: NodeJS.ReadableStream): AsyncGenerator<string> {
   const { splitLines } = await import('@quorate/client/api')
   async function* bytes(): AsyncGenerator<Uint8Array> {
@@ -29,7 +29,10 @@ async function* linesOf(stdin: NodeJS.ReadableStream): AsyncGenerator<string> {
   for await (const lines of splitLines(bytes(), MAX_ANSWER_BYTES)) yield* lines
 }
 
-/** Asks questions and reads one line from stdin for each. A command must use a single instance, because it reads ahead. */
+/**
+ * Asks the user questions, and reads one line from stdin as each answer. A command must use a single instance, because
+ * the instance reads ahead.
+ */
 export class Questions implements Disposable {
   readonly #io: CommandIo
   #reader: Interface | undefined
@@ -41,14 +44,16 @@ export class Questions implements Disposable {
   }
 
   /**
-   * @param options.hidden do not show the typed text on a terminal
-   * @returns the answer without its line break; undefined at the end of the input
+   * Prints a question and reads the answer.
+   *
+   * @param options.hidden - do not show the typed text on a terminal
+   * @returns the answer without its line break, or undefined at the end of the input
    */
   async ask(question: string, options: { readonly hidden?: boolean } = {}): Promise<string | undefined> {
     const isTerminal = 'isTTY' in this.#io.stdin && this.#io.stdin.isTTY === true
     if (isTerminal) {
       this.#reader ??= createInterface({ input: this.#io.stdin, output: this.#echo(), terminal: true })
-      // After a correction, the reader redraws the whole line, including the question.
+      // The question is set as the prompt, because readline redraws the whole line when the user corrects the input.
       this.#reader.setPrompt(question)
       this.#reader.prompt()
     } else this.#io.out(question)
@@ -60,7 +65,10 @@ export class Questions implements Disposable {
     return done === true ? undefined : value
   }
 
-  /** Asks up to three times for y or n. No answer means no. */
+  /**
+   * Asks for `y` or `n`, and repeats the question after an invalid answer, up to three times in total. An empty or
+   * missing answer means no.
+   */
   async confirm(question: string): Promise<boolean> {
     for (let attempt = 0; attempt < 3; attempt++) {
       const answer = (await this.ask(`${question} Continue? [y/n]: `))?.trim().toLowerCase()
@@ -76,7 +84,10 @@ export class Questions implements Disposable {
     void this.#lines?.return?.()
   }
 
-  /** Receives the output of the reader: the question, and on a terminal the typed text. */
+  /**
+   * Returns the stream to which readline writes the question and echoes the typed text. The stream discards the echo of
+   * a hidden answer.
+   */
   #echo(): Writable {
     return new Writable({
       write: (chunk: Buffer, _encoding, done) => {

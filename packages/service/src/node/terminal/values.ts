@@ -1,20 +1,25 @@
-/** Declares options for yargs, and reads the values that it returns. Used by the commands of `main.ts`. */
+/**
+ * Helpers that declare options for yargs and read the values that it returns. Used by the commands of `cli/main.ts`.
+ */
 
 export const textOption = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
 export const flagOption = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
 
-/** The arguments are invalid. */
+/** Thrown when the command-line arguments are invalid. */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
 }
 
-/** The last value of an option that may be repeated. In that case yargs returns an array, despite its types. */
+/**
+ * Returns the last value of an option. If the option was repeated, yargs returns an array, although its types say
+ * otherwise.
+ */
 export function last(value: unknown): string | undefined {
   const found: unknown = Array.isArray(value) ? value.at(-1) : value
   return typeof found === 'string' ? found : undefined
 }
 
-/** The items of a comma-separated list. The option may be repeated. */
+/** Returns the items of an option whose value is a comma-separated list. The option may be repeated. */
 export function list(value: unknown): readonly string[] {
   return [value]
     .flat()
@@ -23,7 +28,11 @@ export function list(value: unknown): readonly string[] {
     .filter((item) => item !== '')
 }
 
-/** A number of copies. -1: on all peers. @throws {UsageError} */
+/**
+ * Parses an option whose value is a number of copies. The value -1 means a copy on every peer.
+ *
+ * @throws {UsageError} if the value is neither -1 nor a whole number
+ */
 export function copies(option: string, value: unknown): number {
   const text = last(value) ?? ''
   if (!/^(?:-1|\d{1,9})$/.test(text)) {

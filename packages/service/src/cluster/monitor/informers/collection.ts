@@ -7,7 +7,10 @@ import { measured } from './measured.ts'
 export const COLLECTION_METRIC = 'collection'
 const MAX_REASON_LENGTH = 1_000
 
-/** A node whose collection has never failed sends no metric. Afterwards the empty value says that it works. */
+/**
+ * Creates the informer. It sends no metric until garbage collection has failed once. From then on, an empty value means
+ * that garbage collection works again.
+ */
 export function createCollectionInformer({ embedded }: IpfsConnector, ttlMs: number): Informer {
   let hasFailed = false
   return {

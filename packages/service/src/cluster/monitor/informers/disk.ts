@@ -1,9 +1,10 @@
 /**
- * Reports the free and used storage of the IPFS node. Called by `cluster/monitor/exchange.ts`. As in IPFS Cluster (`informer/disk`), `freespace` is
- * relative to the storage limit of the node. It is also reported when the node is full, because the status of the cluster shows it.
+ * Reports the free and used storage of the IPFS node. Called by `cluster/monitor/exchange.ts`. As in IPFS Cluster
+ * (`informer/disk`), `freespace` is relative to the storage limit of the node. The metric is reported even when the
+ * node is full, because the cluster status shows it.
  *
- * The weights decide where pins are allocated, so they also count the pins that are being fetched. The size of such a pin is not known yet,
- * so each counts as an average copy.
+ * The weights of the metrics decide where pins are allocated, so they also account for pins that are still being
+ * fetched. The size of such a pin is not known yet, so it is assumed to equal the average size of a copy on this node.
  */
 
 import type { StatusCounts } from '@quorate/client/api'
@@ -12,14 +13,20 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
-/** The assumed size of a copy while the node has none. Any size spreads new pins evenly over empty disks. */
+/**
+ * The assumed size of a copy while the node has no copies yet. The exact value does not matter, because any size
+ * spreads new pins evenly over empty disks.
+ */
 const FIRST_COPY_BYTES = 1_000_000
 
 /**
- * Values and weights are in bytes. A peer with more free or less used storage is preferred. `metricType` names the metric for allocation, but
- * both are always sent, because alerts compute the free part from both. `copysize` is the average size of a copy.
+ * Creates the disk informer. Its values and weights are in bytes, and allocation prefers a peer with more free or less
+ * used storage.
  *
- * @param count - the copies of this peer by state
+ * `metricType` selects whether allocation uses `freespace` or `reposize`. Both metrics are always sent, because alerts
+ * need both to compute the free fraction. The third metric, `copysize`, is the average size of a copy.
+ *
+ * @param count - returns the number of copies on this peer in each state
  */
 export function createDiskInformer(
   connector: Pick<IpfsConnector, 'repoStat'>,
@@ -36,7 +43,7 @@ export function createDiskInformer(
       const { pinned = 0, cluster_error: unconfirmed = 0, pinning = 0, pin_queued: queued = 0 } = count()
       const held = pinned + unconfirmed
       const copyBytes = held === 0 ? FIRST_COPY_BYTES : Math.ceil(repoSizeBytes / held)
-      // Failed pins are left out, because their content may never be found.
+      // No space is reserved for failed pins, because their content may never be found.
       const reserved = (pinning + queued) * copyBytes
       return [
         measured('freespace', free, free - reserved),

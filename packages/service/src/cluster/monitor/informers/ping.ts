@@ -15,13 +15,13 @@ export interface PingValue {
   readonly ipfsAddresses: readonly MultiaddrString[]
 }
 
-/** Limits the size of a ping, because one is kept in memory for each member. */
+/** These two limits bound the size of a ping, because the latest ping of each member is kept in memory. */
 const MAX_ADDRESSES = 64
 const MAX_TEXT_LENGTH = 1024
 
 export interface PingInformerInit {
   readonly peername: string
-  /** The ID and addresses of the IPFS node, if known. */
+  /** Returns the ID and addresses of the IPFS node, if they are known. */
   readonly ipfsId: () => IpfsId | undefined
   readonly ttlMs: number
 }
@@ -46,7 +46,10 @@ export function formatPing(ping: PingValue): string {
   })
 }
 
-/** Reads the ping of another peer; undefined if it is not a JSON object. Fields that are invalid or too long are left out. */
+/**
+ * Parses the ping of another peer. Returns undefined if the value is not a JSON object. Fields that are invalid or too
+ * long are left out.
+ */
 export function parsePing(value: string): PingValue | undefined {
   const parsed: unknown = orUndefined(() => JSON.parse(value))
   if (typeof parsed !== 'object' || parsed === null) return undefined
@@ -62,7 +65,10 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.length <= MAX_TEXT_LENGTH
 }
 
-/** The addresses in the value of a `ping` metric. A node that does not listen has only an ID, and must be served when it connects. */
+/**
+ * Returns the IPFS addresses in the value of a `ping` metric. For a node that does not listen on any address, it
+ * returns `/p2p/<ID>`, because that node must still be served when it connects.
+ */
 export function ipfsAddressesIn(ping: string): readonly MultiaddrString[] {
   const { ipfsId, ipfsAddresses = [] } = parsePing(ping) ?? {}
   return ipfsAddresses.length > 0 || ipfsId === undefined ? ipfsAddresses : [`/p2p/${ipfsId}`]

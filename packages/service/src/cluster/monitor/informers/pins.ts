@@ -1,6 +1,7 @@
 /**
- * Reports problems with pins: `pin_errors` is the number of pins that fail on this peer, and `missing_copies` the number of pins with too few
- * copies, which only the leader counts. `alerts.ts` reads both. Called by `cluster/monitor/exchange.ts`.
+ * Reports problems with pins in two metrics, which `alerts.ts` reads. `pin_errors` is the number of pins that fail on
+ * this peer. `missing_copies` is the number of pins with too few copies, which only the leader counts. Called by
+ * `cluster/monitor/exchange.ts`.
  */
 
 import type { Informer } from '@quorate/ports'
@@ -8,7 +9,7 @@ import { measured } from './measured.ts'
 
 export interface PinProblemsSource {
   readonly failedPinCount: () => number
-  /** Undefined if this peer is not the leader. */
+  /** Returns the number of pins with too few copies, or undefined if this peer is not the leader. */
   readonly missingCopiesCount: () => number | undefined
 }
 

@@ -5,7 +5,7 @@ import type { IpfsConnector, PublicStatus } from '@quorate/ipfs'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
-/** Keeps the metric below the size that other nodes accept. */
+/** Maximum length of each list in the details. It keeps the metric within the size that other nodes accept. */
 const MAX_ITEMS = 32
 
 export function createPublicReachInformer({ embedded }: Pick<IpfsConnector, 'embedded'>, ttlMs: number): Informer {
@@ -23,7 +23,10 @@ export function createPublicReachInformer({ embedded }: Pick<IpfsConnector, 'emb
   }
 }
 
-/** A node that can be reached is not found unless the DHT has its records. */
+/**
+ * Returns the state to report. Even a reachable node cannot be found until the DHT has its provider records, so the
+ * state of the announcements is reported until they are confirmed.
+ */
 function stateOf({ state, announcing }: PublicStatus): string {
   const hasAddress = state === 'reached' || state === 'announced' || state === 'local'
   return hasAddress && announcing !== undefined && announcing.state !== 'confirmed' ? announcing.state : state
@@ -31,7 +34,8 @@ function stateOf({ state, announcing }: PublicStatus): string {
 
 function detailsOf(status: PublicStatus): PublicDetails {
   const { state, closedAddress, privateNames, silentBootstrapNodes, silentRouters } = status
-  // These two only explain a problem. A node that is reached at another address has none.
+  // The closed address and the private names are reported only to explain why a node is unreachable. They do not matter
+  // if it is reachable at another address.
   const isUnreached = state === 'no-address' || state === 'closed'
   const lists: Required<PublicDetails> = {
     closed: isUnreached && closedAddress !== undefined ? [closedAddress] : [],

@@ -18,10 +18,13 @@ import * as z from 'zod'
 import { measured } from './measured.ts'
 
 export const SERVICES_METRIC = 'services'
-/** The maximum size of a metric that nodes accept. */
+/** The maximum length of a metric value that other nodes accept. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** Tags that earlier releases would refuse travel in a key that they ignore, each with its position among all tags. */
+/**
+ * Earlier releases refuse tags above a certain length. Such tags are therefore sent in the separate field `longTags`,
+ * which those releases ignore. Each entry is a tag's position in the full list, followed by the tag.
+ */
 const longTagsSchema = z.array(z.tuple([z.int().min(0), z.string()])).optional()
 
 const schema = z.object({
@@ -57,9 +60,9 @@ export function createServicesInformer(source: { published(): NodeServices }, tt
 }
 
 /**
- * Creates a function that reads the published services of other nodes. Ignores invalid values.
+ * Creates a function that returns the services that another node has published. Invalid values are ignored.
  *
- * @param lastValue - returns the last value of a node
+ * @param lastValue - returns the latest value of a node's `services` metric
  */
 export function createServicesReader(lastValue: (peer: PeerIdString) => string | undefined) {
   const read = new Map<PeerIdString, { readonly value: string; readonly services: NodeServices | undefined }>()

@@ -1,6 +1,7 @@
 /**
- * Reports the tags of this peer (`region`, `group`, …) as metrics `tag:<key>`, so that copies are spread over different values. Called by
- * `cluster/monitor/exchange.ts`. All values have the same weight, so the next metric decides between them.
+ * Reports the tags of this peer, such as `region` or `group`, as metrics named `tag:<key>`. Allocation spreads the
+ * copies of a pin over peers with different values. All values have the same weight, so the next metric of the
+ * allocator decides between them. Called by `cluster/monitor/exchange.ts`.
  */
 
 import type { TagsSection } from '@quorate/config'

@@ -1,9 +1,12 @@
-/** Counts the requests to the IPFS node. Always active, so that the counts are complete when metrics are requested later. */
+/**
+ * Counts the requests to the IPFS node. Counting is always on, so the totals are complete even if metrics are first
+ * requested much later.
+ */
 
 import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { forwardTo } from '@quorate/ports'
 
-/** Counts since the start of the peer. */
+/** Totals of the requests to the IPFS node since the peer started. */
 export interface IpfsCounts {
   readonly pins: number
   readonly pinErrors: number
@@ -14,7 +17,11 @@ export interface IpfsCounts {
   readonly announced: AnnounceStatus | undefined
 }
 
-/** @returns a connector that counts its calls, and a function that returns the counts */
+/**
+ * Wraps a connector so that its calls are counted.
+ *
+ * @returns the wrapped connector, and a function that returns the current totals
+ */
 export function meterConnector(connector: IpfsConnector): { connector: IpfsConnector; counts: () => IpfsCounts } {
   const counts = { pins: 0, pinErrors: 0, puts: 0, putErrors: 0, blocks: 0, blockBytes: 0 }
   async function* counted(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {

@@ -1,14 +1,16 @@
 /**
- * Provides the metrics of `table.ts` as a registry of prom-client, which formats them for Prometheus and adds metrics of the process. The
- * values are read at each request. Used by `api/metrics/metrics-server.ts`.
+ * Builds a prom-client registry from the metrics in `table.ts`. prom-client formats them for Prometheus and adds
+ * metrics about the process. The values are read on each request. Used by `api/metrics/metrics-server.ts`.
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import { type MetricSpec, metricTable, type Observed } from './table.ts'
 
 /**
- * @param observe - returns the data for the values; called for each metric
- * @param hasRaft - false on a client, which has no metrics of consensus
+ * Creates a registry with the metrics of a peer.
+ *
+ * @param observe - returns the data from which the values are read. It is called once for each metric
+ * @param hasRaft - false on a client, which has no consensus metrics
  */
 export function createRegistry(observe: () => Observed, hasRaft = true): Registry {
   const registry = new Registry()
@@ -39,7 +41,7 @@ function register(registry: Registry, spec: MetricSpec, observe: () => Observed)
         this.reset()
         const known = values()
         for (const { labels, value } of known) this.set(labels, value)
-        // A reset of a metric without labels sets it to 0, which would be a wrong value.
+        // Resetting a metric without labels sets it to 0. An unknown value must be left out instead.
         if (known.length === 0) this.remove({})
       }
     })
@@ -60,7 +62,7 @@ const single = (value: number | undefined): { labels: Record<string, string>; va
 type HistogramSpec = Extract<MetricSpec, { type: 'histogram' }>
 type Values = Awaited<ReturnType<Histogram['get']>>
 
-/** A histogram whose buckets come from a snapshot. */
+/** A histogram that reads its buckets from a snapshot instead of recording observations itself. */
 class SnapshotHistogram extends Histogram {
   readonly #spec: HistogramSpec
   readonly #observe: () => Observed
@@ -77,7 +79,7 @@ class SnapshotHistogram extends Histogram {
     let below = 0
     const buckets = bounds.map((bound, at) => {
       below += counts[at] ?? 0
-      // Rounded to nine digits, to get 0.000064 instead of 0.00006400000000000001.
+      // The bound is rounded to nine digits, to get 0.000064 instead of 0.00006400000000000001.
       const le = Number((bound * scale).toPrecision(9))
       return { metricName: `${name}_bucket`, labels: { le }, value: below }
     })
@@ -87,7 +89,8 @@ class SnapshotHistogram extends Histogram {
       { metricName: `${name}_sum`, labels: {}, value: sum * scale },
       { metricName: `${name}_count`, labels: {}, value: count }
     ]
-    // The values in the form that the registry reads. The declared type also requires an enum value and a callback that is never called.
+    // This object has everything that the registry reads. The cast is needed because the declared type also requires an
+    // enum value and a callback that is never called.
     return { name, help, type: 'histogram', aggregator: 'sum', values } as unknown as Values
   }
 

@@ -1,7 +1,9 @@
 /**
- * Defines every metric of a peer: its name, its description, and how to read its value. `registry.ts` serves the metrics, and
- * `docs/reference/metrics.md` is generated from this table. Names that begin with `ipfscluster_` are those of IPFS Cluster, so that existing
- * dashboards work. The others follow the conventions of Prometheus: the unit is at the end, and counters end in `_total`.
+ * Defines every Prometheus metric of a peer: its name, its description, and how to read its value. `registry.ts` serves
+ * the metrics, and `docs/reference/metrics.md` is generated from this table.
+ *
+ * Names that begin with `ipfscluster_` are taken from IPFS Cluster, so that existing dashboards work. The other names
+ * follow the conventions of Prometheus: the unit comes last, and counters end in `_total`.
  */
 
 import type { BackupSchedule } from '@quorate/client'
@@ -10,24 +12,27 @@ import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
 
 import type { IpfsCounts } from './metered-connector.ts'
 
-/** The data from which the values of one request are read. */
+/** The data from which the metric values are read when Prometheus requests them. */
 export interface Observed {
   readonly raft: RaftMetrics
   readonly ipfs: IpfsCounts
   /** The number of pins in the pinset. */
   readonly pins: number
-  /** The copies on this peer, as of the last count. */
+  /** The number of copies on this peer in each state, from the most recent count. */
   readonly pinStates: PinStates
   readonly peers: number
-  /** Includes this peer. */
+  /** The number of connected members, including this peer. */
   readonly connectedPeers: number
-  /** Undefined before the first measurement, or if no disk informer is configured. */
+  /**
+   * The latest weight of the disk informer. Undefined before the first measurement, or if no disk informer is
+   * configured.
+   */
   readonly diskWeight: number | undefined
-  /** Empty on a peer that does not lead. */
+  /** The status of each mirror. Empty unless this peer is the leader. */
   readonly mirrors: readonly MirrorStatus[]
-  /** Empty on a client. */
+  /** The owners of the cluster. Empty on a client. */
   readonly owners?: readonly Owner[]
-  /** Undefined if no server has a schedule. */
+  /** The status of the scheduled backups. Undefined if no server has a backup schedule. */
   readonly backups?:
     | (Pick<BackupSchedule, 'isOverdue' | 'failures' | 'damage' | 'leftOut'> & { readonly ageMs: number | undefined })
     | undefined
