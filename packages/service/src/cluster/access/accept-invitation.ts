@@ -1,4 +1,7 @@
-/** Uses an invitation on a new machine: gets the secret of the cluster from the inviting peer. See `invitations.ts`. Called by `quorate-service join`. */
+/**
+ * Redeems an invitation on a new machine, to get the cluster secret from the inviting peer. `invitations.ts` describes
+ * the protocol. Called by `quorate-service join`.
+ */
 
 import type { MultiaddrConnection, PrivateKey, Upgrader } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
@@ -19,7 +22,9 @@ const TIMEOUT_MS = 8_000
 export type InvitationAnswer = Exclude<ReturnType<typeof welcomeSchema.parse>, { error: string }>
 
 /**
- * @param privateKey - the identity of this machine. Only it can use the invitation from now on
+ * Presents an invitation to the inviting peer and returns its response.
+ *
+ * @param privateKey - the identity of this machine. Afterwards, only this identity can use the invitation
  * @throws {StartError} if the inviting peer cannot be reached or refuses
  */
 export async function acceptInvitation(text: string, privateKey: PrivateKey): Promise<InvitationAnswer> {
@@ -29,7 +34,7 @@ export async function acceptInvitation(text: string, privateKey: PrivateKey): Pr
     try {
       const answer = await ask(address, Buffer.from(secret).toString('base64url'), privateKey)
       if ('error' in answer) throw new StartError(`the cluster refuses this machine: ${answer.error}`)
-      // The address of the invitation works from here. The peer may know others.
+      // The address from the invitation comes first, because it is known to work from this machine.
       return { ...answer, addresses: [...new Set([address, ...answer.addresses])] }
     } catch (error) {
       if (error instanceof StartError) throw error
@@ -48,7 +53,7 @@ async function ask(address: string, secret: string, privateKey: PrivateKey) {
       await bytes.write(INVITED, { signal })
       await bytes.read({ bytes: greetingBytes, signal })
       bytes.unwrap()
-      // Fails unless the other side has the key of the inviting peer.
+      // This handshake fails unless the other side has the private key of the inviting peer.
       const secured = await encrypter(privateKey).secureOutbound(connection, {
         remotePeer: inviting,
         skipStreamMuxerNegotiation: true,
@@ -61,7 +66,8 @@ async function ask(address: string, secret: string, privateKey: PrivateKey) {
       connection.abort(new Error('done'))
     }
   }
-  // The transport passes each connection to the upgrader, which usually makes a libp2p connection of it.
+  // The transport passes each raw connection to an upgrader, which normally turns it into a libp2p connection. This
+  // upgrader runs the invitation protocol instead.
   const upgrader = { upgradeOutbound: talk } as unknown as Upgrader
   const answer: unknown = await tcp()({ logger: defaultLogger() }).dial(multiaddr(address), { upgrader, signal })
   return welcomeSchema.parse(answer)

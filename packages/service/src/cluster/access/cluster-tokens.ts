@@ -1,6 +1,7 @@
 /**
- * The access tokens of the cluster. A server reads them from the replicated state, and a client gets them from its server, so both can check a token
- * without asking anybody, and a revoked token is refused everywhere. `http/src/authenticate.ts` checks tokens, and the routes `/tokens` manage them.
+ * Provides the access tokens of the cluster. A server reads them from the replicated state, and a client receives them
+ * from its server. Both can therefore check a token locally, and a revoked token is refused everywhere.
+ * `http/src/authenticate.ts` checks tokens, and the routes under `/tokens` manage them.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -12,19 +13,22 @@ import type { TokenTable } from '../../state/token-table.ts'
 type Records = Pick<TokenTable, 'get' | 'has'> & { values(): Iterable<StoredToken> }
 
 export interface TokenStore {
-  /** By ID. Undefined while this node does not know them yet. */
+  /** Returns the token records by ID, or undefined while this node does not know them yet. */
   readonly records: () => Records | undefined
-  /** Resolves once this node can read the token. */
+  /** Stores a new token. Resolves once this node can read the token. */
   readonly create: (record: StoredToken, options: AbortOptions) => Promise<void>
   readonly revoke: (id: string, options: AbortOptions) => Promise<void>
-  /** As in `AccessTokens`. @default there are no upload URLs */
+  /**
+   * Spends the single-use token of an upload URL, like `AccessTokens.spend`. If it is missing, no upload URL is
+   * accepted.
+   */
   readonly spend?: (text: string, options: AbortOptions) => Promise<StoredToken | undefined>
-  /** Brings the record of a token up to date. @default the records are never behind */
+  /** Brings the record of a token up to date. It can be left out if the records are never stale. */
   readonly refresh?: (id: string, options: AbortOptions) => Promise<unknown>
 }
 
 export interface ClusterTokens extends AccessTokens {
-  /** The owner of the store calls it after the records have changed. */
+  /** The component that maintains the store must call this after the records have changed. */
   readonly changed: () => void
 }
 
@@ -33,7 +37,10 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
   const changed = (): void => {
     for (const { id, listener } of watchers) if (store.records()?.has(id) === false) listener()
   }
-  /** A client of this API would take another error for the answer that its token is invalid, and not try again. */
+  /**
+   * Throws `not-ready` while the records are unknown. An API caller would take any other error to mean that its token
+   * is invalid, and would not retry.
+   */
   const records = (): Records => {
     const known = store.records()
     if (known === undefined)
@@ -77,14 +84,14 @@ export interface SpendComponents {
   }
 }
 
-/** `AccessTokens.spend` on a server. A wrong secret writes nothing to the log. */
+/** Implements `AccessTokens.spend` on a server. A token with a wrong secret causes no write to the log. */
 export async function spendOnServer(
   { tokens, consensus }: SpendComponents,
   text: string,
   options: AbortOptions
 ): Promise<StoredToken | undefined> {
   const id = idOfToken(text) ?? ''
-  // Another server may just have created it.
+  // The token may have just been created through another server, so catch up with the log first.
   if (!tokens().has(id)) await consensus.readBarrier(options)
   const record = tokens().get(id)
   if (record?.upload === undefined || !isTokenOf(text, record) || (record.expireAtMs ?? 0) <= clusterClock.now())

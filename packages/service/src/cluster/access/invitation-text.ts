@@ -1,4 +1,7 @@
-/** The text of an invitation: the secret and the addresses of the inviting peer, as short as possible, because people copy it. */
+/**
+ * Encodes and decodes the text of an invitation. The text contains the invitation's own secret and the addresses of the
+ * inviting peer. It is kept as short as possible, because people copy it by hand.
+ */
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { ByteReader, ByteWriter, errorMessage } from '@quorate/base'
@@ -9,7 +12,7 @@ const SECRET_BYTES = 32
 
 export interface InvitationParts {
   readonly secret: Uint8Array
-  /** Each ends in the ID of the inviting peer. */
+  /** The addresses of the inviting peer, each ending in its peer ID. */
   readonly addresses: readonly string[]
 }
 
@@ -20,7 +23,11 @@ export function formatInvitation({ secret, addresses }: InvitationParts): string
   return PREFIX + Buffer.from(writer.finish()).toString('base64url')
 }
 
-/** @throws {StartError} if the text is no invitation, for example because a part of it is missing */
+/**
+ * Decodes the text of an invitation.
+ *
+ * @throws {StartError} if the text is not a valid invitation, for example because part of it is missing
+ */
 export function parseInvitation(text: string): InvitationParts {
   try {
     if (!text.startsWith(PREFIX)) throw new Error(`it does not begin with ${PREFIX}`)

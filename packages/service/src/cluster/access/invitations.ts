@@ -1,13 +1,16 @@
 /**
- * Invitations, with which a new machine joins the cluster although nobody has copied the secret to it. `ctl peers invite` gets one from a peer, and
- * `quorate-service join` uses it on the new machine (`accept-invitation.ts`).
+ * Issues and answers invitations, which let a new machine join without anyone copying the cluster secret to it.
+ * `quorate-ctl peers invite` gets an invitation from a peer, and `quorate-service join` redeems it on the new machine
+ * (`accept-invitation.ts`).
  *
- * An invitation names the inviting peer, its addresses and a random secret of its own. The new machine connects to the port of the cluster network and
- * begins a Noise handshake instead of the greeting (`private-network.ts` of `@quorate/wire`). Noise proves the ID of the inviting peer, so no other node can answer.
- * It also encrypts the connection. The new machine then sends the secret of the invitation, and gets that of the cluster.
+ * An invitation contains the ID and addresses of the inviting peer, and a random secret of its own. The new machine
+ * connects to the cluster port and starts a Noise handshake instead of the usual greeting (`private-network.ts` in
+ * `@quorate/wire`). Noise encrypts the connection and proves the ID of the inviting peer, so no other node can answer.
+ * The new machine then sends the invitation's secret, and receives the cluster secret.
  *
- * Invitations are only in the memory of the inviting peer. So each can be used once, by one machine, and none is valid after a restart. The same machine
- * may ask again until the invitation expires, because the first answer may have been lost.
+ * Invitations are stored only in the memory of the inviting peer. That peer can therefore ensure that only one machine
+ * uses each invitation, and no invitation survives a restart. The same machine may ask again until the invitation
+ * expires, because the first response may have been lost.
  */
 
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
@@ -28,7 +31,10 @@ const MAX_SERVERS = 64
 const MAX_VALID_MS = 24 * 60 * 60 * 1_000
 export const MAX_MESSAGE_BYTES = 16 * 1024
 
-/** What a new machine takes from the inviting peer, because the defaults would publish its content, or give its pins other numbers of copies. */
+/**
+ * The settings that a new machine copies from the inviting peer. With the defaults, the machine might publish its
+ * content, or give its pins a different number of copies.
+ */
 const settingsSchema = z.object({
   isPrivate: z.boolean(),
   replicationFactorMin: z.int().min(-1),
@@ -40,11 +46,17 @@ export const welcomeSchema = z.union([
   z.object({
     /** `cluster.secret`, in hexadecimal. */
     secret: z.string().regex(/^[0-9a-f]{64}$/),
-    /** Empty if the cluster knows nothing of datacenters. A server that names its datacenter opens a port for the others. */
+    /**
+     * The datacenter of the cluster, or empty if the cluster does not use datacenters. It is left empty because a
+     * server that is given a datacenter name opens a port for other datacenters.
+     */
     datacenter: z.string().max(256),
     /** Addresses of the inviting peer, for `--bootstrap`. */
     addresses: z.array(z.string().max(1024)).min(1).max(64),
-    /** Set if the cluster admits by invitation only: the members that the new machine believes until it has the state. */
+    /**
+     * Set if the cluster is invitation-only. It lists the members that the new machine trusts until it has the
+     * replicated state.
+     */
     members: z.array(z.string().max(128)).optional(),
     onlyStores: z.boolean().optional(),
     /** Missing if the inviting peer runs release 0.4.0 or older. */
@@ -56,10 +68,10 @@ type InvitationAnswer = z.infer<typeof welcomeSchema>
 
 const requestSchema = z.object({ secret: z.string().max(128) })
 
-/** What an invitation needs in a cluster that admits by invitation only. */
+/** The additional data that an invitation needs in an invitation-only cluster. */
 export interface InvitationTerms {
   readonly onlyStores: boolean
-  /** Records the rights of the machine in the replicated state. @returns the servers */
+  /** Records the rights of the invited machine in the replicated state. Returns the peer IDs of the servers. */
   readonly admit: (peer: string, options: AbortOptions) => Promise<readonly string[]>
 }
 
@@ -67,7 +79,7 @@ interface StoredInvitation {
   readonly terms: InvitationTerms | undefined
   readonly hash: Buffer
   readonly expireAtMs: number
-  /** The machine that has used it. */
+  /** The peer ID of the machine that has used the invitation, if any. */
   usedBy: string | undefined
   admitting?: Promise<readonly string[]> | undefined
 }
@@ -75,10 +87,14 @@ interface StoredInvitation {
 export interface InvitationsInit {
   readonly privateKey: PrivateKey
   readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
-  /** The addresses of this peer, each ending in its ID, the best one first. */
+  /** Returns the addresses of this peer, best first, each ending in its peer ID. */
   readonly addresses: () => readonly string[]
   readonly settings?: SharedSettings
-  /** @default never */
+  /**
+   * Returns whether the cluster is invitation-only.
+   *
+   * @default always false
+   */
   readonly isInviteOnly?: () => boolean
   readonly logger: Logger
 }
@@ -93,7 +109,11 @@ export class Invitations {
     this.#init = init
   }
 
-  /** @throws {BadRequestError} if the new machine could not join */
+  /**
+   * Creates an invitation that is valid for `validMs`.
+   *
+   * @throws {BadRequestError} if a new machine could not join with it
+   */
   create(validMs: number, terms?: InvitationTerms): Invitation {
     const { config, addresses } = this.#init
     if (validMs < 1_000 || validMs > MAX_VALID_MS)
@@ -115,7 +135,7 @@ export class Invitations {
     return { token: formatInvitation({ secret, addresses: addresses().slice(0, MAX_ADDRESSES) }), expireAtMs }
   }
 
-  /** Whether a machine has used an invitation that has not expired. */
+  /** Returns whether this peer ID has used an invitation that has not expired yet. */
   wasUsedBy(peer: string): boolean {
     return this.#open.some(({ usedBy, expireAtMs }) => usedBy === peer && Date.now() < expireAtMs)
   }
@@ -125,9 +145,10 @@ export class Invitations {
   }
 
   /**
-   * The number of connections is limited as for those that have not proved yet that they know the secret (`cluster/network/connection-limits.ts`).
+   * Returns the handler for connections from invited machines, or undefined while there is no valid invitation.
    *
-   * @returns answers a machine that has an invitation; undefined while there is none
+   * These connections share the limit for connections that have not yet proved that they know the secret
+   * (`cluster/network/connection-limits.ts`).
    */
   answerer(): ((connection: MultiaddrConnection, options: AbortOptions) => Promise<void>) | undefined {
     this.#forgetExpired()
@@ -173,7 +194,8 @@ export class Invitations {
     invitation.usedBy = peer
     const { terms } = invitation
     if (terms !== undefined && this.#needsAdmission(terms)) {
-      // Only once, because a machine that was removed in the meantime could otherwise admit itself again.
+      // The machine is admitted only once. Otherwise a machine that was removed in the meantime could admit itself
+      // again.
       invitation.admitting ??= terms.admit(peer, options)
       try {
         await invitation.admitting
@@ -201,7 +223,7 @@ export class Invitations {
   }
 }
 
-/** Noise without the rest of libp2p. */
+/** Creates a Noise encrypter that works without a libp2p host. */
 export function encrypter(privateKey: PrivateKey) {
   const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger() }
   // The upgrader is needed only to choose a stream muxer.

@@ -1,9 +1,11 @@
 /**
- * Gives the system user of a running server an admin token: `quorate-service admin-token` calls `askForToken`, and the daemon runs `serveLocalTokens`.
+ * Gives an admin token to the system user that runs a server. `quorate-service admin-token` calls `askForToken`, and
+ * the daemon runs `serveLocalTokens`.
  *
- * The proof is the right to create a file in the folder that the daemon uses. The command puts a request with a new public key there, and the daemon
- * answers with a file that contains the token, encrypted for that key. So no port is involved that a proxy could expose, and a copy of the folder contains
- * no secret. A Unix socket would limit the length of the folder's path, and makes some programs fail to copy the folder.
+ * The user proves its identity by creating a file in the daemon's data folder. The command writes a request file with a
+ * new public key. The daemon responds with a file that contains the token, encrypted for that key. This needs no port
+ * that a proxy could expose, and a copy of the folder contains no secret. A Unix socket is not used, because it would
+ * limit the length of the folder's path, and some programs fail to copy a folder that contains one.
  */
 
 import { generateKeyPairSync, privateDecrypt, publicEncrypt, randomBytes } from 'node:crypto'
@@ -14,17 +16,24 @@ import * as z from 'zod'
 
 const LOOK_INTERVAL_MS = 500
 const ANSWER_INTERVAL_MS = 50
-/** The daemon waits this long for the cluster to commit the token. The command waits longer, so that it can show the reason of a failure. */
+/**
+ * How long the daemon waits for the cluster to commit the token. The command waits longer (`WAIT_MS`), so that it can
+ * show the reason for a failure.
+ */
 const COMMIT_MS = 15_000
 const WAIT_MS = 20_000
-/** An older file was left by a command that was interrupted. */
+/** A request or response file that is older than this was left by an interrupted command, and is deleted. */
 const STALE_MS = 60_000
 const FILE_NAME = /^admin-token-[\da-f]{16}\.(request|answer)(\.tmp)?$/
 
 const requestSchema = z.object({ name: z.string(), publicKey: z.string() })
 type Answer = { readonly token: string } | { readonly error: string }
 
-/** @throws {Error} if the daemon refuses, or does not answer */
+/**
+ * Asks the daemon that runs in `folder` for a new admin token with the given name.
+ *
+ * @throws {Error} if the daemon refuses or does not respond
+ */
 export async function askForToken(folder: string, name: string): Promise<string> {
   const keys = generateKeyPairSync('rsa', { modulusLength: 2048 })
   const base = join(folder, `admin-token-${randomBytes(8).toString('hex')}`)
@@ -46,10 +55,10 @@ export async function askForToken(folder: string, name: string): Promise<string>
   }
 }
 
-/** @param uid - of the user who asks */
+/** Creates an admin token. `uid` is the ID of the system user who requested it. */
 export type CreateToken = (name: string, uid: number, signal: AbortSignal) => Promise<string>
 
-/** Answers the requests in the folder until it is disposed. */
+/** Answers the token requests that appear in the folder, until the returned object is disposed. */
 export function serveLocalTokens(folder: string, create: CreateToken, logger: Pick<Logger, 'warn'>): AsyncDisposable {
   const stopping = new AbortController()
   const running = (async () => {
@@ -73,7 +82,8 @@ async function answer(file: string, create: CreateToken, stopping: AbortSignal):
   if (Date.now() - found.mtimeMs > STALE_MS) return await rm(file, { force: true })
   if (!file.endsWith('.request')) return
   const grant = async (): Promise<Answer> => {
-    // A group may be allowed to write to the folder, as with `fsGroup` of Kubernetes.
+    // Check who owns the request file, because a whole group may be allowed to write to the folder, as with `fsGroup`
+    // in Kubernetes.
     const own = process.getuid?.() ?? found.uid
     if (found.uid !== own && found.uid !== 0)
       throw new Error(`the peer runs as the user with the ID ${own}, and this command as ${found.uid}`)
@@ -86,7 +96,10 @@ async function answer(file: string, create: CreateToken, stopping: AbortSignal):
   await put(file.replace(/request$/, 'answer'), result)
 }
 
-/** The other process sees the whole file or none. It may belong to another user, and the file contains no secret. */
+/**
+ * Writes a file atomically, so that the other process never sees part of it. The file is readable by everyone, because
+ * the other process may run as a different user and the file contains no secret.
+ */
 async function put(file: string, value: object): Promise<void> {
   await writeFile(`${file}.tmp`, JSON.stringify(value), { flag: 'wx' })
   await chmod(`${file}.tmp`, 0o644)

@@ -1,6 +1,7 @@
 /**
- * Decides what rights a peer has. Members that only store know the secret, so in their cluster the secret gives none: rights come from the replicated
- * state, and from the configuration of this node. Nothing here depends on what a peer says of itself.
+ * Decides which rights a peer has. Storing members know the cluster secret, so in an invitation-only cluster the secret
+ * alone gives no rights. Rights come from the replicated state and from the configuration of this node. They never
+ * depend on what a peer says about itself.
  *
  * @see docs/decisions/0049-members-that-only-store.md
  */
@@ -11,24 +12,32 @@ import type { ClusterSection, ServiceConfig } from '@quorate/config'
 import { readInviteOnly, writeInviteOnly } from '../../node/data-folder/invite-only-file.ts'
 import type { PeerLimit } from '../rpc/allow-lists.ts'
 
-/** How often the file is compared with the state. */
+/** How often `invite-only.json` is compared with the replicated state, and rewritten if it differs. */
 const SAVE_INTERVAL_MS = 1_000
 
-/** `full`: those of a server or a client. */
+/**
+ * The rights of a peer. `full` means the rights of an ordinary server or client. The other values mark a storing
+ * member.
+ */
 export type Rights = 'full' | StoringCopies
 
-/** The replicated state, as a server has it or a client has received it. */
+/** Reads rights from the replicated state, which a server stores and a client receives. */
 export interface RightsSource {
-  /** Of members, and of peers that were admitted. */
+  /** Returns the rights of a member or of an admitted peer, and undefined for any other peer. */
   rightsOf(peer: PeerIdString): Rights | undefined
-  /** The full members; undefined unless the state says that the cluster admits by invitation only. */
+  /**
+   * Returns the members with full rights. Returns undefined unless the state says that the cluster is invitation-only.
+   */
   invitedMembers(): readonly PeerIdString[] | undefined
   isInviteOnly(): boolean
 }
 
 export interface TrustInit {
   readonly config: ServiceConfig
-  /** The peers that the operator has named to start with. Like those of the file, they count only until the state is known. */
+  /**
+   * The peers that the operator has named for the first start. Like the peers in `invite-only.json`, they are trusted
+   * only until the replicated state is known.
+   */
   readonly firstPeers: readonly PeerIdString[]
   /** Called when peers may have lost rights. */
   readonly onChange: () => void
@@ -43,7 +52,7 @@ export class Trust {
   readonly #first: ReadonlySet<PeerIdString>
   #isInviteOnly: boolean
   #source: RightsSource | undefined
-  /** The members in the file, as text. */
+  /** The members that `invite-only.json` lists, joined by commas. */
   #saved: string | undefined
   #saving: Promise<void> | undefined
   #isFailing = false
@@ -76,7 +85,10 @@ export class Trust {
     await this.#saving
   }
 
-  /** Once true, it stays true, because former storing members still know the secret. */
+  /**
+   * Returns whether the cluster is invitation-only. Once true, it stays true, because former storing members still know
+   * the secret.
+   */
   isInviteOnly(): boolean {
     this.#isInviteOnly ||= this.#source?.isInviteOnly() === true
     return this.#isInviteOnly
@@ -91,7 +103,10 @@ export class Trust {
     return isFirst || trustedPeers.includes(peer) ? 'full' : undefined
   }
 
-  /** Undefined for a peer with full rights, and for every peer of a cluster that the secret admits to. */
+  /**
+   * Returns how the calls of a peer are limited. Returns undefined for a peer with full rights, and for any peer in a
+   * cluster where the secret is enough to join.
+   */
   limitOf(peer: PeerIdString): PeerLimit | undefined {
     const rights = this.rightsOf(peer)
     if (rights === undefined) return this.isInviteOnly() ? 'uninvited' : undefined
@@ -120,6 +135,6 @@ export class Trust {
   }
 }
 
-/** For a peer that knows the secret and has no rights. */
+/** Returns the error message for a peer that knows the secret but has not been admitted. */
 export const notInvited = (peer: PeerIdString): string =>
   `this cluster admits by invitation only, and ${peer} has none. On a member, run: quorate-ctl peers invite --peer ${peer}`

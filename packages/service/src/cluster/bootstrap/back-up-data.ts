@@ -1,6 +1,8 @@
 /**
- * Moves old data to a backup before a peer starts with new data. Consensus data, state and tracker belong to one cluster and move together.
- * Backups are named `raft.old.N` (`node/data-folder/raft-folder.ts`); only the oldest ones beyond `backups_rotate` are deleted.
+ * Moves old data to a backup before a peer starts with new data. The consensus data, the state and the tracker's
+ * database all belong to one cluster, so they are moved together. Backups are named `raft.old.N`
+ * (`node/data-folder/raft-folder.ts`). The oldest backup is deleted only when there would be more than
+ * `backups_rotate`.
  */
 
 import { mkdir, rename, rm } from 'node:fs/promises'
@@ -13,7 +15,11 @@ import { moveFolder } from '../../node/data-folder/move-folder.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { backUpRaft, backupFolder, namesIn } from '../../node/data-folder/raft-folder.ts'
 
-/** @returns the folder of the backup; undefined if there was no data */
+/**
+ * Moves the consensus data, the state and the tracker's database to a new backup.
+ *
+ * @returns the folder of the backup, or undefined if there was no data
+ */
 export async function backUpData(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
   const raft = config.consensus.raft
   const backup = await backUpRaft(raft.dataFolder, raft.backupsRotate)
@@ -24,8 +30,8 @@ export async function backUpData(config: ServiceConfig, log?: Logger): Promise<s
 }
 
 /**
- * Moves data of unknown origin to a backup: a state without consensus data, left by an interrupted move or after `raft/` was deleted, or
- * consensus data that does not name its cluster.
+ * Moves data of unknown origin to a backup. This is either consensus data that does not name its cluster, or a state
+ * without consensus data. The latter remains after an interrupted move, or after `raft/` was deleted.
  */
 export async function moveStrayData(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
   const raft = config.consensus.raft
@@ -39,8 +45,9 @@ export async function moveStrayData(config: ServiceConfig, log?: Logger): Promis
 }
 
 /**
- * Takes the list of pins that this peer holds from the latest backup, if it is that of the same cluster. So the peer removes those that were unpinned
- * while it was not a member, and they do not use its disk forever. The caller has checked that the cluster was not rebuilt.
+ * Restores the tracker's database, which lists the pins that this peer holds, from the latest backup if that backup
+ * belongs to the same cluster. The peer can then remove the pins that were unpinned while it was not a member, which
+ * would otherwise occupy its disk forever. The caller must have checked that the cluster was not rebuilt.
  */
 export async function takeTrackerBack({ folder, consensus }: ServiceConfig, clusterId: string): Promise<void> {
   const { tracker } = folderLayout(folder)
@@ -50,7 +57,10 @@ export async function takeTrackerBack({ folder, consensus }: ServiceConfig, clus
   await moveFolder(kept, tracker)
 }
 
-/** Moves pins of `state import` to a backup when this peer joins a cluster, because they would replace the pins of that cluster. */
+/**
+ * Moves pins from `state import` to a backup when this peer joins a cluster, because they would otherwise replace the
+ * pins of that cluster.
+ */
 export async function backUpImport(config: ServiceConfig, log: Logger): Promise<void> {
   const { imports } = folderLayout(config.folder)
   if (!(await exists(imports))) return
@@ -69,7 +79,11 @@ async function moveInto(backup: string, config: ServiceConfig): Promise<void> {
   if (await exists(tracker)) await moveFolder(tracker, join(backup, 'tracker'))
 }
 
-/** A disk of its own, mounted here, has a `lost+found` from the beginning, and cannot be moved. A promise is kept with the new data. */
+/**
+ * Returns whether the Raft folder has no data to back up. `lost+found` is ignored, because a separate disk that is
+ * mounted here always has one, and a mount point cannot be moved. A bootstrap promise is ignored too, because it must
+ * stay with the new data.
+ */
 async function isEmpty(folder: string): Promise<boolean> {
   return (await namesIn(folder)).every((name) => name === 'lost+found' || name === PROMISE_FILE)
 }

@@ -1,6 +1,6 @@
 /**
- * Decides what a server without a cluster does next, from the members that it knows by gossip. Pure: each case is a row in a test. Called by
- * `cluster/bootstrap/wait-for-cluster.ts` after each change.
+ * Decides what a server without a cluster does next, based on the servers that it knows through gossip. The functions
+ * are pure, so each case can be a row in a table test. `wait-for-cluster.ts` calls them after each change.
  */
 
 import type { KnownServer } from '../members/server-tags.ts'
@@ -8,14 +8,19 @@ import type { KnownServer } from '../members/server-tags.ts'
 export type NextStep =
   /** Join the cluster of these servers. */
   | { readonly type: 'join'; readonly through: readonly string[] }
-  /** Form a cluster of these servers, sorted. */
+  /** Form a new cluster of these servers. The list is sorted. */
   | { readonly type: 'form'; readonly voters: readonly string[] }
-  /** Wait for a change. `isBlocked`: an operator has to change something. */
+  /** Wait for a change. `isBlocked` means that the wait cannot end until an operator changes something. */
   | { readonly type: 'wait'; readonly reason: string; readonly isBlocked: boolean }
 
 const wait = (reason: string, isBlocked = false): NextStep => ({ type: 'wait', reason, isBlocked })
 
-/** @param self - this server. `hasLeft`: it has left its cluster, or was removed. @param others - the other servers that are alive */
+/**
+ * Returns the next step for a server without a cluster.
+ *
+ * @param self - this server. `hasLeft` means that it has left its cluster or was removed
+ * @param others - the other live servers
+ */
 export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, others: readonly KnownServer[]): NextStep {
   const through = others.filter(({ clusterId }) => clusterId !== undefined).map(({ id }) => id)
   if (through.length > 0) return { type: 'join', through: through.sort() }
@@ -54,12 +59,15 @@ export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, oth
       `waiting for ${missing} more ${missing === 1 ? 'server' : 'servers'}: have ${fresh.length} of ${first.expect} (${names(fresh)})`
     )
   }
-  // All servers choose the same ones. The others join them afterwards.
+  // Sorting makes all servers choose the same first members. Any remaining servers join the cluster afterwards.
   const voters = fresh.map(({ id }) => id).sort()
   return { type: 'form', voters: voters.slice(0, first.expect) }
 }
 
-/** What a client waits for, if the servers that it knows have no cluster. It follows from what those servers wait for. */
+/**
+ * Returns a message that says what a client is waiting for while none of its known servers has a cluster. It is derived
+ * from what those servers are waiting for.
+ */
 export function clientWaitsFor(servers: readonly KnownServer[]): string {
   const sorted = servers.toSorted((a, b) => Number(a.isFormer) - Number(b.isFormer) || (a.name < b.name ? -1 : 1))
   const [first, ...others] = sorted
@@ -74,10 +82,17 @@ export function clientWaitsFor(servers: readonly KnownServer[]): string {
   return `${joined}: ${next.type === 'wait' ? next.reason : 'they are forming one'}`
 }
 
-/** What a server thinks of a list of first members now. `never`: it knows a cluster, or would choose other members. */
+/**
+ * A server's current view of a proposed list of first members. `later` means that it is still waiting. `never` means
+ * that it knows an existing cluster or would choose different members.
+ */
 export type Opinion = 'agrees' | 'later' | 'never'
 
-/** @param next - what the server itself would do now */
+/**
+ * Compares a proposed list of first members with this server's own plan.
+ *
+ * @param next - the step that this server would take now
+ */
 export function opinionOf(next: NextStep, voters: readonly string[]): Opinion {
   if (next.type === 'join') return 'never'
   if (next.type === 'wait') return 'later'

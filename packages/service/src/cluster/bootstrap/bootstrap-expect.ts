@@ -1,17 +1,20 @@
 /**
- * Lets a number of new servers form exactly one cluster (`--bootstrap-expect`), whatever the order of their starts, restarts and partitions.
+ * Lets a given number of new servers form exactly one cluster (`--bootstrap-expect`), in whatever order they start,
+ * restart or are partitioned.
  *
- * One server proposes a cluster: a random ID and the list of its first members. Each of them accepts or refuses, and writes that to disk before it
- * answers. A server that has accepted forms the cluster once it knows that all others have accepted too. Three rules make this safe:
+ * One server proposes a cluster, which consists of a random ID and the list of its first members. Each of these members
+ * accepts or refuses the proposal, and writes its decision to disk before it responds. A server that has accepted forms
+ * the cluster once it knows that all the others have accepted too. Three rules make this safe:
  *
- * 1. A server has accepted at most one proposal at a time.
- * 2. A server that has refused a proposal never accepts it. It refuses all rounds up to the highest that it has seen.
- * 3. A server drops a proposal that it has accepted only if another member has refused it.
+ * 1. A server accepts at most one proposal at a time.
+ * 2. A server that has refused a proposal never accepts it later. It refuses all rounds up to the highest round that it
+ *    has seen.
+ * 3. A server drops a proposal that it has accepted only if another member has refused that proposal.
  *
- * So a proposal that all members have accepted is never refused or dropped, and two clusters that are formed this way have no first member in common.
- * Two clusters would need twice the expected number of servers.
+ * A proposal that all members have accepted is therefore never refused or dropped, and two clusters that are formed
+ * this way have no first member in common. Forming two clusters would take twice the expected number of servers.
  *
- * The server finds out whom to propose in `bootstrap-expect-plan.ts`. `cluster/bootstrap/wait-for-cluster.ts` calls both.
+ * `bootstrap-expect-plan.ts` decides which servers to propose, and `wait-for-cluster.ts` drives both files.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -23,7 +26,10 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { Opinion } from './bootstrap-expect-plan.ts'
 
 const ASK_TIMEOUT_MS = 3_000
-/** A proposal that skips more rounds is not from a server that follows the rules, and could use up all rounds. */
+/**
+ * A proposal may skip at most this many rounds. A larger jump cannot come from a server that follows the rules, and
+ * could exhaust the round numbers.
+ */
 const MAX_ROUNDS_AHEAD = 1_000
 
 export type Answer = 'accepted' | 'refused' | 'undecided'
@@ -34,7 +40,10 @@ export interface BootstrapExpectComponents {
   readonly logger: Logger
 }
 
-/** Decides about one proposal. Pure. `promise` is undefined if nothing has to be written. */
+/**
+ * Decides how to respond to one proposal, without side effects. If the result has a `promise`, it must be written to
+ * disk before the response is sent.
+ */
 export function decide(
   { round, accepted }: BootstrapPromise,
   proposal: Proposal,
@@ -50,9 +59,10 @@ export function decide(
 }
 
 /**
- * Drops an accepted proposal that another member has refused. The next proposal of this server must be above the rounds that the others know.
+ * Returns the new promise after dropping an accepted proposal that another member has refused. The round is raised,
+ * because this server's next proposal must be above the rounds that the others have seen.
  *
- * @param rounds - as the others have answered
+ * @param rounds - the highest rounds that the other members have reported
  */
 export const drop = ({ round }: BootstrapPromise, rounds: readonly number[]): BootstrapPromise => ({
   round: Math.min(Math.max(round, ...rounds), round + MAX_ROUNDS_AHEAD)
@@ -62,10 +72,10 @@ export class BootstrapExpect {
   readonly #parts: BootstrapExpectComponents
   readonly #folder: string
   #promise: BootstrapPromise
-  /** Of the cluster that this server is in. */
+  /** The ID of the cluster that this server belongs to, once it has one. */
   #clusterId: string | undefined
   #opinion: (voters: readonly string[]) => Opinion = () => 'later'
-  /** One decision at a time, because each is written before the next. */
+  /** Serializes the decisions, because each must be on disk before the next is made. */
   readonly #deciding = new Lock()
 
   private constructor(parts: BootstrapExpectComponents, folder: string, promise: BootstrapPromise) {
@@ -74,7 +84,11 @@ export class BootstrapExpect {
     this.#promise = promise
   }
 
-  /** Answers other servers from now on. @param raftFolder - where the promise is kept */
+  /**
+   * Loads the stored promise, and starts to answer the proposals of other servers.
+   *
+   * @param raftFolder - the folder in which the promise is stored
+   */
   static async open(parts: BootstrapExpectComponents, raftFolder: string): Promise<BootstrapExpect> {
     const bootstrapExpect = new BootstrapExpect(parts, raftFolder, (await readPromise(raftFolder)) ?? { round: 0 })
     parts.rpc.handle(rpcMethods.cluster.found, async (proposal, { peer }) => {
@@ -85,31 +99,32 @@ export class BootstrapExpect {
     return bootstrapExpect
   }
 
-  /** The cluster that this server has promised to form. */
+  /** Returns the proposal that this server has accepted, if any. */
   accepted(): Proposal | undefined {
     return this.#promise.accepted
   }
 
-  /** @param opinion - asked about each list of first members that includes this server */
+  /** Sets the function that judges each proposed list of first members that includes this server. */
   setOpinion(opinion: (voters: readonly string[]) => Opinion): void {
     this.#opinion = opinion
   }
 
-  /** This server is in a cluster from now on, and forms no other. */
+  /** Records that this server now belongs to a cluster, so that it refuses to form any other. */
   setCluster(clusterId: string): void {
     this.#clusterId = clusterId
   }
 
-  /** Proposes a new cluster of these servers. This one must be among them. */
+  /** Proposes a new cluster of the given servers, which must include this server. */
   async propose(voters: readonly string[]): Promise<void> {
     const clusterId = randomBytes(16).toString('hex')
     await this.#consider({ clusterId, round: this.#promise.round + 1, voters: [...voters] })
   }
 
   /**
-   * Asks the other members about the accepted proposal, and drops it if one of them has refused.
+   * Asks the other proposed members whether they accept the proposal, and drops the proposal if one of them refuses.
    *
-   * @returns the members that have not accepted yet. If there are none, the cluster may be formed. Undefined if the proposal was dropped
+   * @returns the members that have not accepted yet, or undefined if the proposal was dropped. An empty list means that
+   *   the cluster may be formed
    */
   async settle(proposal: Proposal, signal: AbortSignal): Promise<readonly string[] | undefined> {
     const { id, rpc, logger } = this.#parts

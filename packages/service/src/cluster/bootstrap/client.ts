@@ -1,4 +1,7 @@
-/** Finds the cluster of a client, and decides whether the client has to join it. The join itself is its first call to a server. */
+/**
+ * Finds the cluster of a client, and decides whether the client has to join it. The join itself happens later, in the
+ * client's first call to a server.
+ */
 
 import { errorMessage, pauseOrThrow } from '@quorate/base'
 import { isLookup, peerIdOf, resolveJoinAddress } from '@quorate/config'
@@ -12,7 +15,7 @@ import type { BootstrapContext } from './context.ts'
 import { findServers } from './find-servers.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 
-/** How often to look for servers. A change of the members ends the pause. */
+/** How often to look for servers. A change in the gossip pool triggers the next check early. */
 const LOOK_INTERVAL_MS = 1_000
 const ASK_INTERVAL_MS = 3_000
 
@@ -24,7 +27,11 @@ export interface ClientBootstrap {
   readonly joined: boolean
 }
 
-/** @throws {StartError} when the client cannot join */
+/**
+ * Finds the cluster of a client, and announces it through gossip.
+ *
+ * @throws {StartError} if the client cannot join
+ */
 export async function bootstrapClient(context: BootstrapContext): Promise<ClientBootstrap> {
   const found = await findCluster(context)
   await context.pool.setCluster(found.clusterId)
@@ -70,12 +77,16 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
     context.announceWaiting()
     found = await (cluster.role === 'storing' ? askForServers(context) : waitForServers(context))
   }
-  // Of its old cluster, it still knows which pins it holds, and deletes those that are gone.
+  // A client that returns to its old cluster keeps its data. It then still knows which pins it holds, and can delete
+  // the ones that were removed in the meantime.
   if (!found.joined && found.clusterId !== stored?.clusterId) await backUpData(config, log)
   return found
 }
 
-/** A member that only stores has no gossip, and asks the nodes whose addresses it has. There is no time limit. */
+/**
+ * Finds the servers for a storing member. Such a member does not gossip, so it asks the nodes whose addresses it has.
+ * It retries without a time limit.
+ */
 async function askForServers(context: BootstrapContext): Promise<ClientBootstrap> {
   const { config, options, network, peerstore, pool, logger, stop: signal } = context
   const { startJoin, retryJoin, peerAddresses, dialPeerTimeoutMs: dialTimeoutMs } = config.cluster

@@ -1,4 +1,6 @@
-/** The input and the output of the second step of a start, in which a node finds its cluster. */
+/**
+ * Defines the input and output of the second step of a start, in which a node whose network is open finds its cluster.
+ */
 
 import type { Logger } from '@quorate/base'
 import type { RunDaemonOptions, ServiceConfig } from '@quorate/config'
@@ -9,38 +11,41 @@ import type { Pool } from '../members/pool.ts'
 import type { Network } from '../network/network.ts'
 import type { BootstrapExpect } from './bootstrap-expect.ts'
 
-/** A node whose network is open. */
+/** The parts of a starting node that are needed to find its cluster. */
 export interface BootstrapContext {
   readonly config: ServiceConfig
   readonly options: Pick<RunDaemonOptions, 'bootstrap' | 'bootstrapSingle' | 'clusterPort' | 'server' | 'names'>
   readonly network: Network
   readonly peerstore: PeerstoreFile
-  /** The IDs in `peer_addresses` and in the peerstore. */
+  /** The peer IDs in `peer_addresses` and in the peerstore file. */
   readonly peerstorePeers: readonly string[]
-  /** The nodes that this one knows by gossip. */
+  /** The nodes that this node knows through gossip. */
   readonly pool: Pool
   readonly bootstrapExpect: BootstrapExpect
-  /** Tells API clients what the node does, such as `it is joining a cluster`. */
+  /** Sets the text that tells API callers what the node is doing, such as `it is joining a cluster`. */
   readonly setStep: (step: string) => void
-  /** Logs where the API listens. Called if the node may wait long for its cluster. */
+  /** Logs the address of the API. It is called if the node may have to wait a long time for its cluster. */
   readonly announceWaiting: () => void
   readonly logger: (component: string) => Logger
-  /** Why the existing data must not be used, if this process has learned so. */
+  /** Set if this process has already learned that the existing data must not be used. The value is the reason. */
   readonly lost: string | undefined
   /** Aborts when the daemon is told to stop. */
   readonly stop: AbortSignal
 }
 
-/** The consensus data on which a server is to run. */
+/** Describes the consensus data with which a server will run. */
 export interface ServerData {
   readonly group: Group
-  /** Whether the data begins with this start. */
+  /** True if the data is created during this start. */
   readonly fresh: boolean
-  /** The first configuration, of a cluster that is being formed. */
+  /** The initial Raft configuration. Set only if a new cluster is being formed. */
   readonly bootstrap: ClusterConfig | undefined
-  /** The peers to connect to until the log lists the members. For a peer that joins, these are the members that accepted it. */
+  /**
+   * The peers to connect to until the log lists the members. For a peer that joins, these are the members that accepted
+   * it.
+   */
   readonly knownPeers: readonly string[]
-  /** Whether the start fails without a leader. */
+  /** True if the start must fail when no leader is elected in time. */
   readonly forming: boolean
 }
 

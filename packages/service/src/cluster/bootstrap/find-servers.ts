@@ -7,11 +7,13 @@ import { dialFailure } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 
-/** A server confirms its answer with the other servers first. */
+/**
+ * The timeout for a node's response. It is long because a server first confirms its response with the other servers.
+ */
 const ANSWER_TIMEOUT_MS = 10_000
 
 export interface FindServersInit {
-  /** Of nodes of the cluster, in the order to try. */
+  /** Addresses of nodes in the cluster, in the order in which to try them. */
   readonly addresses: readonly string[]
   readonly dialTimeoutMs: number
   readonly logger: Pick<Logger, 'warn'>
@@ -19,8 +21,10 @@ export interface FindServersInit {
 }
 
 /**
- * @returns the answer of the first node that knows a server
- * @throws {StartError} when there is none; the message lists each address with the reason
+ * Asks the nodes at the given addresses for the servers of their cluster, one after the other.
+ *
+ * @returns the response of the first node that knows a server
+ * @throws {StartError} if no node knows a server. The message lists each address with the reason
  */
 export async function findServers(
   { libp2p, rpc }: Pick<Network, 'libp2p' | 'rpc'>,

@@ -1,4 +1,7 @@
-/** Forms a new cluster of this server alone (`--bootstrap-single`, or no option at all), or of the servers in `init_peerset`. */
+/**
+ * Forms a new cluster. It consists either of this server alone (with `--bootstrap-single`, or without any option) or of
+ * the servers in `init_peerset`.
+ */
 
 import { StartError } from '@quorate/config/errors'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
@@ -18,7 +21,10 @@ import { agreeOnPeerset } from './init-peerset.ts'
 import type { Plan } from './plan.ts'
 import { rejoinCluster } from './rejoin.ts'
 
-/** Rejoins instead if another peer knows this one as a member. */
+/**
+ * Forms the cluster that the plan describes. If another peer reports that this peer is already a member of a cluster,
+ * it rejoins that cluster instead.
+ */
 export async function formCluster(
   plan: Extract<Plan, { type: 'form' }>,
   context: BootstrapContext
@@ -43,7 +49,12 @@ export async function formCluster(
   return { group, fresh: true, bootstrap, knownPeers: [], forming: !alone }
 }
 
-/** @throws {StartError} if the operator meant other peers, which may have a cluster, and mistyped their addresses */
+/**
+ * Refuses to form a cluster of one peer if the peerstore file has an invalid address. The operator probably meant to
+ * name other peers, which may already have a cluster.
+ *
+ * @throws {StartError} if a line of the file is an invalid address
+ */
 async function refuseMistypedPeers(peerstore: PeerstoreFile): Promise<void> {
   const [problem] = (await peerstore.read()).problems
   if (problem === undefined) return
@@ -53,6 +64,7 @@ async function refuseMistypedPeers(peerstore: PeerstoreFile): Promise<void> {
   )
 }
 
+/** Runs `agreeOnPeerset` with the settings of this node. */
 export const agree = async (
   voters: readonly string[],
   hasData: boolean,

@@ -1,9 +1,11 @@
 /**
- * Whether the answers of other peers allow this one to start a new cluster. `init-peerset.ts` asks for the answers.
+ * Decides from the responses of other peers whether this peer may start a new cluster. `init-peerset.ts` collects the
+ * responses.
  *
- * A majority of the listed peers may start a cluster if all of that majority have the same list. The answers of a minority do not matter,
- * because the result must not depend on which peer answers first. The minority gets an error that shows the difference, and cannot start a
- * cluster. If two lists differ so much that both could have a majority, both sides refuse to start.
+ * A majority of the peers in `init_peerset` may start a cluster if they all have the same list. The responses of a
+ * minority do not matter, because the result must not depend on which peer responds first. The minority cannot start a
+ * cluster, and gets an error that shows how the lists differ. If two lists differ so much that each could have a
+ * majority, both sides refuse to start.
  */
 
 import { clusterIdOfPeerset } from '../../node/data-folder/group-file.ts'
@@ -12,37 +14,50 @@ import { nameOfPeer } from '../peer-names.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import { firstConfig } from './context.ts'
 
-/** What a peer answers: its list, if it is starting too, or its cluster. */
+/**
+ * The response of another peer. A peer that is also starting sends its list of first members, and a running peer
+ * describes its cluster.
+ */
 export type Answer =
   | { readonly type: 'starting'; readonly voters: readonly string[] }
   | ({ readonly type: 'cluster' } & RpcResponse<typeof rpcMethods.cluster.membership>)
 
 export type Verdict =
   | { readonly type: 'agrees' }
-  /** This peer took part in a cluster, and has no data of it: it is to come back there. */
+  /** This peer was an active member of the cluster but has lost its data, so it must rejoin that cluster. */
   | { readonly type: 'returns'; readonly clusterId: string }
-  /** The other peer is in a cluster that has a leader. `counted`: this peer is among the members there, but by another list. */
+  /**
+   * The other peer is in a cluster that has a leader. `counted` means that this peer is a member of that cluster,
+   * although its own `init_peerset` is different.
+   */
   | {
       readonly type: 'running'
       readonly clusterId: string
       readonly counted: boolean
       readonly voters: readonly string[]
     }
-  /** The other peer has other first members in mind, or is in a cluster of others (`started`) that has no leader now. */
+  /**
+   * The other peer has a different list of first members. If `started` is true, it is already in a different cluster,
+   * which currently has no leader.
+   */
   | { readonly type: 'differs'; readonly started: boolean; readonly voters: readonly string[] }
 
-/** What keeps this peer from starting a cluster. */
+/** A peer whose response prevents this peer from starting a cluster. */
 export interface Blocker {
   readonly peer: string
   readonly verdict: Exclude<Verdict, { type: 'agrees' }>
 }
 
-/** This peer: its list, and whether it has data of that cluster already, from a start that did not get as far as the first entry. */
+/**
+ * Describes the peer that wants to start a cluster. `voters` is its list of first members. `hasData` is true if an
+ * earlier start already created data for that cluster but never wrote a log entry.
+ */
 export interface Candidate {
   readonly voters: readonly string[]
   readonly hasData: boolean
 }
 
+/** Classifies the response of another peer by comparing it with this peer's own list. */
 export function judge(answer: Answer, { voters, hasData }: Candidate): Verdict {
   const clusterId = clusterIdOfPeerset(voters)
   if (answer.type === 'starting') {
@@ -52,11 +67,12 @@ export function judge(answer: Answer, { voters, hasData }: Candidate): Verdict {
   }
   const isSame = answer.clusterId === clusterId
   if (isSame && hasData) return { type: 'agrees' }
-  // Believed of any peer, with or without a leader: coming back as a learner is safe whether it is true or not.
+  // This response is trusted from any peer, even without a leader, because rejoining as a learner is safe whether or
+  // not it is true.
   if (answer.member && answer.tookPart && !hasData) return { type: 'returns', clusterId: answer.clusterId }
   if (isSame && answer.member) return { type: 'agrees' }
   const members = answer.peers.map(({ id }) => id)
-  // A client of the cluster never calls the asking peer a member, but lists the servers.
+  // A client never reports the asking peer as a member, but it does list the servers, so that list is compared instead.
   if (isSame && !answer.confirmed && voters.every((id) => members.includes(id))) return { type: 'agrees' }
   return answer.confirmed
     ? { type: 'running', clusterId: answer.clusterId, counted: answer.member, voters: members }
@@ -64,9 +80,11 @@ export function judge(answer: Answer, { voters, hasData }: Candidate): Verdict {
 }
 
 /**
- * @param voters - this peer's own list
- * @param agreeing - this peer and those that have the same list
- * @returns undefined when this peer may start, or may once more peers have answered
+ * Returns the most important response that prevents a new cluster.
+ *
+ * @param voters - this peer's own list of first members
+ * @param agreeing - this peer and the peers that have the same list
+ * @returns undefined if nothing prevents the start. The peer may still have to wait for more responses
  */
 export function findBlocker(
   verdicts: ReadonlyMap<string, Verdict>,
@@ -85,7 +103,11 @@ export function findBlocker(
   )
 }
 
-/** Whether the other list may find a majority beside the peers that agree with this one. A peer alone does not start while it knows of others. */
+/**
+ * Returns whether a different list could lead to a second cluster. That is the case if its cluster has already started,
+ * or if it has a majority without the peers that agree with this peer. A list of one peer is harmless, because a single
+ * peer does not start a cluster while it knows of other peers.
+ */
 function mayStartBeside(
   { started, voters }: Extract<Verdict, { type: 'differs' }>,
   agreeing: ReadonlySet<string>
@@ -96,7 +118,11 @@ function mayStartBeside(
 export const hasMajority = (voters: readonly string[], present: ReadonlySet<string>): boolean =>
   hasQuorum(firstConfig(voters), present)
 
-/** For the operator of this peer. @param address - of the peer that is the blocker */
+/**
+ * Explains a blocker to the operator of this peer.
+ *
+ * @param address - the address of the blocking peer
+ */
 export function describeBlocker({ peer, verdict }: Blocker, voters: readonly string[], address: string): string {
   switch (verdict.type) {
     case 'returns':

@@ -1,11 +1,15 @@
 /**
- * Prevents two clusters when `init_peerset` is missing on one peer or differs between peers. Before a peer starts a new cluster, it asks
- * every peer in `init_peerset` and in the peerstore for its list of first members. `form.ts` calls this before anything is written.
+ * Prevents two clusters from forming when `init_peerset` is missing on one peer or differs between peers. Before a peer
+ * starts a new cluster, it asks every peer in `init_peerset` and in the peerstore for its list of first members.
+ * `form.ts` calls this before anything is written.
  *
- * - Peers that are also starting answer with their list. One exchange tells both sides of a difference.
- * - A peer that is already in a cluster says so. This peer rejoins that cluster if it was a member, and otherwise refuses to start.
- * - A missing answer proves nothing. A majority of `init_peerset` may start without the others, because a minority cannot start a cluster.
- *   A peer without `init_peerset` does not start a cluster alone while it knows of other peers: it waits for an answer.
+ * - A peer that is also starting responds with its list. If the lists differ, both sides learn this from a single
+ *   exchange.
+ * - A peer that is already in a cluster says so. This peer then rejoins that cluster if it was a member, and otherwise
+ *   refuses to start.
+ * - A missing response proves nothing. A majority of `init_peerset` may start without the others, because the remaining
+ *   minority cannot start a cluster. A peer without `init_peerset` does not start a cluster alone while it knows of
+ *   other peers, but waits for a response.
  */
 
 import { errorCode, type Logger, pauseOrThrow, retry } from '@quorate/base'
@@ -36,20 +40,23 @@ const LOOK_INTERVAL_MS = 20
 const REPORT_INTERVAL_MS = 10_000
 
 export interface InitPeersetInit extends Candidate {
-  /** Other peers whose addresses the operator wrote down. */
+  /** Other peers whose addresses the operator has configured. */
   readonly peerstorePeers: readonly string[]
   /** How long to wait for a majority of `init_peerset`. */
   readonly timeoutMs: number
   /**
-   * The list is that of `migrate`. The servers wait for each other without a limit, because they are switched over one after the other. A single
-   * server does not wait for the peers in its peerstore, because they are its clients. @default false
+   * True if the list was written by `migrate`. The servers then wait for each other without a time limit, because they
+   * are switched over one after the other. A single migrated server does not wait for the peers in its peerstore,
+   * because they are its clients.
+   *
+   * @default false
    */
   readonly isMigrated?: boolean
   readonly logger: Logger
   readonly signal: AbortSignal
 }
 
-/** This peer belongs to a cluster already. */
+/** The result if this peer turns out to belong to an existing cluster. */
 export interface ExistingMembership {
   readonly type: 'returns'
   readonly clusterId: string
@@ -59,7 +66,8 @@ export interface ExistingMembership {
 /**
  * Resolves when the cluster may be formed, or when this peer turns out to belong to one.
  *
- * @throws {StartError} when the answer of a peer forbids a new cluster, or when no majority of `init_peerset` answers in time
+ * @throws {StartError} when the answer of a peer forbids a new cluster, or when no majority of `init_peerset` answers
+ *   in time
  */
 export async function agreeOnPeerset(
   network: Network,
@@ -77,7 +85,8 @@ export async function agreeOnPeerset(
   const done = new AbortController()
   const asked = AbortSignal.any([signal, done.signal])
   const asking = [...others].map((peer) =>
-    // Fails while the peer cannot be reached, or is between two steps of its own start.
+    // The call is retried, because it fails while the other peer is unreachable or is between two steps of its own
+    // start.
     retry(() => ask(network, peer, voters, asked), {
       firstPauseMs: PAUSE_FIRST_MS,
       longestPauseMs: PAUSE_LONGEST_MS,
@@ -99,7 +108,12 @@ export async function agreeOnPeerset(
   }
 }
 
-/** @param verdicts - the caller fills it meanwhile @returns undefined if a majority agrees, and nobody forbids a new cluster */
+/**
+ * Waits until the responses allow a decision.
+ *
+ * @param verdicts - the judged responses, to which the caller keeps adding during the wait
+ * @returns the blocker, or undefined if a majority agrees and no response forbids a new cluster
+ */
 async function awaitVerdicts(
   self: string,
   others: ReadonlySet<string>,
@@ -135,7 +149,11 @@ async function awaitVerdicts(
   }
 }
 
-/** @throws {StartError} unless the blocker is a cluster that this peer belongs to */
+/**
+ * Returns the existing membership if the blocker shows that this peer belongs to a cluster.
+ *
+ * @throws {StartError} for any other blocker
+ */
 async function giveWay(network: Network, blocker: Blocker, voters: readonly string[]): Promise<ExistingMembership> {
   const address = (await network.addressBook.addressesOf(blocker.peer)).join() || `<address of ${blocker.peer}>`
   const why = describeBlocker(blocker, voters, address)
@@ -157,7 +175,7 @@ async function ask(network: Network, peer: string, voters: readonly string[], si
   try {
     return { type: 'cluster', ...(await network.rpc.call(peer, rpcMethods.cluster.membership, null, options)) }
   } catch (error) {
-    // Only a peer that has its cluster answers that.
+    // Only a peer that already has a cluster handles this method. Any other peer is asked for its list instead.
     if (errorCode(error) !== 'unknown-method') throw error
   }
   return {

@@ -1,7 +1,7 @@
 /**
- * Joins a cluster for `daemon --bootstrap`: asks the peers at the given addresses, one after the other. Nothing on this peer changes before
- * one of them agrees. Then the peer moves its old data to a backup and starts as a learner. The members run
- * `cluster/consensus/membership.ts`.
+ * Joins a cluster for `daemon --bootstrap`, by asking the peers at the given addresses one after the other. This peer's
+ * data is not changed until one of them agrees. The peer then moves its old data to a backup and starts as a learner.
+ * The members handle the request in `cluster/consensus/membership.ts`.
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
@@ -29,7 +29,10 @@ import { listOldPins } from './old-pins.ts'
 import type { Plan } from './plan.ts'
 import { keepContentOfServer } from './rebuilt-cluster.ts'
 
-/** An answer to a join comes after the target has found its leader and committed a change. */
+/**
+ * Extra time for a join request beyond the wait for a leader. The contacted peer responds only after it has found its
+ * leader and committed the membership change.
+ */
 export const JOIN_MARGIN_MS = 5_000
 
 export type JoinAnswer = RpcResponse<typeof rpcMethods.cluster.join>
@@ -41,17 +44,20 @@ export interface JoinComponents {
 }
 
 export interface JoinInit {
-  /** In the order to try. */
+  /** The addresses of members, in the order in which to try them. */
   readonly addresses: readonly string[]
   readonly peername: string
   readonly datacenter: string
   readonly session: string
-  /** Names the data folder that a join would begin. */
+  /** The incarnation ID for the new consensus data, in case the join creates any. */
   readonly incarnation: string
-  /** The sound data that is there: its cluster, and this peer's name in it. */
+  /**
+   * Set if this peer has valid consensus data. It names the cluster of that data, and this peer's Raft name in that
+   * cluster.
+   */
   readonly current: { readonly clusterId: string; readonly name: string } | undefined
   readonly dialTimeoutMs: number
-  /** How long the target may look for its leader and commit the change. */
+  /** How long the contacted peer may take to find its leader and commit the change. */
   readonly answerTimeoutMs: number
   readonly signal: AbortSignal
 }
@@ -59,7 +65,9 @@ export interface JoinInit {
 const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not in a cluster itself yet'
 
 /**
- * @throws {StartError} when no peer agrees; the message lists each address with the reason
+ * Sends a join request to each address in turn, and returns the first positive response.
+ *
+ * @throws {StartError} if no peer agrees. The message lists each address with the reason
  */
 export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: JoinInit): Promise<JoinAnswer> {
   const self = libp2p.peerId.toString()
@@ -82,9 +90,9 @@ export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: J
       }
       const options = { signal: init.signal, timeoutMs: init.answerTimeoutMs }
       return await rpc.call(target, rpcMethods.cluster.join, request, options).catch((error: unknown) => {
-        // Only a server that has its cluster answers this call.
+        // Only a server that already has a cluster handles this method.
         if (errorCode(error) === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
-        // libp2p may take the connection for open before the other side has decided.
+        // libp2p may report a connection as open before the other side has decided to refuse it.
         const refused = (error as Error).name === 'RpcUnreachableError' && connection.status !== 'open'
         throw refused ? new Error(CLOSED_AT_ONCE, { cause: error }) : error
       })
@@ -97,7 +105,11 @@ export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: J
   throw new StartError(`cannot join a cluster; nothing on this peer was changed. ${failures.join('; ')}`)
 }
 
-/** @throws {StartError} when no peer agrees */
+/**
+ * Joins a cluster, and returns the consensus data with which the server should run.
+ *
+ * @throws {StartError} if no peer agrees
+ */
 export async function joinCluster(
   plan: Omit<Extract<Plan, { type: 'join' }>, 'type'>,
   context: BootstrapContext
@@ -112,7 +124,8 @@ export async function joinCluster(
     peerstore
       .write(addresses)
       .catch((error: unknown) => log.warn({ error: errorMessage(error) }, 'cannot write the peerstore file'))
-  // If this process ends before it gets the answer, it may be a member. The next start then asks these peers, and forms no cluster of its own.
+  // Save the addresses first. If this process dies before the response arrives, it may already be a member. The next
+  // start then asks these peers instead of forming its own cluster.
   if (current === undefined) await remember([...known, ...plan.addresses])
   const answer = await askToJoin(
     { libp2p: network.libp2p, rpc: network.rpc, logger: log },
@@ -143,7 +156,10 @@ export async function joinCluster(
   return await startAsLearner(answer, incarnation, context)
 }
 
-/** Starts a new data folder after a join, as a learner. The old data is moved to a backup. */
+/**
+ * Moves the old data to a backup after a confirmed join, and prepares new consensus data with which this peer starts as
+ * a learner.
+ */
 export async function startAsLearner(
   answer: JoinAnswer,
   incarnation: string,
@@ -172,7 +188,10 @@ export async function startAsLearner(
   return { group, fresh: true, bootstrap: undefined, knownPeers, forming: false }
 }
 
-/** Lists the pins of a peer that was in another cluster. A failure does not stop the join, because the old data is kept. */
+/**
+ * If the backup belongs to a different cluster, lists its pins for the operator. A failure does not stop the join,
+ * because the old data is kept.
+ */
 async function tellOldPins(backup: string, clusterId: string, log: Logger): Promise<void> {
   try {
     const old = await readGroup(backup)
@@ -182,7 +201,7 @@ async function tellOldPins(backup: string, clusterId: string, log: Logger): Prom
   }
 }
 
-/** Learns the addresses of the members. @returns the others' IDs */
+/** Adds the addresses of the members to the address book, and returns the IDs of the other members. */
 async function meet(answer: JoinAnswer, network: Network): Promise<readonly string[]> {
   for (const { id, addresses } of answer.peers) await network.addressBook.learn({ id, addresses })
   return answer.peers.map(({ id }) => id).filter((id) => id !== network.id)

@@ -1,6 +1,7 @@
 /**
- * The IPNS names of a server that leaves its cluster by `state cleanup` or `--bootstrap`. It may have the last copy of their keys, and its backup is
- * deleted after `backups_rotate` further ones. So the operator is told, and gets files that `name import` takes.
+ * Saves the private keys of the IPNS names when a server leaves its cluster through `state cleanup` or `--bootstrap`.
+ * The server may have the last copy of these keys, and its backup is deleted once there are `backups_rotate` newer
+ * backups. The operator therefore gets a warning, and key files for `name import`.
  */
 
 import { mkdir, writeFile } from 'node:fs/promises'
@@ -10,7 +11,12 @@ import { exists } from '@quorate/base/disk'
 import { openPinsetState } from '../../state/pinset-state.ts'
 import type { StoredNames } from '../../state/stored-name.ts'
 
-/** @param backup - the folder `raft.old.0` @returns what to tell the operator; undefined if there are no names */
+/**
+ * Writes the key of each name to a file in the backup.
+ *
+ * @param backup - the folder `raft.old.0`
+ * @returns the message for the operator, or undefined if there are no names
+ */
 export async function saveOldKeys(backup: string, names: StoredNames): Promise<string | undefined> {
   if (names.size === 0) return undefined
   const folder = join(backup, 'name-keys')
@@ -27,7 +33,10 @@ export async function saveOldKeys(backup: string, names: StoredNames): Promise<s
   )
 }
 
-/** The same from the state in the backup. A state that cannot be read is no reason to fail, because it is often why the data was moved. */
+/**
+ * Like `saveOldKeys`, but reads the names from the state in the backup. An unreadable state produces a message instead
+ * of an error, because a damaged state is often the reason for the backup.
+ */
 export async function saveKeysOfBackup(backup: string): Promise<string | undefined> {
   const folder = join(backup, 'state')
   if (!(await exists(folder))) return undefined

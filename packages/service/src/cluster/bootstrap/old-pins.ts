@@ -1,6 +1,7 @@
 /**
- * The pins of a peer that joins another cluster with `--bootstrap`. They are not in the new cluster, so the operator is told how many there are,
- * and gets a file that pins them again. Called by `join.ts` once the old data is in a backup.
+ * Exports the pins of a peer that moves to another cluster with `--bootstrap`. The new cluster does not have these
+ * pins, so the operator is told how many there are, and gets a file with which to pin them again. Called by `join.ts`
+ * once the old data is in a backup.
  */
 
 import { createWriteStream } from 'node:fs'
@@ -18,9 +19,10 @@ const OWNERS_FILE_NAME = 'owners.txt'
 const DENIALS_FILE_NAME = 'denied.txt'
 
 /**
- * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names, the owners, and the denied content.
+ * Writes the pins to `pins.txt` in the backup, and logs how to use the file. It does the same for the keys of IPNS
+ * names, the owners and the denied content.
  *
- * @param backup - the folder `raft.old.0`, with the `state` that belonged to it
+ * @param backup - the folder `raft.old.0`, which contains the old `state` folder
  */
 export async function listOldPins(backup: string, log: Logger, options: AbortOptions = {}): Promise<void> {
   const state = await openPinsetState({ folder: join(backup, 'state') })
@@ -83,7 +85,10 @@ async function* ownersCommands({ owners }: PinsetState, options: AbortOptions): 
   }
 }
 
-/** What `quorate-ctl pin add` needs to make the same pin. Allocations are left out, because the old peers are not in the new cluster. */
+/**
+ * Returns the arguments with which `quorate-ctl pin add` recreates a pin. Allocations are left out, because the old
+ * peers are not in the new cluster.
+ */
 function pinAddArguments(pin: Pin): readonly string[] {
   return [
     '--no-status',
@@ -96,6 +101,8 @@ function pinAddArguments(pin: Pin): readonly string[] {
   ]
 }
 
-/** For `xargs`, where a backslash takes the next character as it is. A line break would end the command, and becomes a space. */
+/**
+ * Escapes a word for `xargs` with backslashes. A line break is replaced by a space, because it would end the command.
+ */
 const quoted = (word: string): string =>
   word.replace(/[\r\n]/g, ' ').replace(/[\s'"\\]/g, (character) => `\\${character}`)

@@ -1,6 +1,7 @@
 /**
- * The options with which a peer has joined often stay in its unit file. They must not keep a member from restarting while the named peer is down or has
- * no leader. This finds out whether they name the cluster that the peer is in already.
+ * Finds out whether `--bootstrap` names the cluster that this peer already belongs to. The option often remains in a
+ * service's unit file after the join. It must not prevent a member from restarting while the named peer is down or has
+ * no leader.
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
@@ -10,15 +11,21 @@ import { roleIn } from '../../node/data-folder/last-start.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { BootstrapContext } from './context.ts'
 
-/** For the connection and the answer, which a server first confirms with the other servers. */
+/**
+ * The timeout for connecting and getting the response together. A server first confirms its response with the other
+ * servers.
+ */
 const ASK_TIMEOUT_MS = 5_000
 
 export type MembershipAnswer = RpcResponse<typeof rpcMethods.cluster.membership>
 
-/** Whether this peer was a server or a client of a cluster when it last ran. The start itself reports damaged files. */
+/**
+ * Returns whether this peer was a server or a client of a cluster when it last ran. Damaged files are ignored here,
+ * because a later step of the start reports them.
+ */
 export const wasMember = async ({ folder }: ServiceConfig): Promise<boolean> => (await roleIn(folder)) !== undefined
 
-/** Asks the peers of `--bootstrap` for their cluster. @returns the answers that came in time */
+/** Asks each peer in `--bootstrap` which cluster it is in, and returns the responses that arrive in time. */
 export async function askNamedPeers(context: BootstrapContext): Promise<readonly MembershipAnswer[]> {
   const { options, network, logger, stop } = context
   const signal = AbortSignal.any([stop, AbortSignal.timeout(ASK_TIMEOUT_MS)])
@@ -38,7 +45,12 @@ export async function askNamedPeers(context: BootstrapContext): Promise<readonly
   return (await Promise.all(asked)).flat()
 }
 
-/** Lets a member that needs no join use `--bootstrap` to find the others, which may have new addresses. @param answers - those of its own cluster */
+/**
+ * Uses `--bootstrap` only as a source of addresses, for a member that does not need to join. This helps if the other
+ * members have new addresses.
+ *
+ * @param answers - the responses from peers in this member's own cluster
+ */
 export async function useNamedPeers(
   answers: readonly MembershipAnswer[],
   { options, network, logger }: BootstrapContext

@@ -1,11 +1,11 @@
 /**
- * Decides how a daemon starts, from its options and the data in its folder. Pure: each case is a row in a test. `server.ts` carries out the
- * decision.
+ * Decides how a server starts, based on its options and the data in its folder. The functions are pure, so each case
+ * can be a row in a table test. `server.ts` carries out the decision. The rules are:
  *
  * - Only a peer that was never in a cluster forms a new one.
  * - A member that may have lost data that it acknowledged rejoins under a new name.
  * - A removed peer does not rejoin by itself.
- * - A member restarts although it has `--bootstrap`, unless that names another cluster.
+ * - A member restarts normally even if it has `--bootstrap`, unless the option names another cluster.
  * - Existing data stays unchanged until a join is confirmed.
  */
 
@@ -14,51 +14,70 @@ import { clusterIdOfPeerset, type Group, type MembershipRecord, nameIn } from '.
 
 export interface StartFacts {
   readonly self: string
-  /** The cluster of the consensus data in the folder; undefined if there is none. */
+  /** The cluster that the consensus data in the folder belongs to. Undefined if there is no such data. */
   readonly group: Group | undefined
   /**
-   * Why the existing data must not be used: it is an older copy, or damaged beyond repair. Set without a group if the data does not say any
-   * more which cluster it belongs to. Undefined if the data is valid as far as known.
+   * The reason why the existing data must not be used: it is an older copy, or it is damaged beyond repair. If this is
+   * set while `group` is undefined, the data no longer shows which cluster it belongs to. Undefined if the data is
+   * valid as far as this peer knows.
    */
   readonly lost: string | undefined
-  /** True for a fixed peerset that never had a leader: it has consensus data without any entry. */
+  /**
+   * True if the log has no entries. For example, a cluster from `init_peerset` that never had a leader has consensus
+   * data with an empty log.
+   */
   readonly logIsEmpty: boolean
-  /** Peer IDs of the members, as the log has them; empty if it has none. */
+  /** The peer IDs of the members according to the log. Empty if the log names no members. */
   readonly members: readonly string[]
   readonly membership: MembershipRecord | undefined
   /** `--bootstrap` addresses. */
   readonly bootstrap: readonly string[]
-  /** `--bootstrap-single`: start a cluster alone, without asking the peers of the peerstore. */
+  /**
+   * True for `--bootstrap-single`, which starts a cluster of this peer alone without asking the peers in the peerstore.
+   */
   readonly bootstrapSingle: boolean
-  /** How the user wrote that option. @default '--bootstrap-single' */
+  /**
+   * The spelling of that option as the user typed it, for messages.
+   *
+   * @default '--bootstrap-single'
+   */
   readonly singleName?: string | undefined
   /** `raft.init_peerset` of the configuration. */
   readonly initPeerset: readonly string[]
-  /** A server that starts no cluster by itself: it was started with `--server`, `--bootstrap-expect` or nodes to join. */
+  /**
+   * True if the server must not start a cluster on its own, because it was started with `--server`, with
+   * `--bootstrap-expect` or with nodes to join.
+   */
   readonly waits: boolean
   /** This server has promised to form a cluster with others, and does not know yet whether they did. */
   readonly hasPromised: boolean
 }
 
 export type Plan =
-  /** Continue with the existing data. `forming`: the start fails if there is no leader in time. */
+  /** Continue with the existing data. If `forming` is true, the start fails unless a leader is elected in time. */
   | {
       readonly type: 'restart'
       readonly group: Group
       readonly forming: boolean
-      /** The first configuration, as this peer proposes it. Set only while the log is empty. */
+      /** The voters that this peer proposes for the initial Raft configuration. Set only while the log is empty. */
       readonly voters: readonly string[] | undefined
       readonly note: string | undefined
     }
-  /** Join through the peers at these addresses. `current`: the valid existing data, if any. It stays until the join is confirmed. */
+  /**
+   * Join through the peers at these addresses. `current` is the valid existing data, if any, which is kept until the
+   * join is confirmed.
+   */
   | { readonly type: 'join'; readonly addresses: readonly string[]; readonly current: Group | undefined }
   /** Rejoin this cluster under a new name, through any member that can be reached. There is no time limit. */
   | { readonly type: 'rejoin'; readonly clusterId: string; readonly why: string }
-  /** Form a new cluster of these voters. `asks`: only after asking the other known peers (`init-peerset.ts`). */
+  /** Form a new cluster of these voters. If `asks` is true, ask the other known peers first (`init-peerset.ts`). */
   | { readonly type: 'form'; readonly voters: readonly string[]; readonly asks: boolean }
-  /** Wait for a cluster to join, or for other new servers. `isFormer`: it was in a cluster and lost its data, or has left it (`hasLeft`), so it does not form a new one. */
+  /**
+   * Wait for a cluster to join, or for other new servers. `isFormer` means that this server used to be in a cluster, so
+   * it does not form a new one. It has either lost its data or, if `hasLeft` is set, left that cluster.
+   */
   | { readonly type: 'wait'; readonly isFormer: boolean; readonly hasLeft?: true }
-  /** Stop, and say why. */
+  /** Refuse to start, and report the reason. */
   | { readonly type: 'refuse'; readonly reason: string }
 
 export function planStart(found: StartFacts): Plan {
@@ -67,7 +86,8 @@ export function planStart(found: StartFacts): Plan {
   if (bootstrap.length > 0) {
     return { type: 'join', addresses: bootstrap, current: lost === undefined ? group : undefined }
   }
-  // Whether its data was lost or deleted by the operator: it may join any cluster, as a new learner.
+  // A former member without data may join any cluster as a new learner. It does not matter whether the data was lost or
+  // deleted by the operator.
   if (membership !== undefined && group === undefined && found.waits)
     return { type: 'wait', isFormer: true, ...(membership.state === 'removed' && { hasLeft: true }) }
   if (membership?.state === 'removed') {
@@ -80,10 +100,12 @@ export function planStart(found: StartFacts): Plan {
   }
   if (group !== undefined && lost !== undefined) return { type: 'rejoin', clusterId: group.clusterId, why: lost }
   if (group !== undefined && group.name === undefined && membership !== undefined && found.logIsEmpty) {
-    // A first member by `init_peerset` has at least one entry once it was READY.
+    // A first member from `init_peerset` writes its membership record when it becomes ready, and by then its log has at
+    // least one entry.
     return { type: 'rejoin', clusterId: group.clusterId, why: 'its log is missing' }
   }
-  // A joiner with an empty log has a membership record, and gets its first entries from the leader.
+  // An empty log does not always mean that a cluster is being formed. A peer that has just joined has a membership
+  // record, and gets its first entries from the leader.
   const forms = found.logIsEmpty && membership === undefined
   if (group !== undefined && !(forms && isOfOtherVoters(group, found))) {
     const voters = forms ? votersOf(found) : undefined
@@ -103,7 +125,7 @@ export function planStart(found: StartFacts): Plan {
   return planFirstStart(found)
 }
 
-/** For a peer that was never in a cluster. */
+/** Plans the start of a peer that was never in a cluster. */
 function planFirstStart(found: StartFacts): Plan {
   const single = singleOption(found)
   if (found.hasPromised && found.bootstrapSingle) {
@@ -127,13 +149,19 @@ function planFirstStart(found: StartFacts): Plan {
 
 const singleOption = ({ singleName }: StartFacts): string => singleName ?? '--bootstrap-single'
 
-/** The cluster of which this peer is a member, as far as its folder says. */
+/**
+ * Returns the ID of the cluster that this peer belongs to according to its data folder, or undefined if it is not a
+ * member.
+ */
 export function clusterOf({ group, membership, logIsEmpty }: StartFacts): string | undefined {
   if (membership === undefined) return logIsEmpty ? undefined : group?.clusterId
   return membership.state === 'member' ? (group ?? membership).clusterId : undefined
 }
 
-/** What a peer of `--bootstrap` says about its cluster. `names`: those of this peer in it. `confirmed`: by a leader. */
+/**
+ * What a peer in `--bootstrap` reports about its cluster. `names` lists the Raft names that this peer has in that
+ * cluster. `confirmed` means that a leader has confirmed the response.
+ */
 export interface NamedAnswer {
   readonly clusterId: string
   readonly confirmed: boolean
@@ -141,10 +169,10 @@ export interface NamedAnswer {
 }
 
 /**
- * Whether a member starts as if it had no `--bootstrap`.
+ * Returns whether this peer is already a member and should start as if it had no `--bootstrap`.
  *
- * @param answers - of those peers of `--bootstrap` that answer
- * @param peerstorePeers - stand for the members if the log has none
+ * @param answers - the responses of the reachable peers in `--bootstrap`
+ * @param peerstorePeers - used in place of the members if the log names no members
  */
 export function needsNoJoin(
   found: StartFacts,
@@ -156,19 +184,24 @@ export function needsNoJoin(
   if (clusterId === undefined) return false
   const own = answers.filter((answer) => answer.clusterId === clusterId)
   if (own.length > 0) {
-    // A join needs a leader. With one, it lets a peer in again that was removed or has lost its data.
+    // Join only if a leader confirms that this peer was removed or has lost its data. Without a leader, a join could
+    // not succeed anyway.
     const name = group === undefined || (found.lost ?? group.quarantined) !== undefined ? '' : nameIn(group, self)
     return own.every(({ confirmed, names }) => !confirmed || names.includes(name))
   }
-  // The peer through which this one has joined may have left the cluster since.
+  // The members at the time of the join are included, because the peer through which this peer joined may have left the
+  // cluster since.
   const known = [self, ...(members.length > 0 ? members : peerstorePeers), ...(group?.joined?.peers ?? [])]
   return answers.length === 0 && found.bootstrap.some((address) => known.includes(peerIdOf(address) ?? ''))
 }
 
-/** Whether `init_peerset` was changed after an earlier start that never had a leader. The new list is used then. */
+/**
+ * Returns whether `init_peerset` has changed since an earlier start that never elected a leader. In that case the new
+ * list is used.
+ */
 function isOfOtherVoters(group: Group, found: StartFacts): boolean {
   const voters = votersOf(found)
-  // Before the first entry, only a peer that forms a cluster alone has a name of its own.
+  // While the log is empty, `group.name` is set only if this peer was forming a cluster alone.
   if (group.name !== undefined) return voters.length > 1
   if (group.founders !== undefined) return false
   return group.clusterId !== clusterIdOfPeerset(voters)
@@ -187,6 +220,9 @@ function noteOf(group: Group, found: StartFacts): string | undefined {
   )
 }
 
-/** The first members, sorted, without duplicates: those that found each other, or the peerset with this peer in it. */
+/**
+ * Returns the first members, sorted and without duplicates. They are the servers that `--bootstrap-expect` found, or
+ * else `init_peerset` plus this peer.
+ */
 const votersOf = ({ group, initPeerset, self }: StartFacts): string[] =>
   [...new Set(group?.founders ?? [...initPeerset, self])].sort()

@@ -1,4 +1,7 @@
-/** Collects the facts that `plan.ts` decides on: the data in the folder, and the answers of the peers of `--bootstrap`. */
+/**
+ * Collects the facts from which `plan.ts` decides how a server starts. They come from the data folder and from the
+ * responses of the peers in `--bootstrap`.
+ */
 
 import { StartError } from '@quorate/config/errors'
 import { type DiskPosition, inspectGroup, peerOf } from '@quorate/raft'
@@ -16,10 +19,15 @@ import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 import { clusterOf, needsNoJoin, type Plan, planStart, type StartFacts } from './plan.ts'
 import { startMode } from './start-mode.ts'
 
-/** What a disk without a log holds. */
+/** The log position of a data folder that has no log. */
 export const EMPTY_DISK: DiskPosition = { term: 0, lastIndex: 0 }
 
-/** @returns `namedMembers`: the other members, if a peer of `--bootstrap` has listed them */
+/**
+ * Reads the data folder and plans the start.
+ *
+ * @returns the plan, the position of the log on disk, and in `namedMembers` the other members if a peer in
+ *   `--bootstrap` has listed them
+ */
 export async function makePlan(
   context: BootstrapContext
 ): Promise<{ plan: Plan; position: DiskPosition; namedMembers: readonly string[] }> {
@@ -47,7 +55,8 @@ export async function makePlan(
     lost: lost ?? unreadable ?? (group === undefined ? damage : undefined),
     logIsEmpty: position.lastIndex === 0,
     members,
-    // Written at the first READY: where it is damaged, this peer was a member.
+    // `membership.json` is written once the peer has become a member. So a damaged file still shows that this peer was
+    // a member.
     membership:
       membership ?? (group && damage !== undefined ? { clusterId: group.clusterId, state: 'member' } : undefined),
     bootstrap: options.bootstrap,
@@ -68,7 +77,10 @@ export async function makePlan(
   return { plan: planStart({ ...found, bootstrap: [] }), position, namedMembers }
 }
 
-/** @returns the last log position and the members, or the reason why the stored vote is unreadable */
+/**
+ * Returns the last log position and the members. If the stored Raft vote is unreadable, it returns the reason as a
+ * string instead.
+ */
 async function inspect(
   dataFolder: string,
   group: Group

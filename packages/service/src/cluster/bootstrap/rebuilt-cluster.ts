@@ -1,6 +1,7 @@
 /**
- * Protects the content of a peer that has outlived its cluster, and meets a rebuilt one with the same cluster ID (decision 0072). That cluster has not
- * removed the pins that it lacks, and this peer may have their last copies.
+ * Protects the content of a peer whose cluster was lost and then rebuilt with the same cluster ID (decision 0072). A
+ * pin that is missing from the rebuilt cluster was never deliberately removed, and this peer may have the last copy of
+ * its content.
  */
 
 import type { Logger } from '@quorate/base'
@@ -18,17 +19,26 @@ import { rpcMethods } from '../rpc/methods.ts'
 import { backUpData, takeTrackerBack } from './back-up-data.ts'
 import type { BootstrapContext } from './context.ts'
 
-/** Delays the start of a server while another one hangs. */
+/** The timeout for asking another server. A server that hangs delays this server's start by this long. */
 const ASK_TIMEOUT_MS = 3_000
 
-/** Whether the content in the folder may belong to an earlier cluster. @param current - of the cluster that answers */
+/**
+ * Returns whether the content in the folder may belong to an earlier cluster that has since been rebuilt.
+ *
+ * @param current - the founding ID of the cluster that this peer is talking to now
+ */
 export async function isRebuilt(folder: string, current: Founding | undefined): Promise<boolean> {
   const known = await readFoundingId(folder)
-  // An ID that a cluster got at an upgrade is no sign of a rebuild. If it has had one from its bootstrap, its members would know it.
+  // If this peer knows no founding ID, the cluster may have got its ID during an upgrade, which does not indicate a
+  // rebuild. But if the cluster has had the ID since its bootstrap (`foundedAtMs` is set), all its members would know
+  // the ID.
   return known === undefined ? current?.foundedAtMs !== undefined : known !== current?.id
 }
 
-/** Makes the embedded node refuse to collect garbage if it ever loses its list of pins, as it does with the blocks of any other cluster. */
+/**
+ * Marks the existing blocks as belonging to an earlier cluster. The embedded node then refuses to collect garbage if it
+ * ever loses its list of pins, just as it does for blocks from any other cluster.
+ */
 async function noteEarlierCluster({ folder }: ServiceConfig, clusterId: string, log: Logger): Promise<void> {
   await noteCluster(folderLayout(folder).ipfs, `${clusterId} before it was rebuilt`)
   log.warn(
@@ -37,7 +47,10 @@ async function noteEarlierCluster({ folder }: ServiceConfig, clusterId: string, 
   )
 }
 
-/** Called before a client joins. Without its list of held pins, the tracker does not remove the pins that the cluster lacks. */
+/**
+ * Protects the content of a client before it joins. If the cluster was rebuilt, the tracker's list of held pins is
+ * moved to a backup. Without that list, the tracker does not remove the pins that the cluster lacks.
+ */
 export async function keepContentOfClient(
   config: ServiceConfig,
   { clusterId, founding }: { readonly clusterId: string; readonly founding?: Founding | undefined },
@@ -51,7 +64,11 @@ export async function keepContentOfClient(
   await writeFoundingId(folder, founding?.id)
 }
 
-/** Called when a server has joined, and its old data is in a backup. Only the cluster that it has left may remove the pins that it holds. */
+/**
+ * Protects the content of a server that has just joined and has moved its old data to a backup. The tracker's list of
+ * held pins is restored only if this is the very cluster that the server left, because no other cluster may remove
+ * those pins.
+ */
 export async function keepContentOfServer(
   config: ServiceConfig,
   { clusterId, founding }: { readonly clusterId: string; readonly founding?: Founding | undefined },
@@ -64,10 +81,11 @@ export async function keepContentOfServer(
 }
 
 /**
- * Keeps an old server out of the consensus of a rebuilt cluster. Both logs have the same cluster ID and the same names of nodes, so Raft would take
- * them for one. A server that has joined later, or again, has a name that the rebuilt cluster does not know.
+ * Prevents a server of the lost cluster from taking part in the consensus of the rebuilt cluster. Both logs have the
+ * same cluster ID and the same node names, so Raft would treat them as one log. A server that joined or rejoined later
+ * needs no check, because the rebuilt cluster does not know its name.
  *
- * @throws {StartError} if a leader confirms that the cluster has another founding ID
+ * @throws {StartError} if a leader confirms that the cluster has a different founding ID
  */
 export async function refuseRebuiltCluster(
   group: Group,

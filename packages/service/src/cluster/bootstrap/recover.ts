@@ -1,10 +1,11 @@
 /**
- * Recovers a cluster that has lost its majority permanently. This peer's data becomes a new cluster with this peer as the only voter, and the
- * other peers join it. `cli/recover-command.ts` calls this with the folder locked.
+ * Recovers a cluster that has permanently lost its majority. This peer's data becomes a new cluster in which this peer
+ * is the only voter, and the other peers then join it. `cli/recover-command.ts` calls this while it holds the folder
+ * lock.
  *
- * The new data is prepared from copies in `recovery.tmp`, which is then renamed to `recovery`. After that the old data moves to `raft.old.0`
- * and the new data takes its place. A crash before the rename leaves the old data unchanged. After a later crash the daemon refuses to start
- * until `recover` is run again and finishes the work.
+ * The new data is prepared from copies in the folder `recovery.tmp`, which is then renamed to `recovery`. After that,
+ * the old data moves to `raft.old.0` and the new data takes its place. A crash before the rename leaves the old data
+ * unchanged. After a later crash, the daemon refuses to start until `recover` is run again and finishes the work.
  */
 
 import { constants, cp, link, mkdir, readdir, rename, rm } from 'node:fs/promises'
@@ -46,43 +47,46 @@ const PREPARED = 'recovery'
 export interface RecoverFolder {
   /** The configuration folder, locked by the caller. */
   readonly folder: string
-  /** `raft.data_folder`. */
+  /** The folder with the consensus data (`raft.data_folder`). */
   readonly dataFolder: string
   readonly backupsRotate: number
-  /** This peer. */
+  /** The ID of this peer. */
   readonly id: string
 }
 
-/** How recent the data in a folder is. An operator compares peers by this to choose the one to recover from. */
+/**
+ * Describes how recent the data in a folder is. An operator compares these values between peers to choose the peer to
+ * recover from.
+ */
 export interface FolderPosition {
   readonly group: Group
-  /** The peers of the last configuration in the log. */
+  /** The peers in the last Raft configuration in the log. */
   readonly members: readonly string[]
   readonly voters: readonly string[]
-  /** This peer's term, which says how recently it took part. */
+  /** This peer's Raft term, which shows how recently it took part. */
   readonly term: number
   readonly end: LogEnd
-  /** Everything up to here was known on this peer as committed; what follows may have been. */
+  /** The highest index that this peer knew to be committed. Later entries may have been committed too. */
   readonly committedIndex: number
   readonly pinCount: number
-  /** What is wrong with the log, if something is: `end` is as far as it can be read. */
+  /** Describes the damage if the log is damaged. In that case, `end` is the last entry that can be read. */
   readonly damage: string | undefined
 }
 
-/** Everything of a folder, opened on copies; nothing in the folder itself is changed. */
+/** The log and the state of a data folder. They are opened from copies, so the originals are not changed. */
 interface Opened {
   readonly position: FolderPosition
   readonly log: LoadedLog
   readonly state: PinsetState
 }
 
-/** Whether an earlier recovery was interrupted after the rename, so that it has to be finished. */
+/** Returns whether an earlier recovery was interrupted after its data was fully prepared, and must be finished. */
 export const isCutShort = (folder: string): Promise<boolean> => exists(join(folder, PREPARED))
 
 /**
- * Looks, and changes nothing.
+ * Reports how recent the data in a folder is, without changing the data.
  *
- * @throws {StartError} when the folder has no consensus data
+ * @throws {StartError} if the folder has no consensus data
  */
 export async function examine(at: RecoverFolder): Promise<FolderPosition> {
   try {
@@ -95,12 +99,12 @@ export async function examine(at: RecoverFolder): Promise<FolderPosition> {
 }
 
 /**
- * Makes a new cluster of this peer.
+ * Turns the data of this peer into a new cluster. Nothing is changed if one of the errors below is thrown.
  *
- * @param awaited - the other peers that are to come back
- * @returns the new cluster
- * @throws {StartError} when the folder has no consensus data
- * @throws {RaftStartError} when log and state do not fit together. Nothing was changed in either case
+ * @param awaited - the other peers that are expected to rejoin
+ * @returns the group record of the new cluster
+ * @throws {StartError} if the folder has no consensus data
+ * @throws {RaftStartError} if the log and the state are inconsistent
  */
 export async function recover(at: RecoverFolder, awaited: readonly string[]): Promise<Group> {
   const work = join(at.folder, PREPARING)
@@ -115,7 +119,7 @@ export async function recover(at: RecoverFolder, awaited: readonly string[]): Pr
   return await finish(at)
 }
 
-/** Makes the new log and state in `work`. */
+/** Creates the new log and state in the folder `work`. */
 async function prepare(at: RecoverFolder, awaited: readonly string[], work: string): Promise<void> {
   const raft = join(work, 'raft')
   const { log, state } = await open(at)
@@ -136,11 +140,11 @@ async function prepare(at: RecoverFolder, awaited: readonly string[], work: stri
     await state.close()
   }
   await rm(join(work, 'old'), { recursive: true })
-  // Of the state most files are copies that are not synced yet.
+  // Most files of the state are copies that have not been synced to disk yet.
   await syncAll(work)
 }
 
-/** The pinset of a peer that is stopped. To be disposed of, which removes the copy that it is read from. */
+/** The pinset of a stopped peer, read from a temporary copy. Disposing of this object deletes the copy. */
 export interface StoredPinset extends AsyncDisposable {
   readonly pinset: PinsetState
   readonly nameCount: number
@@ -149,11 +153,11 @@ export interface StoredPinset extends AsyncDisposable {
 }
 
 /**
- * Opens the pinset as the whole log makes it: the state may lag behind, and all that stands in the log may have been acknowledged. Nothing
- * in the folder is changed.
+ * Opens the pinset of a stopped peer with the whole log applied. The stored state alone is not enough, because it may
+ * lag behind the log, and any entry in the log may have been acknowledged. The peer's data is not changed.
  *
- * @throws {StartError} when the folder has no consensus data
- * @throws {RaftStartError} when log and state do not fit together
+ * @throws {StartError} if the folder has no consensus data
+ * @throws {RaftStartError} if the log and the state are inconsistent
  */
 export async function openStoredPinset(at: RecoverFolder): Promise<StoredPinset> {
   await using parts = new AsyncDisposableStack()
@@ -172,7 +176,12 @@ export async function openStoredPinset(at: RecoverFolder): Promise<StoredPinset>
   }
 }
 
-/** Puts what was prepared in its place; each step finds out whether it was done before. @returns the new cluster */
+/**
+ * Moves the prepared data into place. It can be repeated after a crash, because each step checks whether it has already
+ * been done.
+ *
+ * @returns the group record of the new cluster
+ */
 export async function finish({ folder, dataFolder, backupsRotate }: RecoverFolder): Promise<Group> {
   const prepared = join(folder, PREPARED)
   const { state } = folderLayout(folder)
@@ -183,7 +192,8 @@ export async function finish({ folder, dataFolder, backupsRotate }: RecoverFolde
   if (await exists(newRaft)) {
     if (await exists(newState)) {
       if (await exists(state)) {
-        // It may be all that is left.
+        // The old state goes into the backup even if the Raft folder is missing, because the state may be the only data
+        // left.
         await mkdir(dataFolder, { recursive: true, mode: 0o700 })
         await moveFolder(state, join(dataFolder, 'state'))
       }
@@ -208,7 +218,7 @@ async function open({ folder, dataFolder, id }: RecoverFolder): Promise<Opened> 
       `There is no consensus data in ${dataFolder}: this peer was never in a cluster, or its data was moved away`
     )
   }
-  // Without the name of its cluster the log cannot be read, but the state can.
+  // Without `group.json` the log cannot be read, but the state still can.
   const group = stored ?? newGroup('unknown', id)
   const work = join(folder, PREPARING)
   await rm(work, { recursive: true, force: true })
@@ -252,7 +262,10 @@ async function open({ folder, dataFolder, id }: RecoverFolder): Promise<Opened> 
   }
 }
 
-/** A log that ends before the state has lost its end, even if nothing in it is damaged. */
+/**
+ * Marks the log as damaged if it ends before the index that the state has applied. Such a log has lost its last
+ * entries, even if the remaining ones are intact.
+ */
 function withMissingEnd(log: LoadedLog, appliedIndex: number, file: string): LoadedLog {
   const { term, index } = logEnd(log)
   if (log.faults.length > 0 || appliedIndex <= index) return log
@@ -260,7 +273,10 @@ function withMissingEnd(log: LoadedLog, appliedIndex: number, file: string): Loa
   return { ...log, hardState: { ...log.hardState, term: Math.max(log.hardState.term, term, 1) }, faults: [fault] }
 }
 
-/** LevelDB never changes a table that is written, so the copy shares the tables, which are nearly all of a large state. */
+/**
+ * Copies a LevelDB database. Table files are hard-linked, which is safe because LevelDB never modifies a finished
+ * table. The tables make up nearly all of a large state.
+ */
 async function copyState(from: string, to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 })
   for (const entry of await readdir(from, { withFileTypes: true })) {
@@ -271,7 +287,7 @@ async function copyState(from: string, to: string): Promise<void> {
   }
 }
 
-/** The files of the log, without the snapshots, which are only read. */
+/** Copies the files of the log. The snapshots are not copied, because they are only read. */
 async function copyFiles(from: string, to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 })
   for (const entry of await readdir(from, { withFileTypes: true })) {

@@ -1,8 +1,8 @@
 /**
- * Lets a member whose data is missing or outdated rejoin its cluster as a learner under a new name, without an operator. The peer asks all
- * members it can reach until one agrees. Its data stays unchanged until then. A single faulty member cannot cause data to be moved, because a
- * leader has to commit the new name, which takes a quorum without this peer. The members run
- * `cluster/consensus/membership.ts`.
+ * Lets a member whose data is missing or outdated rejoin its cluster automatically, as a learner under a new name. The
+ * peer asks all members that it can reach until one agrees, and leaves its data unchanged until then. A single faulty
+ * member cannot cause the data to be moved, because a leader has to commit the new name, which requires a quorum
+ * without this peer. The members handle the request in `cluster/consensus/membership.ts`.
  */
 
 import { Backoff, type Logger, pauseOrThrow } from '@quorate/base'
@@ -40,7 +40,9 @@ export interface RejoinInit {
 export type RejoinOutcome = { readonly type: 'joined'; readonly answer: JoinAnswer } | { readonly type: 'removed' }
 
 /**
- * @throws {StartError} when another process uses the identity of this peer
+ * Asks the connected members to take this peer back, and retries without a time limit.
+ *
+ * @throws {StartError} if another process uses the identity of this peer
  */
 export async function rejoin(network: Network, init: RejoinInit): Promise<RejoinOutcome> {
   const { logger, signal } = init
@@ -68,7 +70,7 @@ export async function rejoin(network: Network, init: RejoinInit): Promise<Rejoin
   }
 }
 
-/** @returns the outcome, or as text why this member cannot help now */
+/** Asks one member. Returns the outcome, or a string that explains why this member cannot help at the moment. */
 async function askOne(
   network: Network,
   peer: string,
@@ -94,7 +96,10 @@ async function askOne(
   }
 }
 
-/** Rejoins under a new name, because the old one may have acknowledged entries or votes that this peer has lost. */
+/**
+ * Rejoins the cluster under a new Raft name. The old name cannot be used, because this peer may have lost entries or
+ * votes that it acknowledged under that name.
+ */
 export async function rejoinCluster(
   { clusterId, why }: { readonly clusterId: string; readonly why: string },
   context: BootstrapContext
@@ -125,7 +130,11 @@ export async function rejoinCluster(
   return outcome.type === 'removed' ? 'removed' : await startAsLearner(outcome.answer, incarnation, context)
 }
 
-/** For `-rejoin`, with which a node that has left joins the nodes that it knew. Adds the addresses that the folder remembers to `retry_join`. A member finds the others without them. */
+/**
+ * Implements `-rejoin`, with which a node that has left joins the nodes that it used to know. It adds the addresses
+ * that are stored in the data folder to `retry_join`. The configuration of a current member is not changed, because a
+ * member finds the others anyway.
+ */
 export async function withFormerNodes(config: ServiceConfig): Promise<ServiceConfig> {
   if (await wasMember(config)) return config
   const { cluster } = config

@@ -1,9 +1,12 @@
-/** Warns about a number of servers that tolerates no failure, or no more failures than a smaller number. */
+/** Warns if the number of servers tolerates no failure, or no more failures than a smaller number would. */
 
 import type { ServiceConfig } from '@quorate/config'
 import type { StartMode } from './start-mode.ts'
 
-/** The number of servers with which this one would form a cluster; 0 if its options do not say, because it may get them by `--bootstrap`. */
+/**
+ * Returns the number of servers in the cluster that this server would form. Returns 0 if the options do not determine
+ * the number, because more servers may join with `--bootstrap`.
+ */
 export function firstServerCount({ consensus }: ServiceConfig, mode: StartMode, self: string): number {
   const { bootstrapExpect, initPeerset } = consensus.raft
   if (mode === 'single') return 1

@@ -1,4 +1,7 @@
-/** Gets a server into its cluster: `plan.ts` decides how, and the file named after the option does it. */
+/**
+ * Gets a starting server into its cluster. `plan.ts` decides how, and this file calls the code for that plan, such as
+ * `form.ts`, `join.ts` or `rejoin.ts`.
+ */
 
 import { StartError } from '@quorate/config/errors'
 import { countBoot, type NodeStart } from '@quorate/raft'
@@ -11,7 +14,7 @@ import { refuseRebuiltCluster } from './rebuilt-cluster.ts'
 import { rejoinCluster } from './rejoin.ts'
 import { formOrJoin } from './wait-for-cluster.ts'
 
-/** What a peer with a damaged log waits for. */
+/** The message that a peer with a damaged log shows while it waits for the repair. */
 const REPAIRING =
   'the log of this peer is damaged, and it waits for the missing part from the other peers. If it cannot reach any, start it with ' +
   '`--bootstrap <address of a member>`. If all others are permanently lost and none has been recovered, stop it and run `quorate-service recover`, which keeps its pins'
@@ -24,10 +27,10 @@ const STEPS = {
   wait: 'it has no cluster'
 } as const
 
-/** A server that has its cluster. */
+/** The result for a server that has found its cluster. */
 export interface JoinedServer extends ServerData {
   readonly type: 'joined'
-  /** This start of the data folder, counted. */
+  /** Identifies this start, with a count of the starts on this consensus data. */
   readonly nodeStart: NodeStart
 }
 
@@ -35,10 +38,14 @@ export type ServerBootstrap =
   | JoinedServer
   /** The server was removed from this cluster while it was down. */
   | { readonly type: 'removed'; readonly clusterId: string | undefined }
-  /** The data must not be used. */
+  /** The consensus data must not be used, for the given reason. */
   | { readonly type: 'lost'; readonly reason: string }
 
-/** @throws {StartError} when the server cannot start */
+/**
+ * Plans how the server gets into its cluster, and carries out the plan.
+ *
+ * @throws {StartError} if the server cannot start
+ */
 export async function bootstrapServer(context: BootstrapContext): Promise<ServerBootstrap> {
   const { config, pool } = context
   const { plan, position, namedMembers } = await makePlan(context)
@@ -64,8 +71,10 @@ export async function bootstrapServer(context: BootstrapContext): Promise<Server
 }
 
 /**
- * @returns the data to run on, or that this peer was removed while it was down
- * @throws {StartError} when it cannot be done; nothing on this peer was changed then
+ * Carries out a start plan.
+ *
+ * @returns the consensus data to run with, or `'removed'` if this peer was removed while it was down
+ * @throws {StartError} if the plan fails. In that case nothing on this peer has been changed
  */
 export function carryOut(
   plan: Exclude<Plan, { type: 'refuse' }>,
@@ -88,13 +97,13 @@ export function carryOut(
 async function restart(plan: Extract<Plan, { type: 'restart' }>, context: BootstrapContext): Promise<ServerData> {
   const log = context.logger('cluster')
   const { raft } = context.config.consensus
-  // This is no warning, because the option may stay in a start script.
+  // This is not logged as a warning, because it is fine to leave the option in a start script.
   if (raft.bootstrapExpect > 0 && !plan.forming)
     log.info(
       `${context.options.names?.['bootstrap-expect'] ?? 'bootstrap_expect'} has no effect: this peer is already in a cluster`
     )
   else if (plan.note !== undefined) log.warn(plan.note)
-  // Data of a cluster that never had a leader: the same first configuration again.
+  // If the cluster never had a leader, the same initial configuration is proposed again.
   const { group, forming, voters } = plan
   const haveAgreed = group.founders !== undefined
   if (voters !== undefined && voters.length > 1 && !haveAgreed) await agree(voters, true, context)

@@ -1,4 +1,7 @@
-/** Reads from the options and the folder whether a node is a server or a client, and how a new server gets into a cluster. */
+/**
+ * Determines from the options and the data folder whether a node is a server or a client, and how a new server gets
+ * into a cluster.
+ */
 
 import type { RunDaemonOptions, ServiceConfig } from '@quorate/config'
 import { readClientFile } from '../../node/data-folder/client-file.ts'
@@ -7,10 +10,10 @@ import { readGroup } from '../../node/data-folder/group-file.ts'
 /**
  * How a server without data gets into a cluster.
  *
- * - `auto`: as IPFS Cluster does. It forms a cluster alone, or with the peers of `init_peerset`.
+ * - `auto`: it forms a cluster alone or with the peers in `init_peerset`, as IPFS Cluster does.
  * - `single`: it forms a cluster alone.
- * - `expect`: it forms a cluster with a number of other servers, or joins one.
- * - `wait`: it joins one.
+ * - `expect`: it forms a cluster with a given number of servers, or joins an existing cluster.
+ * - `wait`: it waits to join an existing cluster.
  */
 export type StartMode = 'auto' | 'single' | 'expect' | 'wait'
 
@@ -25,7 +28,10 @@ export function startMode(
   return server || joins ? 'wait' : 'auto'
 }
 
-/** A peer that was a client stays one, unless it is told to join or to start a cluster as a server. */
+/**
+ * Returns whether the node starts as a client. A peer that was a client stays a client, unless it is told to join or to
+ * start a cluster as a server.
+ */
 export async function isClient(config: ServiceConfig, options: RunDaemonOptions): Promise<boolean> {
   const { dataFolder, bootstrapExpect } = config.consensus.raft
   if (options.client || config.cluster.role !== 'server') return true

@@ -1,6 +1,7 @@
 /**
- * A server that starts no cluster by itself waits here: until it knows a cluster that it can join, or until it has formed one with the other new
- * servers (`--bootstrap-expect`). Nothing on this server changes while it waits, except for a promise on disk.
+ * Handles a server that must not start a cluster on its own. The server waits until it learns of a cluster that it can
+ * join, or until it has formed one with other new servers (`--bootstrap-expect`). While it waits, the only thing that
+ * it writes to disk is its bootstrap promise.
  */
 
 import { type Logger, pauseOrThrow } from '@quorate/base'
@@ -12,18 +13,18 @@ import { type BootstrapContext, firstConfig, type ServerData } from './context.t
 import { joinCluster } from './join.ts'
 import type { Plan } from './plan.ts'
 
-/** Before a server asks again to join a cluster that it knows by gossip. */
+/** The pause before a server retries a failed join of a cluster that it knows through gossip. */
 const JOIN_PAUSE_MS = 2_000
-/** Pause between two looks. A change of the members ends it. */
+/** The pause between two checks of the known servers. A change in the gossip pool triggers the next check early. */
 const LOOK_INTERVAL_MS = 1_000
 const ASK_INTERVAL_MS = 100
 /** Pause between two log lines with the same reason. */
 const REPORT_INTERVAL_MS = 10_000
 
 type Found =
-  /** There is a cluster, and these servers are in it. */
+  /** A cluster already exists, and these servers are in it. */
   | { readonly type: 'join'; readonly through: readonly string[] }
-  /** This server and the others form it. */
+  /** This server and the others have agreed to form the proposed cluster. */
   | { readonly type: 'form'; readonly proposal: Proposal }
 
 /** Joins the first cluster that is found, or forms one with other new servers. There is no time limit. */
@@ -56,7 +57,11 @@ export async function formOrJoin(
   }
 }
 
-/** @param hasLeft - this server has left a cluster, or was removed from it */
+/**
+ * Waits until there is a cluster to join, or until the new servers have agreed to form one.
+ *
+ * @param hasLeft - whether this server has left a cluster or was removed from it
+ */
 async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Promise<Found> {
   const { pool, bootstrapExpect, stop: signal } = context
   const logger = context.logger('raft')
@@ -99,7 +104,10 @@ async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Prom
   }
 }
 
-/** Logs a reason when it is new, and then from time to time. */
+/**
+ * Creates a function that logs why the server is waiting. A new reason is logged immediately, and an unchanged reason
+ * every `REPORT_INTERVAL_MS`.
+ */
 function reporter(logger: Logger): (wait: { readonly reason: string; readonly isBlocked: boolean }) => void {
   let last = ''
   let atMs = Number.NEGATIVE_INFINITY

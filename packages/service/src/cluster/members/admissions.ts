@@ -1,6 +1,6 @@
 /**
- * Lets peers into a cluster that admits by invitation only, and makes a cluster one when it gets its first member that only stores. Runs on each server.
- * Created by `agent/server/replicated-state.ts`.
+ * Admits peers to an invitation-only cluster. It also makes a cluster invitation-only when the first storing member is
+ * admitted. It runs on each server, and is created by `agent/server/replicated-state.ts`.
  */
 
 import { type AbortOptions, errorMessage, type Logger, retry } from '@quorate/base'
@@ -21,7 +21,7 @@ const RECORD_PAUSE_MS = 1_000
 
 export const isInviteOnlyIn = (records: PeerRecords): boolean => records.get(INVITE_ONLY_ID) !== undefined
 
-/** The rights of the peers on a server. */
+/** Returns the rights of peers as a server derives them from its replicated state. */
 export function rightsInState(
   records: PeerRecords,
   isServer: (peer: PeerIdString) => boolean,
@@ -32,7 +32,7 @@ export function rightsInState(
     rightsOf(peer) {
       const record = records.get(peer)
       if (record?.storing !== undefined) return record.storing
-      // The record of a removed server may still exist, and gives no rights.
+      // A record alone gives no rights, because the record of a removed server may still exist.
       return isServer(peer) || record?.session !== undefined || record?.admitted === true ? 'full' : undefined
     },
     invitedMembers() {
@@ -43,7 +43,11 @@ export function rightsInState(
   }
 }
 
-/** @throws {ApiError} `not-ready` while a server does not know storing members, because it would give them all rights */
+/**
+ * Checks that all servers support storing members.
+ *
+ * @throws {ApiError} `not-ready` if a server may not support them, because that server would give them full rights
+ */
 export function requireStoringLevel(raft: Pick<Raft<OpResult>, 'status'>): void {
   if (raft.status().level >= FEATURE_LEVELS.storingMembers) return
   throw new ApiError(
@@ -60,7 +64,9 @@ export interface AdmissionsComponents {
   readonly members: Members
   readonly trust: Pick<Trust, 'isInviteOnly'>
   readonly rpc: Pick<PeerRpc, 'call'>
-  /** Why the secret of this cluster gives rights in other datacenters; undefined if it gives none. */
+  /**
+   * Explains why the secret of this cluster also gives rights in other datacenters. Returns undefined if it does not.
+   */
   readonly sharedSecret: () => string | undefined
   readonly logger: Logger
 }
@@ -72,7 +78,7 @@ export class Admissions {
     this.#parts = components
   }
 
-  /** See `Servers.admit`. */
+  /** Admits a peer, as described for `Servers.admit`. */
   async admit({ peer, storing }: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
     const { raft, consensus, trust, sharedSecret, logger } = this.#parts
     await consensus.withLeader('admit a peer', options, (_leader, signal) => raft.readBarrier({ signal }))
@@ -90,13 +96,19 @@ export class Admissions {
     const shared = storing === undefined ? undefined : sharedSecret()
     if (shared !== undefined) throw new BadRequestError(`a member that only stores gets cluster.secret, and ${shared}`)
     if (!trust.isInviteOnly()) await this.#requireMembers(options)
-    // First, because it may be refused, and the next step is permanent.
+    // The peer is admitted first, because that may be refused, whereas making the cluster invitation-only cannot be
+    // undone.
     if (peer !== undefined) await this.#commit(peer, storing, options)
     await this.#recordInviteOnly(options)
     if (peer !== undefined) logger.info({ peer, rights: storing ?? 'full' }, 'admitted a peer')
   }
 
-  /** Writes the setting of this server into the log, as soon as all servers know the command. @returns stops it */
+  /**
+   * Records in the log that the cluster is invitation-only, as this server's configuration demands. It retries until
+   * all servers support that command.
+   *
+   * @returns a function that stops the retries
+   */
   recordSetting(): () => void {
     const stopping = new AbortController()
     const { signal } = stopping
@@ -120,7 +132,11 @@ export class Admissions {
     if (!result.ok && result.code !== 'RESULT_GONE') throw new BadRequestError(result.message)
   }
 
-  /** A member that misses the change would believe every peer with the secret. Clients may be away for long, so only those that answer count. */
+  /**
+   * Checks that the members support storing members before the cluster becomes invitation-only. A member that misses
+   * the change would trust every peer with the secret. Every server must respond. Clients that do not respond are
+   * skipped, because a client may be offline for a long time.
+   */
   async #requireMembers(options: AbortOptions): Promise<void> {
     const { id: self, members, rpc } = this.#parts
     const asked = members

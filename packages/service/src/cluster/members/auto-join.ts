@@ -1,6 +1,7 @@
 /**
- * Joins nodes with the same secret and the same `cluster.auto_join_name` without any address (`cluster.auto_join`): those that multicast DNS finds on the local network, and those that announce
- * themselves in the DHT of the IPFS network (`rendezvous.ts`). Called by `agent/open-node.ts`.
+ * Implements `cluster.auto_join`, which joins other nodes without a configured address. The nodes must have the same
+ * secret and the same `cluster.auto_join_name`. They are discovered by multicast DNS on the local network, and through
+ * their announcements in the IPFS DHT (`rendezvous.ts`). Called by `agent/open-node.ts`.
  */
 
 import type { PeerId } from '@libp2p/interface'
@@ -13,14 +14,16 @@ import type { Network } from '../network/network.ts'
 import type { Pool } from './pool.ts'
 import { visitRendezvous } from './rendezvous.ts'
 
-/** While this node knows no other one, or has no cluster. */
+/** How often the DHT is queried while this node knows no other node or has no cluster. */
 const LOOKUP_INTERVAL_MS = 15_000
-/** How often it joins the peers that mDNS has found meanwhile. */
+/** How often this node tries to join the peers that mDNS has discovered. */
 const FOUND_INTERVAL_MS = 1_000
-/** Most peers that are joined at a time, because some may be gone. */
+/**
+ * Maximum number of joins that run at the same time. Several are needed, because some discovered peers may be offline.
+ */
 const MAX_JOINS = 16
 const ASK_TIMEOUT_MS = 10_000
-/** Nodes of the DHT forget a record after one or two days. */
+/** How often this node renews its announcement. DHT nodes forget a record after one or two days. */
 const ANNOUNCE_INTERVAL_MS = 6 * 60 * 60 * 1000
 
 export interface AutoJoinComponents {
@@ -30,7 +33,11 @@ export interface AutoJoinComponents {
   readonly logger: Logger
 }
 
-/** Begins to search. @returns stops it */
+/**
+ * Starts to discover and join other nodes.
+ *
+ * @returns a function that stops the discovery
+ */
 export function autoJoin({ config, network, pool, logger }: AutoJoinComponents): () => Promise<void> {
   const { secret, autoJoinName: name, autoJoinBootstrap } = config.cluster
   const { libp2p, privateKey } = network
@@ -56,17 +63,21 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
     else if (addresses.length > 0) logger.debug({ errors }, `cannot join the nodes that were found ${how}`)
   }
   const needsPeers = (): boolean => pool.isAlone() || pool.clusterId() === undefined
-  /** When each peer of the peer store was tried last. */
+  /** When this node last tried to join each peer in libp2p's peer store. */
   let triedMs = new Map<string, number>()
   const joinIfSameName = async (id: PeerId, addresses: readonly string[]): Promise<void> => {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
     if (await hasAutoJoinName(libp2p, id, name, limit)) await join(addresses, 'by mDNS or through another node')
   }
-  /** Looks into the peer store, to which mDNS adds what it finds. The events of libp2p tell of each peer only once, and a join may fail. */
+  /**
+   * Polls libp2p's peer store, to which mDNS adds the peers that it discovers. libp2p's events are not enough, because
+   * they report each peer only once and a join may fail.
+   */
   const joinFound = async (): Promise<void> => {
     for (;;) {
       const peers = needsPeers() ? await libp2p.peerStore.all() : []
-      // The peers take turns, because those with another name stay in the store and would fill all places.
+      // The peer that was tried least recently comes first. Otherwise peers with a different auto-join name, which stay
+      // in the store, could take up all join slots.
       const lastTry = ({ id }: { readonly id: PeerId }): number => triedMs.get(id.toString()) ?? 0
       triedMs = new Map(peers.map((peer) => [peer.id.toString(), lastTry(peer)]))
       for (const { id, addresses } of peers.toSorted((a, b) => lastTry(a) - lastTry(b))) {

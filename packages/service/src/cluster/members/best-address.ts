@@ -1,12 +1,17 @@
-/** Chooses the address by which `members`, DNS and Consul's API name each node. Every node gets the same result. Called by `pool.ts`. */
+/**
+ * Chooses the address that `members`, DNS and Consul's API show for each node. All nodes arrive at the same choice.
+ * Called by `pool.ts`.
+ */
 
 import { isPrivateIp } from '@libp2p/utils'
 import { hostOf, isLoopbackAddress } from '@quorate/wire/hosts'
 
 /**
- * A node lists its best address first (`wire/src/hosts/own-addresses.ts`). Nodes up to release 0.2.0 list loopback too, and keep no order.
+ * Orders the addresses of a node from best to worst. A current node already lists its best address first
+ * (`wire/src/hosts/own-addresses.ts`). Nodes up to release 0.2.0 list their addresses in any order and include
+ * loopback, so for them private addresses are moved to the front.
  *
- * @returns the addresses without loopback, unless there are no others
+ * @returns the addresses without loopback addresses, unless there are no others
  */
 export function inOrder(addresses: readonly string[]): readonly string[] {
   const others = addresses.filter((address) => !isLoopbackAddress(address))
@@ -16,8 +21,9 @@ export function inOrder(addresses: readonly string[]): readonly string[] {
 }
 
 /**
- * Puts the best address of each member first. An IP address that several members have comes last, because it does not lead to one of them: all machines
- * of Vagrant have 10.0.2.15, for example. A member that has left does not count, because another machine may have its address.
+ * Puts the best address of each member first. An IP address that several members share comes last, because it does not
+ * identify any one of them. For example, all Vagrant machines have 10.0.2.15. Members that have left are ignored in
+ * this comparison, because another machine may have taken over their address.
  */
 export function withBestAddressFirst<Member extends { readonly addresses: readonly string[]; readonly status: string }>(
   members: readonly Member[]
@@ -34,7 +40,7 @@ export function withBestAddressFirst<Member extends { readonly addresses: readon
   }))
 }
 
-/** The best of the addresses of a node, as `172.20.20.10:9096`. */
+/** Returns the best address of a node in the form `172.20.20.10:9096`. */
 export function hostAndPort(addresses: readonly string[]): string {
   const [, protocol, host, , port] = inOrder(addresses)[0]?.split('/') ?? []
   if (host === undefined || port === undefined) return ''

@@ -1,4 +1,4 @@
-/** Keeps nodes of another cluster or datacenter out of the group that a node knows by gossip. Used by `pool.ts`. */
+/** Prevents nodes of another cluster or datacenter from entering this node's gossip group. Used by `pool.ts`. */
 
 import { BoundedMap, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
@@ -10,7 +10,10 @@ export class ClusterFilter {
   members: () => readonly GossipMember[] = () => []
   readonly #datacenter: string
   readonly #logger: Logger
-  /** The last refusal of each node, which is logged once. Limited, because any node with the secret may come. */
+  /**
+   * The latest reason for refusing each node, so that each reason is logged only once. The map is bounded, because any
+   * node with the secret may try to join.
+   */
   readonly #logged = new BoundedMap<PeerIdString, string>(1_000)
 
   constructor(datacenter: string, logger: Logger) {
@@ -30,7 +33,7 @@ export class ClusterFilter {
   #reason({ name, peerId, datacenter, role, tags }: GossipMember): string | undefined {
     if (datacenter !== this.#datacenter) return wrongDatacenter(name, datacenter, this.#datacenter)
     const theirs = tags.cluster
-    // A node without a cluster keeps to the one that it has found first.
+    // A node that has no cluster yet accepts only the cluster that it found first.
     const ours =
       this.clusterId ?? this.members().find(({ status, tags }) => status === 'alive' && tags.cluster)?.tags.cluster
     if (theirs === undefined || ours === undefined || theirs === ours) return undefined

@@ -1,7 +1,7 @@
 /**
- * Watches for another daemon that runs with this peer's identity, for example because a data folder was copied. Whenever a connection
- * opens, this peer asks the other side whether another process with the same peer ID is connected too (`cluster/network/sessions.ts`). The daemon
- * that started later stops. The earlier one logs an error.
+ * Watches for another daemon that runs with this peer's identity, for example because a data folder was copied.
+ * Whenever a connection opens, this peer asks the other side whether another process with the same peer ID is connected
+ * too (`cluster/network/sessions.ts`). The daemon that started later stops. The earlier one logs an error.
  */
 
 import type { Connection } from '@libp2p/interface'
@@ -20,7 +20,11 @@ export interface DuplicateWatchComponents {
   readonly logger: Logger
 }
 
-/** @param onOlderDuplicate - called with the address of the other daemon if that one started first */
+/**
+ * Starts to watch for another daemon with this peer's identity.
+ *
+ * @param onOlderDuplicate - called with the address of the other daemon if that daemon started first
+ */
 export function watchForDuplicateIdentities(
   { libp2p, rpc, sessions, logger }: DuplicateWatchComponents,
   onOlderDuplicate: (address: string) => void

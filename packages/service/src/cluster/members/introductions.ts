@@ -1,6 +1,7 @@
 /**
- * Handlers for calls about membership: whether the caller is a member, whether another process uses its identity, and requests to join, add
- * or remove a peer. Most of them also answer peers that are not members. Registered by `agent/server/replicated-state.ts`.
+ * Handles the calls about membership. A peer can ask whether it is a member, ask whether another process uses its
+ * identity, or request to join. A server can request that a peer be added or removed. Most of these calls are also open
+ * to peers that are not members. Registered by `agent/server/replicated-state.ts`.
  */
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'
@@ -19,17 +20,21 @@ import { MAX_DUPLICATES } from '../rpc/schemas.ts'
 /** Time limit for the leader to confirm an answer about membership. */
 const CONFIRM_TIMEOUT_MS = 2_000
 
-/** What decides who may join, as a server or as a client. */
+/** The rules that decide which peers may join, whether as a server or as a client. */
 export interface Admission {
-  /** Whether `cluster.trusted_peers` of this peer lets a peer join. */
+  /** Returns whether this peer's `cluster.trusted_peers` allows a peer to join. */
   readonly isTrusted: (peer: PeerIdString) => boolean
-  /** @default the secret admits */
+  /** Tells which peers lack an invitation. If it is missing, the secret is enough to join. */
   readonly trust?: Pick<Trust, 'limitOf'>
-  /** The name of this one. */
+  /** The name of this peer's datacenter. */
   readonly datacenter: string
 }
 
-/** @throws {ApiError} if the peer may not join */
+/**
+ * Checks that a peer may join the cluster.
+ *
+ * @throws {ApiError} if the peer is not invited, is not trusted, or is in another datacenter
+ */
 export function checkApplicant(
   { isTrusted, trust, datacenter }: Admission,
   self: PeerIdString,
@@ -59,6 +64,7 @@ export interface IntroductionsComponents {
   readonly isClient: (peer: PeerIdString) => boolean
 }
 
+/** Registers the handlers of the membership calls on a server. */
 export function answerStrangers(components: IntroductionsComponents, self: PeerIdString, clusterId: string): void {
   const { rpc, raft, consensus, membership, sessions, seen } = components
 
@@ -79,7 +85,8 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
       ))
     const names = namesOf(raft.status().config, peer)
     const peers = membership.members()
-    // A member writes its record, with addresses, when it first takes part.
+    // A member publishes its addresses when it first takes part, so a record with addresses shows that it has been
+    // active.
     const tookPart = seen.knowsPeer(peer) || peers.some(({ id, addresses }) => id === peer && addresses.length > 0)
     const client = components.isClient(peer)
     const founding = membership.founding()
@@ -99,7 +106,7 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
 
   rpc.handle(rpcMethods.cluster.join, async (request, { peer, signal }) => {
     checkApplicant(components.admission, self, peer, request)
-    // The leader checks this again. Only a peer to which both processes are connected can see the duplicate.
+    // The leader checks for a duplicate too, but only a peer that is connected to both processes can see one.
     await membership.refuseDuplicateIdentity({ peer, session: request.session })
     return await consensus.withLeader(
       'join',

@@ -1,24 +1,33 @@
-/** Remembers why the addresses of `retry_join` did not answer, so that `doctor` can name a port that was blocked from the start. */
+/**
+ * Remembers why joining the addresses in `retry_join` has failed, so that `doctor` can report a port that has been
+ * blocked since the start.
+ */
 
 import type { JoinOutcome } from '@quorate/client/api'
 import { lookupLabel } from '@quorate/config'
 import type { JoinReport } from './join-groups.ts'
 
-/** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
+/**
+ * How long after the start an address without a response is reported. Waiting for the error would take too long,
+ * because an attempt whose packets are dropped fails only at its timeout.
+ */
 const REPORT_DELAY_MS = 3_000
 
 export class JoinErrors {
-  /** By configured address, or by the label of a lookup. Undefined: it has answered. */
+  /** The latest error for each configured address or lookup label. The value is undefined if the join succeeded. */
   readonly #errors: Map<string, string | undefined>
   readonly #warnings = new Map<string, string | undefined>()
   readonly #beganMs = performance.now()
 
-  /** @param configured - other addresses are ignored, because the caller of `join` gets their errors */
+  /**
+   * @param configured - the entries of `retry_join`. Other addresses are not tracked, because whoever calls `join` for
+   *   them gets the errors directly
+   */
   constructor(configured: readonly string[]) {
     this.#errors = new Map(configured.map((address) => [lookupLabel(address), 'no answer so far']))
   }
 
-  /** @returns the same outcome */
+  /** Records the outcome of joining the given addresses, and returns the outcome unchanged. */
   note(addresses: readonly string[], outcome: JoinReport): JoinReport {
     for (const address of addresses.filter((tried) => this.#errors.has(tried))) {
       this.#errors.set(address, outcome.errors.find((failure) => failure.address === address)?.error)

@@ -1,4 +1,7 @@
-/** Joins the nodes at some addresses, and says which of them have failed. Used by `pool.ts`, and by the wide-area pool. */
+/**
+ * Joins the gossip groups of the nodes at the given addresses, and reports which addresses have failed. Used by
+ * `pool.ts` and by the wide-area pool.
+ */
 
 import { isIP } from 'node:net'
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -7,25 +10,37 @@ import { isLookup, lookupLabel, ONLY_LOCAL, parseHostAndPort, resolveJoinAddress
 import type { Gossip, JoinFailure } from '@quorate/gossip'
 import { endpointsOf, formatEndpoint, isLocal } from '../network/port-probe.ts'
 
-/** A name may have hundreds of addresses. */
+/** Maximum number of failures that are shown for one entry. A host name may resolve to hundreds of addresses. */
 const MAX_SHOWN_FAILURES = 8
 
 /**
- * A host name often stands for all servers, this one included. Such an entry is an error if no other node answers. An entry that names only this
- * node counts in `joined`, because all nodes may be given the same list or command.
+ * The outcome of joining a list of entries, each of which is an address or a host name.
+ *
+ * A host name often resolves to all servers, including this node. Such an entry is an error if none of the other nodes
+ * responds. An entry that leads only to this node is counted in `joined`, because operators may give all nodes the same
+ * list or command.
  */
 export interface JoinReport extends JoinOutcome {
-  /** The number of entries through which another node has answered. @default joined */
+  /**
+   * The number of entries through which another node has responded.
+   *
+   * @default the value of `joined`
+   */
   readonly others?: number
-  /** Whether this node is among the addresses. It may then be the first one that the others join. */
+  /**
+   * Whether one of the addresses belongs to this node. If so, this node may be the first node, which the others will
+   * join.
+   */
   readonly hasSelf?: boolean
-  /** What is wrong with entries that count in `joined`. It matters while the node waits for a cluster. */
+  /**
+   * Problems with entries that are still counted in `joined`. They matter only while the node is waiting for a cluster.
+   */
   readonly warnings?: JoinOutcome['errors']
 }
 
 export const othersIn = ({ joined, others = joined }: JoinReport): number => others
 
-/** @param options - `defaultPort`: for addresses without one */
+/** Joins the nodes at all addresses concurrently. `defaultPort` is used for addresses without a port. */
 export async function joinGroups(
   gossip: Pick<Gossip, 'join' | 'isOwnAddress'>,
   addresses: readonly string[],
@@ -37,7 +52,8 @@ export async function joinGroups(
   let hasSelf = false
   await Promise.all(
     addresses.map(async (address) => {
-      // Addresses come here from APIs and peers too. Only `keep-joined.ts` carries out lookups.
+      // Lookups (`provider=` and `exec=`) are refused here, because these addresses may come from an API or another
+      // peer. Only `keep-joined.ts` runs lookups.
       if (isLookup(address)) return void errors.push({ address: lookupLabel(address), error: ONLY_LOCAL })
       try {
         const resolved = await resolveJoinAddress(address, defaultPort)
@@ -55,7 +71,8 @@ export async function joinGroups(
       }
     })
   )
-  // A name may lack the other nodes by mistake. A node that is given only its own IP address is the one that the others join.
+  // Warn about a host name that resolves only to this node, because the other nodes may be missing from DNS by mistake.
+  // A node's own IP address needs no warning, because that node is the one that the others join.
   if (others + errors.length === 0)
     warnings.push(
       ...addresses.filter(isName).map((address) => ({ address, error: 'it leads only to this node itself' }))
@@ -65,13 +82,20 @@ export async function joinGroups(
 
 const isName = (entry: string): boolean => !entry.startsWith('/') && isIP(parseHostAndPort(entry).host) === 0
 
-/** The name of this machine may also have an IPv6 address while the node listens only on IPv4, or the reverse. That is no missing node. */
+/**
+ * Returns whether an address belongs to this machine but has an IP version on which the node does not listen. For
+ * example, the machine's name may resolve to an IPv6 address while the node listens only on IPv4. A failure at such an
+ * address does not indicate a missing node.
+ */
 const isOtherFamilyOf = (own: readonly string[], address: string): boolean =>
   own.length > 0 &&
   !own.some((one) => one.startsWith(address.slice(0, '/ip4'.length))) &&
   endpointsOf([address]).some(isLocal)
 
-/** Puts the address before each reason, unless the entry or the reason has it already. */
+/**
+ * Formats the failures of one entry. Each reason is prefixed with its address, unless the entry or the reason already
+ * contains that address.
+ */
 function describe(entry: string, failures: readonly JoinFailure[]): string {
   const texts = failures.map(({ address, reason }) => {
     const [endpoint] = endpointsOf([address])

@@ -1,6 +1,6 @@
 /**
- * Joins other nodes when a daemon starts, and again when it has lost them: `start_join` and `retry_join`, and the members of its cluster. Called by
- * `agent/open-node.ts`.
+ * Joins other nodes by gossip when a daemon starts, and again when it has lost contact with them. The nodes come from
+ * `start_join`, from `retry_join` and from the members of the cluster. Called by `agent/open-node.ts`.
  */
 
 import { errorMessage, type Logger, pause, pauseOrThrow, Tasks } from '@quorate/base'
@@ -13,35 +13,45 @@ import type { Pool } from './pool.ts'
 const MEET_INTERVAL_MS = 2_000
 /** Pause before a member that could not be joined is tried again. */
 const MEET_PAUSE_MS = 60_000
-/** The same for a member that gossip has known as alive. It is connected, so it has probably been overloaded, and is back. */
+/**
+ * The shorter pause for a member that gossip has seen alive before. Such a member is still connected, so it was
+ * probably just overloaded and has recovered.
+ */
 const MEET_AGAIN_MS = 4_000
-/** Members that are joined at the same time. One that hangs must not hold up the others. */
+/**
+ * Maximum number of members that are joined at the same time. It is above 1 so that a member that hangs does not delay
+ * the others.
+ */
 const MAX_MEETINGS = 4
-/** Failed joins are logged again after this time if their reasons have changed, */
+/** The minimum time before a failed join is logged again if the reasons have changed. */
 const CHANGED_WARNING_MS = 10_000
-/** and otherwise after this time. */
+/** The minimum time before a failed join is logged again if the reasons are the same. */
 const SAME_WARNING_MS = 5 * 60_000
 
-/** How a node refuses one of another cluster (`cluster-filter.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
+/**
+ * Matches the messages with which a node refuses a node of another cluster (`cluster-filter.ts`, `dialFailure`). Such a
+ * refusal means that the join option is wrong, so retrying does not help.
+ */
 const REFUSAL = /Two clusters cannot be merged|part of wrong datacenter|cluster\.secret differs/
 
 type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'> & {
-  /** Gets the outcome of each `provider=` and `exec=`. */
+  /** Receives the outcome of each `provider=` and `exec=` entry. */
   noteLookup?(label: string, outcome: JoinReport): void
 }
 
 export interface JoinLoop {
   /** Aborts with a {@link StartError} when the daemon must stop, because it could not join. */
   readonly failed: AbortSignal
-  /** Replaces the nodes of `retry_join`. */
+  /** Replaces the entries of `retry_join`. */
   setRetryJoin(addresses: readonly string[]): void
   stop(): Promise<void>
 }
 
 /**
- * Begins to join. Nothing waits for it.
+ * Starts to join the configured nodes in the background.
  *
- * @param isMember - this node has a cluster from an earlier run, so it goes on if the named nodes do not answer
+ * @param isMember - whether this node already has a cluster from an earlier run. If so, it keeps running even if the
+ *   configured nodes do not respond
  */
 export function keepJoined(
   pool: JoinPool,
@@ -55,7 +65,10 @@ export function keepJoined(
   const { signal } = tasks
   let addresses = retryJoin
 
-  /** A node that is in its own list may be the first one, which the others will join. */
+  /**
+   * Decides whether a failed join stops the daemon. A node that appears in its own list keeps running, because it may
+   * be the first node, which the others will join.
+   */
   const mustStop = (outcome: JoinReport): boolean =>
     outcome.hasSelf !== true && (!isMember || REFUSAL.test(reasons(outcome.errors)))
 
@@ -85,7 +98,8 @@ export function keepJoined(
   }
   const joinAgain = async (): Promise<void> => {
     for (let attempts = 0; ; await pauseOrThrow(retryIntervalMs, signal)) {
-      // Without a cluster, the group of this node may be one part of several that have not met yet.
+      // A node without a cluster keeps joining even if it knows other nodes, because its gossip group may be one of
+      // several that have not merged yet.
       if (addresses.length === 0 || (attempts === 0 && !pool.isAlone() && pool.clusterId() !== undefined)) continue
       const outcome = await joinEntries(pool, addresses, signal)
       if (othersIn(outcome) > 0) logger.debug(`join completed, synced with ${othersIn(outcome)} initial agents`)
@@ -109,7 +123,7 @@ export function keepJoined(
   }
 }
 
-/** Joins the entries of `retry_join`, all at the same time. This is the only place that carries out `provider=` and `exec=`. */
+/** Joins all entries of `retry_join` concurrently. This is the only place that runs `provider=` and `exec=` lookups. */
 async function joinEntries(pool: JoinPool, entries: readonly string[], signal: AbortSignal): Promise<JoinReport> {
   const addresses = entries.filter((entry) => !isLookup(entry))
   const attempts = entries.filter(isLookup).map(async (entry) => {
@@ -142,11 +156,15 @@ export interface MeetComponents {
   readonly connected: () => ReadonlySet<PeerIdString>
   readonly addressesOf: (peer: PeerIdString) => Promise<readonly string[]>
   readonly logger: Logger
-  /** Milliseconds between two looks at the members. */
+  /** The interval between two checks of the members, in milliseconds. */
   readonly intervalMs?: number
 }
 
-/** Lets members that know each other only through consensus find each other by gossip too. @returns stops it */
+/**
+ * Joins by gossip any connected member that is known only through consensus.
+ *
+ * @returns a function that stops the checks
+ */
 export function keepMeeting(components: MeetComponents): () => Promise<void> {
   const { pool, members, connected, addressesOf, logger, intervalMs = MEET_INTERVAL_MS } = components
   const tasks = new Tasks()

@@ -1,13 +1,18 @@
 /**
- * Detects that this peer lost its membership: it was removed, or its data is outdated. The peer's own log cannot tell. The leader sends no
- * entries to a removed peer, so a peer that was offline never receives the entry that removes it. A peer that joins again finds its earlier
- * removal in the log. Therefore a peer asks the members it can reach when it has no leader, when it is not in its own configuration, or when
- * a member refuses its messages. It accepts an answer only if a leader has confirmed it, which takes a quorum.
+ * Detects that this server has lost its membership, either because it was removed or because its data is outdated.
  *
- * A peer that is refused as an older copy first stops sending messages (`stopMessages` of the transport). The quorum that confirms the answer
- * is then one without this peer, so a single member cannot make a majority give up its data.
+ * The server's own log cannot show this reliably. The leader sends no entries to a removed peer, so a peer that was
+ * offline never receives the entry that removes it. Conversely, a peer that has joined again finds its earlier removal
+ * in the log. The server therefore asks the members that it can reach. It does so when it has no leader, when it is
+ * missing from its own Raft configuration, or when a member refuses its messages. It accepts only a response that a
+ * leader has confirmed, which requires a quorum.
  *
- * The answers also show whether another server has been recovered. It then leads a cluster with a new ID, which this peer must join.
+ * If a member refuses this server as an older copy of itself, the server first stops sending Raft messages
+ * (`stopMessages` of the transport). The quorum that confirms the response then does not include this server. A single
+ * member therefore cannot make a majority give up its data.
+ *
+ * The responses also show whether another server has been recovered. That server then leads a cluster with a new ID,
+ * which this server must join.
  */
 
 import { errorMessage, type Logger } from '@quorate/base'
@@ -23,15 +28,18 @@ import { inOrder } from './best-address.ts'
 
 /** Why this peer is no longer a member with valid data, as confirmed by a leader. */
 export type MembershipLoss =
-  /** No name of this peer is in the configuration. */
+  /** This peer is not in the Raft configuration under any name. */
   | { readonly type: 'removed' }
-  /** The peer is a member, but its data must not be used: entries that it acknowledged are missing, or it has rejoined with newer data. */
+  /**
+   * The peer is still a member, but this data must not be used. Either log entries that the peer acknowledged are
+   * missing, or the peer has since rejoined with newer data.
+   */
   | { readonly type: 'quarantined'; readonly reason: string }
 
 /** A server of this peer's cluster that now runs a recovered cluster. */
 export interface Recovery {
   readonly peer: PeerIdString
-  /** What has happened, and how to join. */
+  /** Tells the operator what has happened and how to join the recovered cluster. */
   readonly message: string
 }
 
@@ -42,7 +50,7 @@ export interface MembershipWatchComponents {
   readonly rpc: PeerRpc
   readonly logger: Logger
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** A recovery keeps the founding ID. Undefined if the cluster has none. */
+  /** Returns the founding ID of the cluster, or undefined if it has none. A recovered cluster keeps its founding ID. */
   readonly foundingId: () => string | undefined
 }
 
@@ -51,9 +59,9 @@ export interface MembershipWatchInit {
   readonly clusterId: string
   /** Identifies this start of the process. */
   readonly nodeStart: NodeStart
-  /** How often to ask while there is no leader; `peer_watch_interval`. */
+  /** How often to ask the other members while there is no leader (`peer_watch_interval`). */
   readonly intervalMs: number
-  /** Called once. */
+  /** Called at most once, when the loss of the membership is confirmed. */
   readonly onLost: (loss: MembershipLoss) => void
 }
 
@@ -97,13 +105,19 @@ export class MembershipWatch {
     this.#off()
   }
 
-  /** Called when a member refuses this peer as an older copy of itself. Asks now, and again at each interval. */
+  /**
+   * Called when a member refuses this peer as an older copy of itself. The watch then asks the members immediately, and
+   * again at each interval.
+   */
   onRefused(): void {
     this.#refused = true
     void this.#ask()
   }
 
-  /** Undefined while this peer has a leader. It stays known while the recovered server is down. */
+  /**
+   * Returns the recovery of another server, if one has been detected. Returns undefined while this peer has a leader.
+   * The recovery is remembered even while the recovered server is down.
+   */
   recovery(): Recovery | undefined {
     if (this.#components.raft.status().leader !== undefined) this.#recovery = undefined
     return this.#recovery
@@ -112,7 +126,8 @@ export class MembershipWatch {
   #noteRecovery(peer: PeerIdString, { clusterId, confirmed, founding, peers }: Answer): void {
     const { raft, foundingId } = this.#components
     const own = foundingId()
-    // A server that has lost its data and has started a new cluster by mistake has another founding ID.
+    // A different founding ID means that this is not a recovery: the other server has lost its data and has started a
+    // new cluster by mistake.
     const isUnrelated = own !== undefined && founding !== undefined && founding.id !== own
     if (clusterId === this.#init.clusterId || isUnrelated) {
       if (this.#recovery?.peer === peer) this.#recovery = undefined
@@ -128,7 +143,7 @@ export class MembershipWatch {
         : `${name} is now in cluster ${clusterId}, probably after a recovery. Check that it has your pins. `) +
       'A second recovery would split the cluster. Stop each remaining server, and let it join: ' +
       `quorate-service daemon --bootstrap ${address === undefined ? `<address of ${name}>` : withPeerId(address, peer)}`
-    // Several servers may have joined the recovered cluster already.
+    // Keep naming the same server, because several servers may have joined the recovered cluster already.
     if (this.#recovery === undefined || this.#recovery.peer === peer) this.#recovery = { peer, message }
   }
 
@@ -155,7 +170,8 @@ export class MembershipWatch {
           .catch((error: unknown) => logger.debug({ peer, error: errorMessage(error) }, 'membership check failed'))
         if (answer !== undefined) this.#noteRecovery(peer, answer)
         if (answer === undefined || !answer.confirmed || answer.clusterId !== clusterId) continue
-        // No objection from one member proves nothing: perhaps only another member knows which entries were lost.
+        // Keep asking if this member has no objection, because perhaps only another member knows that entries were
+        // lost.
         const loss = lossIn(answer, raft.id)
         if (loss === undefined) continue
         this.#tell(peer, loss)

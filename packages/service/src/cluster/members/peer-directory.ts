@@ -1,6 +1,6 @@
 /**
- * Answers `id` and `peers ls`: asks each member about itself. The time is limited, so that a member that is down does not delay the
- * others.
+ * Implements `id` and `peers ls` by asking each member to describe itself. Each request has a timeout, so that a member
+ * that is down does not hold up the list.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -14,7 +14,10 @@ import { type PeerRpc, RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 
 /** A peer that does not answer within this time is listed with an error. */
 const INFO_TIMEOUT_MS = 3_000
-/** Shorter, so that a peer still answers in time when its IPFS node hangs. */
+/**
+ * The timeout for the local IPFS node. It is shorter than `INFO_TIMEOUT_MS`, so that a peer whose IPFS node hangs still
+ * responds in time.
+ */
 const IPFS_TIMEOUT_MS = 2_000
 
 export interface PeerDirectoryComponents {
@@ -39,7 +42,7 @@ export class PeerDirectory {
     this.#init = init
   }
 
-  /** This peer. */
+  /** Describes this peer. */
   async info(options: AbortOptions = {}): Promise<PeerInfo> {
     const { libp2p, members, connector } = this.#parts
     using deadline = ipfsDeadline('id', IPFS_TIMEOUT_MS, options.signal)
@@ -67,7 +70,7 @@ export class PeerDirectory {
     }
   }
 
-  /** One member, asked now; with `error` set if it does not answer. */
+  /** Asks one member to describe itself. If the member does not respond, the result has `error` set. */
   async infoOf(peer: PeerIdString, options: AbortOptions = {}): Promise<PeerInfo> {
     if (peer === this.#init.id) return await this.info(options)
     const member = this.#parts.members.list().find(({ id }) => id === peer)
@@ -76,7 +79,8 @@ export class PeerDirectory {
         ...options,
         timeoutMs: INFO_TIMEOUT_MS
       })
-      // Commands find a peer by its name in this list.
+      // A storing member's own claims about its ID and name are not trusted, because commands use this list to find a
+      // peer by name.
       return member?.storing === undefined ? info : { ...info, id: peer, peername: member.peername }
     } catch (error) {
       options.signal?.throwIfAborted()
@@ -95,7 +99,7 @@ export class PeerDirectory {
     }
   }
 
-  /** All members, sorted by ID. A new peer knows only itself until it has the log. */
+  /** Describes all members, sorted by ID. A new peer lists only itself until it has received the log. */
   async *peers(options: AbortOptions = {}): AsyncIterable<PeerInfo> {
     const ids = this.#parts.members.ids()
     yield* await Promise.all((ids.length === 0 ? [this.#init.id] : ids).map((peer) => this.infoOf(peer, options)))

@@ -1,6 +1,7 @@
 /**
- * Shares the addresses of the members. Each peer updates its own record in the replicated state when its addresses change. The records of
- * all members go into the address book, and from there into the `peerstore` file.
+ * Distributes the addresses of the servers. Each server updates its own record in the replicated state when its
+ * addresses change. It also copies the records of all servers into the address book, which writes them to the
+ * `peerstore` file.
  */
 
 import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'

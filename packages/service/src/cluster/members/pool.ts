@@ -1,8 +1,9 @@
 /**
- * The nodes that found each other by gossip: servers and clients, whether or not they have a cluster yet. Opened by `agent/open-node.ts` right after the
- * network, and closed with it.
+ * The pool is the set of nodes that have found each other by gossip. It contains servers and clients, whether or not
+ * they have a cluster yet. `agent/open-node.ts` opens the pool right after the network, and closes both together.
  *
- * Each node tells the others which cluster it is in. Nodes of two clusters refuse each other, because their pinsets cannot be merged.
+ * Each node tells the others which cluster it is in. Nodes of different clusters refuse each other, because their
+ * pinsets cannot be merged.
  */
 
 import { join } from 'node:path'
@@ -29,14 +30,24 @@ export interface PoolInit {
   readonly role: 'server' | 'client'
   /** The name by which the others know this node. It must be unique. */
   readonly name: string
-  /** The name that this node takes if another one has the same. Without it, the others refuse this node. */
+  /**
+   * The name that this node switches to if another node already uses `name`. Without an alternative name, the other
+   * nodes refuse this node in that case.
+   */
   readonly alternativeName?: string
   readonly version: string
-  /** The port of the nodes to join whose address has none. @default 9096 */
+  /**
+   * The port that is used for a join address without a port.
+   *
+   * @default 9096
+   */
   readonly joinPort?: number | undefined
-  /** `--bootstrap-expect`; 0 if not given. */
+  /** The value of `--bootstrap-expect`, or 0 if the option is not given. */
   readonly expect: number
-  /** Where the servers of this datacenter reach the wide-area host of this one; empty if it has none. */
+  /**
+   * The addresses at which the other servers of this datacenter can reach this node's wide-area host. Empty if the node
+   * has no such host.
+   */
   readonly wideAreaAddresses: readonly string[]
   readonly logger: (component: string) => Logger
 }
@@ -72,7 +83,7 @@ export class Pool {
     const filter = new ClusterFilter(config.cluster.datacenter, logger('cluster'))
     const addresses = (): string[] => network.libp2p.getMultiaddrs().map(String).slice(0, 16)
     const gossip = await openGossip({
-      // The package knows nothing of the services of this host.
+      // The cast is needed because `@quorate/gossip` does not know the types of this host's libp2p services.
       libp2p: network.libp2p as unknown as Parameters<typeof openGossip>[0]['libp2p'],
       privateKey: network.privateKey,
       isOwnAddress: network.isOwnAddress,
@@ -101,7 +112,10 @@ export class Pool {
     return pool
   }
 
-  /** Tells the others which cluster this node is in, and whether it was in one whose data it has lost. */
+  /**
+   * Tells the other nodes which cluster this node is in. `isFormer` means that the node used to be in a cluster but no
+   * longer has its data.
+   */
   async setCluster(clusterId: string | undefined, { isFormer = false } = {}): Promise<void> {
     this.#filter.clusterId = clusterId
     this.#isFormer = isFormer
@@ -109,7 +123,7 @@ export class Pool {
     await this.gossip.setTags(tagsOf(this.#init, clusterId, isFormer))
   }
 
-  /** Tells the others where this server has begun to listen for other datacenters. */
+  /** Tells the other nodes the addresses on which this server has started to listen for other datacenters. */
   async setWideAreaAddresses(wideAreaAddresses: readonly string[]): Promise<void> {
     this.#init = { ...this.#init, wideAreaAddresses }
     await this.gossip.setTags(tagsOf(this.#init, this.#filter.clusterId, this.#isFormer))
@@ -119,7 +133,9 @@ export class Pool {
     return this.#filter.clusterId
   }
 
-  /** What this node waits for before it has a cluster; empty if for nothing. */
+  /**
+   * Returns a message that says what this node is waiting for before it can have a cluster. Empty if it is not waiting.
+   */
   waitingFor(): string {
     return this.#waitingFor
   }
@@ -136,7 +152,7 @@ export class Pool {
     return asGroupMembers(this.gossip.members())
   }
 
-  /** Whether no other node is alive. */
+  /** Returns true if no other node is alive. */
   isAlone(): boolean {
     return !this.gossip.members().some(({ peerId, status }) => peerId !== this.id && status === 'alive')
   }
@@ -145,7 +161,7 @@ export class Pool {
     return this.gossip.members().some(({ peerId, status }) => peerId === peer && status === 'alive')
   }
 
-  /** Takes a node off the list of all nodes, unless it answers. */
+  /** Removes a node from the gossip list on all nodes, unless the node is alive and connected. */
   forget(peer: PeerIdString): void {
     const answers = peer === this.id || (this.isAlive(peer) && this.#init.network.connected().has(peer))
     if (!answers) this.gossip.forceLeave(peer, { prune: true })
@@ -164,7 +180,7 @@ export class Pool {
       .map(knownServer)
   }
 
-  /** The other servers of a cluster that are alive. */
+  /** Returns the other live servers that belong to the given cluster. */
   serversIn(clusterId: string): readonly ServerAddresses[] {
     return this.otherServers()
       .filter((server) => server.clusterId === clusterId)
@@ -177,7 +193,11 @@ export class Pool {
     return (member?.addresses ?? []).map((address) => withPeerId(address, peer))
   }
 
-  /** Joins the groups of the nodes at these addresses with this one. @param addresses - host names, IP addresses or multiaddresses */
+  /**
+   * Merges this node's gossip group with the groups of the nodes at the given addresses.
+   *
+   * @param addresses - host names, IP addresses or multiaddresses
+   */
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinReport> {
     const outcome = await joinGroups(this.gossip, addresses, { ...options, defaultPort: this.#init.joinPort })
     return this.#joinErrors.note(addresses, outcome)
@@ -188,16 +208,19 @@ export class Pool {
     this.#joinErrors.note([label], outcome)
   }
 
-  /** Why the addresses of `retry_join` do not answer, while this node is alone or has no cluster. */
+  /**
+   * Returns why the addresses in `retry_join` could not be joined. The list is empty unless this node is alone or has
+   * no cluster.
+   */
   joinErrors(): JoinOutcome['errors'] {
     const isWaiting = this.clusterId() === undefined
     return isWaiting || this.isAlone() ? this.#joinErrors.list(isWaiting) : []
   }
 
   /**
-   * Tells the others that this node stops. They list it as `left`, not as `failed`.
+   * Tells the other nodes that this node is stopping, so that they list it as `left` instead of `failed`.
    *
-   * @param options - `permanent`: it does not intend to return
+   * @param options - `permanent` means that the node does not intend to return
    */
   async leave(options: AbortOptions & { readonly permanent?: boolean } = {}): Promise<void> {
     if (this.#hasLeft) return
@@ -205,13 +228,13 @@ export class Pool {
     await this.gossip.leave(options)
   }
 
-  /** Without `leave` before, the others list this node as `failed`. */
+  /** Stops gossiping. Unless `leave` was called first, the other nodes will list this node as `failed`. */
   async close(): Promise<void> {
     this.#forgetNames()
     await this.gossip.close()
   }
 
-  /** Resolves after the next change of a member, or after some time. Rejects when the signal aborts. */
+  /** Resolves when a node in the pool changes, or after `timeoutMs`. Rejects when the signal aborts. */
   async changed(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const changed = new Wakeup()
     const unfollow = this.gossip.follow(() => changed.wake())
@@ -243,7 +266,7 @@ const asGroupMember = (member: GossipMember): GroupMember => ({
   id: member.peerId,
   address: hostAndPort(member.addresses),
   addresses: member.addresses,
-  // A member that is only suspected answers again in most cases.
+  // A suspected node is reported as alive, because it usually responds again.
   status: member.status === 'suspect' ? 'alive' : member.status,
   role: member.role,
   build: member.tags.build ?? '',

@@ -1,8 +1,11 @@
 /**
- * Tells the servers which lost members this peer replaces, so that the leader can remove them (`pins/placement/retirement.ts`, decision 0078).
+ * Tells the servers which lost members this peer replaces, so that the leader can remove them
+ * (`pins/placement/retirement.ts`, decision 0078).
  *
- * An equal name alone proves nothing, because all peers of one machine have its host name by default. So a peer replaces only the members with its name and
- * role that were down when it first joined. It withdraws this permanently if it ever sees such a member running. The list is kept in `replaces.json`.
+ * An equal name alone proves nothing, because by default all peers on one machine use its host name. A peer therefore
+ * replaces only members that have its name and role and that were down when it first joined. If it ever sees such a
+ * member running, it permanently stops reporting that it replaces anyone. The list of replaced members is stored in
+ * `replaces.json`.
  */
 
 import { rm } from 'node:fs/promises'
@@ -14,7 +17,10 @@ import * as z from 'zod'
 import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
 import { measured } from '../monitor/informers/measured.ts'
 
-/** Its value is a list of peer IDs, separated by commas. Only a peer that has replaced a member reports it. */
+/**
+ * The metric that lists the replaced members as comma-separated peer IDs. Only a peer that has replaced a member
+ * reports it.
+ */
 export const REPLACES_METRIC = 'replaces'
 const FILE = 'replaces.json'
 const MAX_PREDECESSORS = 16
@@ -22,7 +28,10 @@ const JOIN_INTERVAL_MS = 250
 
 const schema = z.object({ peers: z.array(z.string().max(128)).max(MAX_PREDECESSORS) })
 
-/** The other full members that have the name and the role of `member`. Like gossip, this ignores case. */
+/**
+ * Returns the other members that have the same name and role as `member`. Storing members are left out. As in gossip,
+ * names are compared without regard to case.
+ */
 export function namesakesOf(member: Member, members: readonly Member[]): readonly Member[] {
   if (member.storing !== undefined || member.peername === '') return []
   const name = member.peername.toLowerCase()
@@ -36,9 +45,15 @@ export interface PredecessorsComponents {
   readonly id: PeerIdString
   readonly folder: string
   readonly members: Pick<Members, 'list'>
-  /** Gossip refuses a node whose name is taken, so a member that has returned may be connected although it is listed as failed. */
+  /**
+   * Returns the connected peers. A member that has come back may be connected but still be listed as failed, because
+   * gossip refuses a node whose name is taken.
+   */
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Called once, when this peer knows the members. @returns whether it has just joined for the first time */
+  /**
+   * Returns whether this peer has just joined the cluster for the first time. It is called once, as soon as the peer
+   * knows the members.
+   */
   readonly isFirstJoin: () => boolean
 }
 
@@ -52,7 +67,7 @@ export function createPredecessorsInformer(components: PredecessorsComponents, t
     for (; ; await pauseOrThrow(JOIN_INTERVAL_MS, signal, { ref: false })) {
       const all = members.list()
       const self = all.find((member) => member.id === id)
-      // A peer that has its own record also has the records of all who joined before it.
+      // Once this peer has received its own record, it also has the records of all peers that joined before it.
       if (self !== undefined && self.addresses.length > 0) return namesakesOf(self, all)
     }
   }
@@ -65,7 +80,7 @@ export function createPredecessorsInformer(components: PredecessorsComponents, t
       const ids = others.map((member) => member.id)
       const isShared = others.some((member) => member.status === 'alive' || connected().has(member.id))
       if (replaced === undefined) {
-        // A damaged file counts as missing, so the old member stays.
+        // A damaged file is treated as missing, so the old member is not removed.
         saved = (await readChecked(join(folder, FILE), schema).catch(() => undefined))?.peers ?? []
         replaced = isFirstJoin() ? ids.slice(0, MAX_PREDECESSORS) : saved
       }

@@ -1,6 +1,9 @@
 /**
- * The members as a server knows them. The list of members is replicated: the servers are in the Raft configuration, the clients in the state, which also has
- * the names and addresses of both. Gossip and the connections of this node tell how they are. One that hangs keeps its connection, but gossip gives it up.
+ * Provides the list of members on a server. The list is replicated: the servers come from the Raft configuration, and
+ * the clients from the state. The state also has the names and addresses of both.
+ *
+ * The status of each member comes from gossip and from this node's connections. Both are needed, because a member that
+ * hangs keeps its connection, but gossip marks it as failed.
  */
 
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
@@ -9,21 +12,24 @@ import type { Member, Members } from '@quorate/ports'
 import type { PeerRecord } from '../../state/peer-record.ts'
 
 export interface RaftMembersComponents {
-  /** Peer IDs in the Raft configuration, sorted. The same array until the configuration changes. */
+  /**
+   * Provides the sorted peer IDs in the Raft configuration. The same array instance is returned until the configuration
+   * changes.
+   */
   readonly consensus: { peers(): readonly PeerIdString[] }
-  /** The same array until a record changes. */
+  /** Returns the peer records in the state. The same array instance is returned until a record changes. */
   readonly records: () => readonly PeerRecord[]
-  /** Members that this node has a connection to, itself included. */
+  /** Returns the peers that this node is connected to, including itself. */
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** The nodes that this one knows by gossip. */
+  /** Returns the nodes that gossip knows. */
   readonly gossiped: () => readonly GroupMember[]
 }
 
-/** The members, until the servers or the records change. */
+/** The cached member IDs. They are valid until the servers or the records change. */
 interface KnownMembers {
   readonly servers: readonly PeerIdString[]
   readonly records: readonly PeerRecord[]
-  /** All members, and those that get new pins; both sorted. */
+  /** `ids` lists all members, and `holders` the members to which new pins may be allocated. Both lists are sorted. */
   readonly ids: readonly PeerIdString[]
   readonly holders: readonly PeerIdString[]
 }
@@ -31,10 +37,10 @@ interface KnownMembers {
 export class RaftMembers implements Members {
   readonly #parts: RaftMembersComponents
   readonly #self: { readonly id: PeerIdString; readonly peername: string }
-  /** Each write asks for the members, so their IDs are kept. */
+  /** The IDs are cached, because every write needs them. */
   #known: KnownMembers | undefined
 
-  /** @param self - this node; its name may have changed since it was written to the state */
+  /** @param self - this node. Its current name may differ from the name in the replicated state */
   constructor(components: RaftMembersComponents, self: { readonly id: PeerIdString; readonly peername: string }) {
     this.#parts = components
     this.#self = self
@@ -44,7 +50,7 @@ export class RaftMembers implements Members {
     return this.#current().ids
   }
 
-  /** The members that get new pins, sorted by peer ID. */
+  /** Returns the members to which new pins may be allocated, sorted by peer ID. */
   holders(): readonly PeerIdString[] {
     return this.#current().holders
   }
@@ -62,7 +68,8 @@ export class RaftMembers implements Members {
       const record = records.get(id)
       const self = id === this.#self.id
       const storing = record?.storing
-      // A storing member takes no part in gossip, which may still list it from an earlier membership.
+      // Gossip is ignored for a storing member. Such a member does not gossip, but may still be listed from an earlier
+      // membership.
       const known = storing === undefined ? gossiped.get(id) : undefined
       return {
         id,
@@ -93,7 +100,11 @@ export class RaftMembers implements Members {
   }
 }
 
-/** Gossip learns late that a member which left is back, but soon that one which failed is. */
+/**
+ * Combines the gossip status with the state of the connection. A connection overrides `left`, because gossip is slow to
+ * notice that such a member is back. It does not override `failed`, because gossip notices the return of a failed
+ * member quickly.
+ */
 function statusOf(gossiped: GroupMember['status'] | undefined, isConnected: boolean): Member['status'] {
   if (isConnected && gossiped !== 'failed') return 'alive'
   return gossiped === 'left' ? 'left' : 'failed'

@@ -1,9 +1,10 @@
 /**
- * A meeting place for nodes that know no address of each other: provider records in the DHT of the IPFS network, under a key that only nodes with the
- * secret of the cluster can compute. Called by `auto-join.ts`.
+ * Lets nodes find each other without knowing any address. Each node publishes a provider record in the IPFS DHT, under
+ * a key that only nodes with the cluster secret can compute. Called by `auto-join.ts`.
  *
- * The records have the addresses of the cluster network. They are written through a host of its own, which is closed after each visit: the host of the
- * cluster network is private, and the IPFS node has another identity.
+ * The records contain the node's addresses in the cluster network. They are written through a temporary libp2p host,
+ * which is closed after each use. The existing hosts are not suitable: the host of the cluster network is private, and
+ * the IPFS node has a different identity.
  */
 
 import { createHmac } from 'node:crypto'
@@ -25,26 +26,36 @@ import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { withPeerId } from '../network/address-book.ts'
 
-/** Of all nodes that are found, because any node of the IPFS network may write records. */
+/**
+ * Maximum number of nodes that one lookup returns. A limit is needed because any node of the IPFS network can write
+ * records.
+ */
 const MAX_FOUND_NODES = 50
 const MAX_ADDRESSES = 8
 const FIND_TIMEOUT_MS = 60_000
 
 export interface RendezvousInit {
-  /** Of the cluster host: the records name its peer ID. */
+  /** The key of the cluster host, so that the records carry its peer ID. */
   readonly privateKey: PrivateKey
   readonly secret: Uint8Array
-  /** `cluster.auto_join_name`. @default none */
+  /**
+   * The value of `cluster.auto_join_name`.
+   *
+   * @default no name
+   */
   readonly name?: string
-  /** Where other nodes of the cluster reach this one. */
+  /** The addresses at which other nodes of the cluster can reach this node. */
   readonly addresses: readonly Multiaddr[]
-  /** Nodes of the DHT, each ending in `/p2p/<peer ID>`. */
+  /** The addresses of the DHT's bootstrap nodes, each ending in `/p2p/<peer ID>`. */
   readonly bootstrap: readonly string[]
   readonly logger: Logger
   readonly signal: AbortSignal
 }
 
-/** The place in the DHT. Each name has its own. Reveals neither the secret nor the name. */
+/**
+ * Returns the DHT key under which the nodes announce themselves. Each auto-join name has a different key. The key
+ * reveals neither the secret nor the name.
+ */
 export async function rendezvousKey(secret: Uint8Array, name = ''): Promise<CID> {
   const seed = createHmac('sha256', secret)
     .update(name === '' ? 'quorate rendezvous' : `quorate rendezvous ${name}`)
@@ -53,9 +64,9 @@ export async function rendezvousKey(secret: Uint8Array, name = ''): Promise<CID>
 }
 
 /**
- * Announces this node, and looks for others.
+ * Announces this node in the DHT, and looks up the other nodes.
  *
- * @returns addresses of the other nodes, each ending in `/p2p/<peer ID>`
+ * @returns the addresses of the other nodes, each ending in `/p2p/<peer ID>`
  * @throws {Error} if no node of the DHT can be reached
  */
 export async function visitRendezvous(init: RendezvousInit): Promise<readonly string[]> {
@@ -108,7 +119,7 @@ async function findOthers(libp2p: Libp2p, key: CID, signal: AbortSignal): Promis
       if (found.size >= MAX_FOUND_NODES) break
     }
   } catch (error) {
-    // The search may end with an error or at the time limit after it has found nodes.
+    // The lookup may fail or time out after it has found some nodes. Those nodes are still returned.
     signal.throwIfAborted()
     if (found.size === 0) throw error
   }

@@ -1,20 +1,23 @@
-/** What servers tell each other by gossip about their cluster, so that new ones can form or join it. */
+/** Defines the gossip tags in which servers describe their cluster, so that new servers can form or join one. */
 
 import type { Member } from '@quorate/gossip'
 
-/** A server that is alive, as it describes itself. */
+/** A live server, as described by its own gossip tags. */
 export interface KnownServer {
   readonly id: string
   readonly name: string
-  /** `--bootstrap-expect`; 0 if it has no such number. */
+  /** The server's value of `--bootstrap-expect`, or 0 if it has none. */
   readonly expect: number
-  /** The cluster it is in; undefined if it has none. */
+  /** The ID of the server's cluster, or undefined if it has no cluster. */
   readonly clusterId: string | undefined
-  /** It was in a cluster, and has left it or lost its data, so it forms no new one. */
+  /**
+   * True if the server used to be in a cluster, but has left it or lost its data. Such a server never forms a new
+   * cluster.
+   */
   readonly isFormer: boolean
 }
 
-/** What a server tells the others of this by gossip. */
+/** Encodes a server's cluster state as gossip tags. */
 export const serverTags = ({
   clusterId,
   expect,
@@ -25,7 +28,7 @@ export const serverTags = ({
   ...(isFormer ? { former: '1' } : {})
 })
 
-/** The reverse of `serverTags`. */
+/** Decodes the tags that `serverTags` has produced. */
 export const knownServer = ({ peerId, name, tags }: Pick<Member, 'peerId' | 'name' | 'tags'>): KnownServer => ({
   id: peerId,
   name,

@@ -1,10 +1,16 @@
-/** Completes the list of gossip, in which members that only store take no part. Called by `agent/node/local-agent.ts`. */
+/**
+ * Adds the storing members to the list of nodes from gossip, because they do not take part in gossip themselves. Called
+ * by `agent/node/local-agent.ts`.
+ */
 
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import type { Member } from '@quorate/ports'
 import { hostAndPort } from './best-address.ts'
 
-/** Adds the storing members. On such a member, adds all others too. */
+/**
+ * Returns the nodes from gossip together with the storing members. If this node is itself a storing member, it has no
+ * gossip, so all members are added.
+ */
 export function withStoringMembers(
   gossiped: readonly GroupMember[],
   members: readonly Member[],

@@ -1,6 +1,6 @@
 /**
- * The health of the cluster as seen by this peer: alerts, metrics, bandwidth, and the connections between peers. Served by
- * `api/rest/routes/health.ts`.
+ * The health of the cluster as seen by this peer: alerts, metrics, bandwidth, and the connections between peers. Served
+ * by `api/rest/routes/health.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'

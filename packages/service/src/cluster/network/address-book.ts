@@ -1,11 +1,12 @@
 /**
- * Collects the addresses of the other peers: those from the operator (`peer_addresses`, the `peerstore` file) and those that members publish
- * in the replicated state. They go into libp2p's peer store. Each dial reads them from there, so `/dns4/` and `/dns6/` names are resolved
- * each time. The addresses of members are also written to the `peerstore` file when they change, so that the peers find each other even after
- * all of them restart at once.
+ * Collects the addresses of the other peers. They come from the operator (`peer_addresses` and the `peerstore` file)
+ * and from the records that members publish in the replicated state. All addresses go into libp2p's peer store. Each
+ * dial reads them from there, so `/dns4/` and `/dns6/` names are resolved every time. When the addresses of members
+ * change, they are also written to the `peerstore` file, so that the peers find each other even if all of them restart
+ * at once.
  *
- * The address book also keeps a connection to each peer from the operator's list, because the DHT is reached through them. The wire package
- * keeps the connections to members.
+ * The address book also keeps a connection to each peer that the operator has listed, because these peers are the entry
+ * points to the DHT. The connections to members are kept by `@quorate/wire`.
  */
 
 import { once } from 'node:events'
@@ -19,13 +20,16 @@ import type { ClusterHost } from './host.ts'
 
 const REDIAL_FIRST_MS = 500
 const REDIAL_LONGEST_MS = 15_000
-/** The highest value that libp2p accepts, so that connections to members are closed last. */
+/**
+ * The value of the peer store tag for members. It is the highest that libp2p accepts, so that connections to members
+ * are closed last.
+ */
 const MEMBER_TAG_VALUE = 100
 
 /** The addresses of one peer. */
 export interface PeerAddresses {
   readonly id: string
-  /** With or without `/p2p/<id>` at the end. */
+  /** Multiaddresses, with or without `/p2p/<id>` at the end. */
   readonly addresses: readonly string[]
 }
 
@@ -42,7 +46,10 @@ export const withPeerId = (address: string, id: string): string =>
 
 const isDns = (address: string): boolean => /^\/dns(4|6|addr)?\//.test(address)
 
-/** The sorted addresses of a peer, with loopback last. If it has DNS names, only those, because IP addresses change. */
+/**
+ * Sorts the addresses of a peer, with loopback addresses last. If the peer has DNS names, only the names are returned,
+ * because IP addresses change.
+ */
 export function preferNames(addresses: readonly string[]): readonly string[] {
   const names = addresses.filter(isDns)
   return (names.length > 0 ? names : addresses)
@@ -50,7 +57,10 @@ export function preferNames(addresses: readonly string[]): readonly string[] {
     .sort((a, b) => Number(isLoopbackAddress(a)) - Number(isLoopbackAddress(b)))
 }
 
-/** Adds loopback for a peer on this machine, so that the peers on a laptop find each other in the next network too. */
+/**
+ * Adds a loopback address for a peer that runs on this machine. Peers on a laptop then still find each other after the
+ * laptop moves to another network.
+ */
 function withLoopback(addresses: readonly string[]): readonly string[] {
   const own = new Set(machineAddresses().map(({ address }) => address))
   if (!addresses.every((address) => own.has(hostOf(address))) || addresses.some(isLoopbackAddress)) return addresses
@@ -65,9 +75,9 @@ export class AddressBook {
   readonly #logger: Logger
   readonly #save: (addresses: readonly string[]) => Promise<void>
   readonly #redials = new Tasks()
-  /** By peer ID. */
+  /** The addresses that the operator has given, by peer ID. */
   readonly #fromOperator = new Map<string, PeerAddresses>()
-  /** The members that the file lists, as JSON; undefined if the last write failed. */
+  /** The members that were last written to the peerstore file, as JSON. Undefined if the last write failed. */
   #saved: string | undefined = '[]'
   #saveFails = false
   readonly #saving = new Lock()
@@ -117,7 +127,10 @@ export class AddressBook {
     }
   }
 
-  /** Adds the addresses of all members, and writes those of the other peers to the peerstore file if they changed. */
+  /**
+   * Adds the addresses of all members except this peer. If they have changed, it also writes them to the peerstore
+   * file.
+   */
   async setMembers(members: readonly PeerAddresses[]): Promise<void> {
     const others = members.filter(
       (member) => member.id !== this.#libp2p.peerId.toString() && member.addresses.length > 0
@@ -132,7 +145,10 @@ export class AddressBook {
     await this.#saving.run(() => this.#write(lines))
   }
 
-  /** Never rejects. A failure is logged once, and the next call of `setMembers` tries again. */
+  /**
+   * Writes the peerstore file, and never rejects. A failure is logged once, and the next call of `setMembers` tries
+   * again.
+   */
   async #write(lines: readonly string[]): Promise<void> {
     try {
       await this.#save(lines)
@@ -165,7 +181,7 @@ export class AddressBook {
     this.#redials.run(() => this.#redial(target, name, signal))
   }
 
-  /** The pause between failed attempts doubles each time. */
+  /** Dials a peer again whenever its connection closes. The pause doubles after each failed attempt. */
   async #redial(target: PeerId | Multiaddr, name: string, signal: AbortSignal): Promise<void> {
     const backoff = new Backoff(REDIAL_FIRST_MS, REDIAL_LONGEST_MS)
     let reported = false
@@ -185,18 +201,19 @@ export class AddressBook {
         reported = true
       }
       if (!(await pause(backoff.next(), signal, { ref: false }))) return
-      // On each connection, identify replaces the addresses of a peer by those that it announces. That drops the operator's names for it.
+      // On each connection, libp2p's identify protocol replaces a peer's stored addresses with the ones that the peer
+      // announces. The operator's addresses must therefore be added again.
       const given = this.#fromOperator.get(name)
       if (given !== undefined) await this.learn(given)
     }
   }
 }
 
-/** The error when the other peer closes a new connection because it does not trust this peer. */
+/** The message for a new connection that the other peer closes immediately because it does not trust this peer. */
 export const CLOSED_AT_ONCE =
   'the peer closed the connection when it learned the ID of this peer. Its cluster.trusted_peers may not name this peer'
 
-/** The reasons of a failed dial, each once. libp2p wraps one error for each address. */
+/** Returns the distinct reasons for a failed dial. libp2p reports a separate error for each address that it tried. */
 export const dialFailure = (error: unknown): string => [...new Set(innermost(error))].join('; ')
 
 function innermost(error: unknown): string[] {

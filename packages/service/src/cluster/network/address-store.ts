@@ -1,6 +1,7 @@
 /**
- * The database of libp2p's peer store and DHT. libp2p fails a connection or a stream if it cannot store what it has learned about the peer. So a value
- * that cannot be written, for example to a full disk, stays in memory. The next start learns it again. Used by `network.ts`.
+ * The database behind libp2p's peer store and DHT. libp2p fails a connection or a stream if it cannot store what it has
+ * learned about the peer. To prevent that, a value that cannot be written, for example because the disk is full, is
+ * kept in memory. After a restart, libp2p learns the value again. Used by `network.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -8,7 +9,7 @@ import { openDatabase } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
 
-/** More than a cluster has members. */
+/** Maximum number of unwritten values in memory. It is larger than the number of members in any cluster. */
 const MAX_UNWRITTEN = 8192
 
 class AddressStore extends LevelDatastore {
@@ -40,9 +41,14 @@ class AddressStore extends LevelDatastore {
   }
 }
 
-/** Opens the database and reads all of it, because LevelDB notices some damage only then. @throws {Error} as `openDatabase` */
+/**
+ * Opens the database and reads all its entries, because LevelDB detects some damage only on reading.
+ *
+ * @throws {Error} the same errors as `openDatabase`
+ */
 export async function openAddressStore(folder: string): Promise<LevelDatastore> {
-  // A start writes the log as a table, out of the reserve if the disk is full. So the log is kept short.
+  // When LevelDB opens, it converts its log into a table file. On a full disk that space comes out of the disk reserve,
+  // so a small write buffer keeps the log short.
   const store = new AddressStore(folder, { compression: false, writeBufferSize: 256 * 1024 })
   await openDatabase(store, folder)
   try {

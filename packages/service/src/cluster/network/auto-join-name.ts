@@ -1,9 +1,11 @@
 /**
- * Lets a node ask another one whether both have the same `cluster.auto_join_name`, before it joins. mDNS and the DHT find only nodes with the same
- * name, but the peer store also has peers from earlier runs and from other nodes. Used by `host.ts` and `cluster/members/auto-join.ts`.
+ * Lets a node check, before it joins another node, that both have the same `cluster.auto_join_name`. mDNS and the DHT
+ * find only nodes with the same name, but the peer store also contains peers from earlier runs and peers learned from
+ * other nodes. Used by `host.ts` and `cluster/members/auto-join.ts`.
  *
- * A node with a name accepts two protocols, one of which is derived from the name. The negotiation is the answer, so the streams carry no data. A node
- * without a name accepts neither, like a node of an older release.
+ * A node that has a name accepts two libp2p protocols: a fixed one, and one that is derived from the name. Whether the
+ * protocol negotiation succeeds answers the question, so the streams carry no data. A node without a name accepts
+ * neither protocol, just like a node of an older release.
  */
 
 import { createHash } from 'node:crypto'
@@ -17,7 +19,10 @@ interface Components {
   readonly registrar: { handle(protocol: string, handler: StreamHandler): Promise<void> }
 }
 
-/** A service of libp2p. It answers before the host listens, because the node would otherwise seem to have no name for a moment. */
+/**
+ * Creates the libp2p service that accepts the two protocols. It registers them before the host starts listening,
+ * because otherwise the node would briefly appear to have no name.
+ */
 export const autoJoinName =
   (name: string) =>
   ({ registrar }: Components) => ({
@@ -30,7 +35,9 @@ export const autoJoinName =
   })
 
 /**
- * @param name - empty for none
+ * Returns whether a peer has the given auto-join name.
+ *
+ * @param name - the expected name, or an empty string to check that the peer has no name
  * @throws {Error} if the peer cannot be reached
  */
 export async function hasAutoJoinName(

@@ -1,15 +1,18 @@
 /**
- * Counts the bytes of each protocol in the cluster network. libp2p passes every stream to its `metrics` component, and this file implements
- * only that part of the component.
+ * Counts the bytes that each protocol sends and receives in the cluster network. libp2p passes every stream to its
+ * `metrics` component. This file implements only the stream tracking of that component.
  */
 
 import type { Metrics, Stream } from '@libp2p/interface'
 import type { BandwidthByProtocol } from '@quorate/client/api'
 import { countBytes } from '@quorate/wire/library-patches'
 
-/** Rates are averages over this time. */
+/** The length of the window over which rates are averaged. */
 const WINDOW_MS = 10_000
-/** Further protocols are counted together, because other peers choose the names and could use up memory. */
+/**
+ * Maximum number of protocols that are counted separately. Further protocols share one counter, because other peers
+ * choose the protocol names and could otherwise exhaust memory.
+ */
 const MAX_PROTOCOLS = 64
 const OTHERS = 'others'
 
@@ -26,7 +29,7 @@ export class BandwidthMeter {
   }
   #previous = this.#window
 
-  /** For the `metrics` of a libp2p host. */
+  /** The factory to pass as the `metrics` option of a libp2p host. */
   readonly metrics = (): Metrics => {
     const none = (): object => ({})
     const unused = new Proxy({}, { get: () => none })

@@ -1,23 +1,28 @@
 /**
- * Limits connections so that members can always connect, even while an attacker at the same address opens many. The limits of libp2p reject
- * the newest connection, which may be that of a member. This file closes the oldest connection of the largest group instead. Called by
- * `host.ts`.
+ * Limits connections in such a way that members can always connect, even while an attacker at the same address opens
+ * many connections. libp2p's own limits reject the newest connection, which may be a member's. This file instead groups
+ * the connections by address or by peer, and closes the oldest connection of the largest group. Called by `host.ts`.
  *
- * An incoming connection passes three stages. Each stage has its own limit, so that an attacker without the secret can fill only the first
- * one:
+ * An incoming connection passes through three stages. Each stage has its own limit, so an attacker without the secret
+ * can fill only the first stage:
  *
- * | stage | ends when | who can fill it | groups |
- * | --- | --- | --- | --- |
- * | greeting | the other side has proved that it knows the secret | everyone | by address |
- * | handshake | the other side has proved that it is a member, or the connection is open | peers with the secret | by address |
- * | open | the connection closes | peers with the secret; connections of members are closed last | by peer |
+ * - Greeting: lasts until the other side has proved that it knows the secret. Anyone can fill this stage. Connections
+ *   are grouped by address.
+ * - Handshake: lasts until the other side has proved that it is a member, or until the connection is open. Only peers
+ *   with the secret can fill this stage. Connections are grouped by address.
+ * - Open: lasts until the connection closes. Only peers with the secret can fill this stage, and connections of members
+ *   are closed last. Connections are grouped by peer.
  *
- * A member passes the first two stages within a few round trips. To stop it, an attacker would have to fill a whole stage in that time.
+ * A member passes the first two stages within a few round trips. To stop it, an attacker would have to fill a whole
+ * stage in that time.
  */
 
 import type { ConnectionProtector, Libp2p, MultiaddrConnection } from '@libp2p/interface'
 
-/** Must exceed the 511 connections that the system may deliver before the first greeting is read. */
+/**
+ * Maximum number of connections in the greeting stage. It must exceed 511, because the operating system may deliver
+ * that many connections before the first greeting is read.
+ */
 const MAX_GREETINGS = 1_024
 const MAX_HANDSHAKES = 256
 

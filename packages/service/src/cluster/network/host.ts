@@ -1,11 +1,11 @@
 /**
- * Creates the libp2p host of the cluster network: TCP, Noise, Yamux, a private network with the key `cluster.secret`, identify, and a
- * private DHT in which peers find each other's addresses by peer ID. The embedded IPFS node has its own host, in its worker thread. Called
- * by `network.ts`.
+ * Creates the libp2p host of the cluster network. The host uses TCP, Noise, Yamux and identify, inside a private
+ * network whose key is `cluster.secret`. It also runs a private DHT, in which peers look up each other's addresses by
+ * peer ID. The embedded IPFS node has a separate host in its worker thread. Called by `network.ts`.
  *
- * Some defaults of libp2p would break healthy connections, so this file changes them. By default, libp2p accepts only five connections a
- * second from one address, closes a connection whose ping takes five seconds, stops redialling after five attempts, and does not dial
- * addresses that are older than an hour.
+ * Some defaults of libp2p would break healthy connections, so this file changes them. By default, libp2p accepts only
+ * five connections a second from one address, closes a connection whose ping takes five seconds, stops redialling after
+ * five attempts, and does not dial addresses that are older than an hour.
  */
 
 import { createHmac } from 'node:crypto'
@@ -33,10 +33,13 @@ import { createLibp2p } from 'libp2p'
 import { autoJoinName } from './auto-join-name.ts'
 import { ConnectionLimits } from './connection-limits.ts'
 
-/** The DHT protocol of the cluster network. It is separate from that of IPFS. */
+/** The protocol ID of the cluster network's DHT, which is separate from the IPFS DHT. */
 const DHT_PROTOCOL = '/quorate/kad/1'
 
-/** A peer keeps its connections if its event loop is blocked for less than this. Consensus has its own, faster failure detection. */
+/**
+ * The timeout of a ping. A peer keeps its connections as long as its event loop is blocked for less than this time.
+ * Consensus has its own, faster failure detection.
+ */
 const PING_TIMEOUT_MS = 30_000
 /** The maximum number of concurrent pings on one connection. */
 const MAX_PINGS = 16
@@ -45,14 +48,14 @@ export type ClusterHost = Libp2p<{ identify: unknown; ping: Ping; dht?: KadDHT }
 
 export interface ClusterHostInit {
   readonly privateKey: PrivateKey
-  /** 32 bytes. Undefined: no private network. */
+  /** The 32-byte key of the private network. If it is undefined, the network is not private. */
   readonly secret: Uint8Array | undefined
-  /** 32 bytes. Connections with this key are also accepted. */
+  /** An earlier 32-byte key. Connections that use this key are also accepted. */
   readonly previousSecret: Uint8Array | undefined
-  /** See `SecretProtectorInit`. */
+  /** The name of the secret's configuration key, for error messages. See `SecretProtectorInit`. */
   readonly secretKey?: string
   readonly listenMultiaddrs: readonly string[]
-  /** If not empty, announced instead of the detected addresses. */
+  /** If this list is not empty, it is announced instead of the detected addresses. */
   readonly announceMultiaddrs: readonly string[]
   readonly noAnnounceMultiaddrs: readonly string[]
   readonly maxConnections: number
@@ -61,17 +64,24 @@ export interface ClusterHostInit {
   readonly dialTimeoutMs: number
   /** Whether to look for peers on the local network. */
   readonly mdns: boolean
-  /** `cluster.auto_join_name`. @default none */
+  /**
+   * The value of `cluster.auto_join_name`.
+   *
+   * @default no name
+   */
   readonly autoJoinName?: string
-  /** For libp2p's peer store and the DHT records. The host closes it. Undefined: addresses are kept in memory, and there is no DHT. */
+  /**
+   * The database for libp2p's peer store and the DHT records. The host closes it when it stops. If it is undefined,
+   * addresses are kept in memory and there is no DHT.
+   */
   readonly datastore: LevelDatastore | undefined
   readonly onSecretMismatch: (error: SecretMismatchError) => void
-  /** See `SecretProtectorInit`. */
+  /** Handles connections from machines that have an invitation instead of the secret. See `SecretProtectorInit`. */
   readonly answerInvited?: SecretProtectorInit['answerInvited']
   readonly isMember: (peer: string) => boolean
   /** Called when a peer has proved its ID. Returns whether it may connect. */
   readonly mayConnect: (peer: string, address: Multiaddr) => boolean
-  /** Gets every stream, to count its bytes. */
+  /** Creates libp2p's metrics component, which counts the bytes of every stream. */
   readonly metrics: () => Metrics
 }
 
@@ -83,14 +93,20 @@ export interface OpenedClusterHost {
   stop(): Promise<void>
 }
 
-/** Nodes with different secrets cannot connect, so they do not look for each other. Nor do nodes with different names for `auto_join`. The tag does not reveal the secret. */
+/**
+ * Returns the mDNS service name under which nodes discover each other. It is derived from the secret and the auto-join
+ * name, so nodes discover only nodes that they could join. The service name does not reveal the secret.
+ */
 function mdnsServiceTag(secret: Uint8Array | undefined, name = ''): string {
   if (secret === undefined && name === '') return '_quorate._udp.local'
   const hmac = createHmac('sha256', secret ?? '').update(name === '' ? 'quorate mdns' : `quorate mdns ${name}`)
   return `_quorate-${hmac.digest('hex').slice(0, 8)}._udp.local`
 }
 
-/** Configurations of IPFS Cluster also contain QUIC and WebSocket addresses, which this host does not support. */
+/**
+ * Selects plain TCP addresses. Configurations from IPFS Cluster also contain QUIC and WebSocket addresses, which this
+ * host does not support.
+ */
 const isTcp = (address: string): boolean => {
   const names = multiaddr(address)
     .getComponents()
@@ -133,7 +149,8 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       streamMuxers: [boundedYamux(yamux())],
       connectionProtector: () => limits.watch(protector()),
       connectionGater: {
-        // Peers on other machines may have an address of this one, such as that of a container bridge.
+        // Never dial this host's own addresses. A peer on another machine may announce the same address, for example
+        // the address of a container bridge.
         denyDialMultiaddr: isOwnAddress,
         denyInboundEncryptedConnection: (peer, connection) => {
           if (init.isMember(peer.toString())) limits.handshakeDone(connection)
@@ -148,14 +165,16 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       connectionManager: {
         addressSorter: dialOrder.compare,
         dialTimeout: init.dialTimeoutMs,
-        // These three limits reject the newest connection, so they are disabled. `ConnectionLimits` closes other connections instead.
+        // These three limits reject the newest connection, so they are disabled. `ConnectionLimits` closes other
+        // connections instead.
         maxConnections: Number.POSITIVE_INFINITY,
         inboundConnectionThreshold: Number.POSITIVE_INFINITY,
         maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
         maxParallelDials: 100
       },
       peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
-      // The monitor closes connections to peers that are gone. Its pings can be rare, because `stale-connections.ts` replaces broken connections.
+      // The monitor closes connections to peers that have disappeared. It can ping rarely, because
+      // `stale-connections.ts` replaces broken connections.
       connectionMonitor: { pingInterval: PING_TIMEOUT_MS, pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
       services: {
         announceListenAddresses,
@@ -164,8 +183,8 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         },
         autoJoinName: autoJoinName(init.autoJoinName ?? ''),
         identify: identify(),
-        // libp2p closes a connection when one ping fails for any reason, and its DHT also sends pings. By default, only one ping may run at
-        // a time, so two concurrent pings would close a healthy connection.
+        // libp2p closes a connection when one ping fails for any reason, and its DHT also sends pings. By default, only
+        // one ping may run at a time, so two concurrent pings would close a healthy connection.
         ping: ping({ maxInboundStreams: MAX_PINGS, maxOutboundStreams: MAX_PINGS, timeout: PING_TIMEOUT_MS }),
         ...(datastore === undefined
           ? {}
@@ -201,7 +220,10 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
   }
 }
 
-/** The message of libp2p has a stack for each address, and advice for programmers. Only the reasons help an operator. */
+/**
+ * Extracts the reasons from libp2p's error about a failed listen. The full message contains a stack trace for each
+ * address and advice for programmers, which do not help an operator.
+ */
 function listenFailure(error: unknown): string {
   const message = errorMessage(error)
   const reasons = [...message.matchAll(/^ +\/\S+: (?:Error: )?(.+)$/gm)].map(([, reason]) => reason)

@@ -1,4 +1,4 @@
-/** The addresses of this node's IPFS node that other members get. */
+/** Chooses the addresses of this node's IPFS node that are sent to the other members. */
 
 import { isPrivateIp } from '@libp2p/utils'
 import type { MachineAddress } from '@quorate/base'
@@ -6,10 +6,12 @@ import { type Advertised, tcpAddress } from '@quorate/config'
 import { hostOf, isLoopbackAddress, offered, withoutPeerId } from '@quorate/wire/hosts'
 
 /**
- * The addresses of an IPFS node for other machines: the advertised hosts with the TCP port of the node, and then its own addresses.
+ * Returns the addresses at which other machines should dial an IPFS node. The advertised hosts, combined with the
+ * node's TCP port, come before the addresses that the node reports itself.
  *
- * @param reported - as the node reports them, each with its peer ID at the end
- * @param given - addresses that the operator has set for this node. They come first, and are never left out
+ * @param reported - the addresses that the node reports, each ending in its peer ID
+ * @param given - the addresses that the operator has configured for this node. They come first of all, and are never
+ *   left out
  */
 export function offeredForIpfs(
   reported: readonly string[],
@@ -22,7 +24,7 @@ export function offeredForIpfs(
   const [, port, peer] = own.map((one) => /\/tcp\/(\d+)(\/p2p\/[^/]+)$/.exec(one)).find((found) => found !== null) ?? []
   const advertised = port === undefined ? [] : hosts.map((host) => tcpAddress(host, port) + peer)
   const first = [...reported.filter(isGiven), ...advertised]
-  // A public address stays, because the public IPFS network uses it.
+  // A public address is always kept, because the public IPFS network uses it.
   const isUseful = (address: string): boolean =>
     first.length === 0 || (isExclusive ? isPrivateIp(hostOf(address)) !== true : !isLoopbackAddress(address))
   return [...new Set([...first, ...offered(own, machine).filter(isUseful)])]

@@ -1,6 +1,7 @@
 /**
- * The network of a peer: its libp2p host, the address book and calls to other peers. It works before the peer belongs to a cluster, because
- * joining needs it. `agent/open-node.ts` opens it first and closes it last.
+ * Opens the network of a peer: its libp2p host, the address book, and the calls to other peers. The network works
+ * before the peer belongs to a cluster, because joining needs it. `agent/open-node.ts` opens it first and closes it
+ * last.
  */
 
 import { join } from 'node:path'
@@ -23,12 +24,12 @@ import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
 import { StaleConnections } from './stale-connections.ts'
 
-/** A removed peer stays connected for this time, so that it can learn that it was removed. */
+/** How long a removed peer stays connected, so that it can learn that it was removed. */
 const DISCONNECT_AFTER_MS = 10_000
 
 export interface Network {
   readonly id: string
-  /** The key of this peer. Must not be logged. */
+  /** The private key of this peer. It must not be logged. */
   readonly privateKey: PrivateKey
   readonly libp2p: ClusterHost
   readonly isOwnAddress: OpenedClusterHost['isOwnAddress']
@@ -39,23 +40,26 @@ export interface Network {
   readonly invitations: Invitations
   readonly trust: Trust
   /**
-   * Sets the functions that recognize members, and servers among them, once this peer knows them. Until then no peer counts as a member.
+   * Sets the functions that recognize members and servers. Until this is called, no peer is treated as a member.
    *
    * @param isServer - by default, all members are servers
    */
   setMembershipTest(isMember: (peer: string) => boolean, isServer?: (peer: string) => boolean): void
-  /** Whether a peer is a server or a client of the cluster, and does not only store. */
+  /** Returns whether a peer is a server or a client of the cluster. It returns false for a storing member. */
   isMember(peer: string): boolean
-  /** Whether a peer may join: it is a member or was admitted, or `cluster.trusted_peers` contains it. */
+  /**
+   * Returns whether a peer may join. That is the case if it is a member, was admitted, or is listed in
+   * `cluster.trusted_peers`.
+   */
   isTrusted(peer: string): boolean
   /**
-   * Must be called whenever the leader or the configuration changes. Without a leader, the configuration may be outdated, so all peers with
-   * the secret may connect. With a leader, only trusted peers may.
+   * Must be called whenever the leader or the Raft configuration changes. While there is a leader, only trusted peers
+   * may connect. Without a leader the configuration may be outdated, so every peer with the secret may connect.
    */
   setLeader(leader: string | undefined): void
   /** The connected peers, including this one. */
   connected(): ReadonlySet<string>
-  /** Those of them that answer. */
+  /** The connected peers that also respond to pings, including this peer. */
   answering(): ReadonlySet<string>
   /** The traffic since the start, by protocol. */
   bandwidth(): BandwidthByProtocol
@@ -66,7 +70,7 @@ export interface NetworkInit extends Pick<PeerRpcInit, 'calls'> {
   readonly config: ServiceConfig
   readonly privateKey: PrivateKey
   readonly logger: (component: string) => Logger
-  /** The IDs in `--bootstrap`. */
+  /** The peer IDs in the addresses of `--bootstrap`. */
   readonly bootstrapPeers?: readonly string[]
   /** Stores the addresses of the other peers in the `peerstore` file. */
   readonly savePeerstore: (addresses: readonly string[]) => Promise<void>
@@ -147,7 +151,10 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     }, DISCONNECT_AFTER_MS).unref()
   }
   let closingDht: Promise<void> | undefined
-  /** Every peer with the secret can write to the DHT. The members know each other's addresses without it. */
+  /**
+   * Stops the DHT in an invitation-only cluster, because every peer with the secret could write to it. The members know
+   * each other's addresses without the DHT.
+   */
   const closeDht = async (): Promise<void> => {
     try {
       await libp2p.services.dht?.setMode('client')

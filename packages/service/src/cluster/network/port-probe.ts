@@ -1,6 +1,7 @@
 /**
- * Finds out whether a node accepts new TCP connections. An open connection proves nothing, because it still looks open when a firewall drops its
- * packets. Nothing is sent. Called by `cluster/monitor/port-checks.ts`, which passes only addresses of known nodes.
+ * Checks whether a node accepts new TCP connections. An existing connection proves nothing, because it still looks open
+ * when a firewall drops its packets. The probe only connects, and sends no data. Called by
+ * `cluster/monitor/port-checks.ts`, which passes only addresses of known nodes.
  */
 
 import { connect, isIPv6 } from 'node:net'
@@ -8,9 +9,11 @@ import { networkInterfaces } from 'node:os'
 import { isLinkLocalIp, isLoopbackIp, pause } from '@quorate/base'
 import type { MultiaddrString } from '@quorate/client/api'
 
-/** TCP repeats a lost request after one second and after three. */
+/**
+ * Long enough for two retransmissions: TCP repeats a lost connection request after one second and again after three.
+ */
 const CONNECT_TIMEOUT_MS = 4_000
-/** An endpoint is dialled at most once in this time, so that many requests cause few connections. */
+/** An endpoint is dialled at most once within this time, so that many requests cause only a few connections. */
 const REUSE_MS = 1_000
 const MAX_ENDPOINTS = 16
 
@@ -30,9 +33,9 @@ export interface Endpoint {
 }
 
 export interface Probed {
-  /** The endpoint that has accepted a connection, or all that have not. */
+  /** The endpoint that accepted a connection or, if none did, all endpoints that failed. */
   readonly endpoints: readonly Endpoint[]
-  /** Empty if a connection was accepted. */
+  /** Why the endpoints could not be reached. Empty if a connection was accepted. */
   readonly error: string
 }
 
@@ -40,11 +43,14 @@ export const formatEndpoint = ({ host, port }: Endpoint): string => `${isIPv6(ho
 
 const isLoopback = ({ host }: Endpoint): boolean => isLoopbackIp(host) || ['0.0.0.0', '::', 'localhost'].includes(host)
 
-/** Whether the address is that of an interface of this machine. */
+/** Returns whether the host is the address of a network interface on this machine. */
 export const isLocal = ({ host }: Endpoint): boolean =>
   Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
 
-/** The TCP endpoints of a node, without those of relays. Loopback counts only if there is nothing else, because it leads to the machine that dials. */
+/**
+ * Extracts the TCP endpoints from the addresses of a node, leaving out relay addresses. Loopback endpoints are returned
+ * only if there are no others, because they lead back to the machine that dials.
+ */
 export function endpointsOf(addresses: readonly MultiaddrString[]): readonly Endpoint[] {
   const found = new Map<string, Endpoint>()
   for (const address of addresses) {
@@ -59,13 +65,18 @@ export function endpointsOf(addresses: readonly MultiaddrString[]): readonly End
 }
 
 export class PortProbe {
-  /** Running and recent attempts by endpoint. Each resolves with its error, or with an empty text. */
+  /**
+   * The running and recent connection attempts, by endpoint. Each resolves to its error message, or to an empty string
+   * on success.
+   */
   readonly #attempts = new Map<string, Promise<string>>()
 
   /**
-   * Dials all endpoints of one node, and resolves as soon as one accepts. Never rejects, and ends within `CONNECT_TIMEOUT_MS`.
+   * Dials all endpoints of one node, and resolves as soon as one of them accepts. It never rejects, and finishes within
+   * `CONNECT_TIMEOUT_MS`.
    *
-   * @param own - the endpoints of this node. Another machine may have the same ones, for example on the bridge of Docker
+   * @param own - the endpoints of this node, which are not dialled. Another machine may announce the same endpoints,
+   *   for example on Docker's bridge network
    */
   async probe(endpoints: readonly Endpoint[], own: readonly Endpoint[]): Promise<Probed> {
     const mine = new Set(own.map(formatEndpoint))
@@ -93,11 +104,15 @@ export class PortProbe {
   }
 }
 
-/** Neither the socket nor the timer keeps the process from ending. */
+/**
+ * Connects to an endpoint, and resolves to the error message, or to an empty string on success. Neither the socket nor
+ * the timer keeps the process alive.
+ */
 function dial(endpoint: Endpoint): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(endpoint).unref()
-    // DNS may still have the address that a node had before its restart.
+    // Errors include the resolved addresses, because DNS may still return the address that a node had before it
+    // restarted.
     const resolved = new Set<string>()
     socket.on('lookup', (error, address) => error ?? resolved.add(address))
     const end = (error: string): void => {
@@ -109,7 +124,8 @@ function dial(endpoint: Endpoint): Promise<string> {
           : `${error} (the name resolves to ${[...resolved].sort().join(', ')})`
       )
     }
-    // A process that was held up runs its timers before it learns that the connection is there.
+    // Wait one more turn of the event loop. A process that was blocked runs its timers before it learns that the
+    // connection has succeeded.
     const giveUp = (): void => void setImmediate(end, `no answer in ${CONNECT_TIMEOUT_MS / 1000} s`)
     const timer = setTimeout(giveUp, CONNECT_TIMEOUT_MS).unref()
     socket.once('connect', () => end(''))

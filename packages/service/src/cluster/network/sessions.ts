@@ -1,9 +1,13 @@
 /**
- * Finds two daemons that run with the same identity, for example after a data folder was copied. Together they could vote twice. Each process
- * has a random session ID, new at each start. A third peer that is connected to both asks every connection of that peer ID for its session
- * (`/quorate/session/1`, a 16-byte answer) and sees two different ones.
+ * Detects two daemons that run with the same identity, for example after a data folder was copied. Together they could
+ * vote twice in an election.
  *
- * A session ID begins with the time of the start, so that the daemon that started later is the one to stop (`cluster/members/duplicate-identities.ts`).
+ * Each process generates a random session ID when it starts. A third peer that is connected to both daemons asks for
+ * the session ID on every connection with that peer ID (protocol `/quorate/session/1`, a 16-byte response). It then
+ * sees two different session IDs.
+ *
+ * A session ID begins with the start time of the process. This determines which daemon started later and must stop
+ * (`cluster/members/duplicate-identities.ts`).
  */
 
 import { randomBytes } from 'node:crypto'
@@ -54,8 +58,9 @@ export class Sessions {
   }
 
   /**
-   * Returns the sessions of other processes with the identity of `peer`. @param session - the session of the calling process, which is not
-   * returned
+   * Returns the sessions of other processes that have the identity of `peer`.
+   *
+   * @param session - the session of the process that asks, which is left out of the result
    */
   async duplicatesOf(peer: string, session: string): Promise<readonly DuplicateIdentity[]> {
     const answers = await Promise.all(
@@ -79,7 +84,7 @@ async function ask(connection: Connection): Promise<DuplicateIdentity | undefine
       stream.close({ signal }).catch((error: Error) => stream.abort(error))
     }
   } catch {
-    // The other side does not support the protocol, or the connection is closing. Neither is a duplicate.
+    // The other side does not support the protocol, or the connection is closing. Neither case indicates a duplicate.
     return undefined
   }
 }

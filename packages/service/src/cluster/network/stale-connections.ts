@@ -1,9 +1,11 @@
 /**
- * Replaces connections that carry no data any more. After a network failure, TCP waits up to as long again as the failure took before it sends the next
- * packet. Without this, peers that can reach each other would stay apart for that time. Created by `network.ts`.
+ * Replaces connections that have stopped carrying data. After a network outage, TCP's backoff can delay the next packet
+ * for as long as the outage lasted. Without this class, peers that can reach each other again would stay disconnected
+ * for that time. Created by `network.ts`.
  *
- * A peer may also be silent because it is busy. Its connections stay: they are closed only if a new connection works and the old one still does not.
- * A peer whose last answer was slow is dialled later, because the handshakes would add to its load.
+ * A peer may also be silent because it is busy. Its connections are then kept, because an old connection is closed only
+ * if a new one works while the old one still does not respond. If a peer's last response was slow, it gets more time
+ * before it is dialled, because the handshakes would add to its load.
  */
 
 import type { Connection, PeerId } from '@libp2p/interface'
@@ -13,11 +15,13 @@ import type { ClusterHost } from './host.ts'
 const times = {
   /** Pause between two checks of a peer. */
   pauseMs: 3000,
-  /** Another pause for each connected peer, so that a large group is not busy with checks. */
+  /**
+   * Added to `pauseMs` once for each connected peer, so that a large cluster does not spend too much time on checks.
+   */
   pausePerPeerMs: 200,
-  /** A peer that does not answer in this time is dialled. */
+  /** A peer that does not respond to a ping within this time is dialled again. */
   pingWaitMs: 1000,
-  /** The limit of `pingWaitMs` together with the extra time of a slow peer. */
+  /** The upper limit of `pingWaitMs` plus the extra time that a slow peer gets. */
   maxPingWaitMs: 10_000,
   dialMs: 2000
 }
@@ -29,7 +33,10 @@ export class StaleConnections {
   readonly #times: typeof times
   readonly #stopping = new AbortController()
   readonly #checking = new Set<string>()
-  /** Added to each timeout, so that an answer may take three times as long as the last one. Each quick answer halves it. */
+  /**
+   * The extra time that is added to each timeout of a slow connection. It allows a response to take three times as long
+   * as the previous one. Each quick response halves the extra time.
+   */
   readonly #extraMs = new WeakMap<Connection, number>()
 
   constructor(libp2p: ClusterHost, changedTimes: Partial<typeof times> = {}) {
@@ -62,7 +69,7 @@ export class StaleConnections {
     const { pingWaitMs, maxPingWaitMs, dialMs } = this.#times
     const old = this.#libp2p.getConnections(peer)
     const extraMs = Math.max(0, ...old.map((connection) => this.#extraMs.get(connection) ?? 0))
-    // Aborts when the peer has answered over an old connection, or when that has been closed.
+    // Aborts when the peer has responded over an old connection, or when that connection has closed.
     const ended = new AbortController()
     const { signal } = ended
     const end = () => ended.abort()

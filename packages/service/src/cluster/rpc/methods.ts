@@ -210,7 +210,9 @@ export const rpcMethods = {
     ),
     addPeer: unary('Consensus.addPeer', 'server', { peer: peerId }, nothing),
     removePeer: unary('Consensus.removePeer', 'server', { peer: peerId }, nothing),
-    /** Leader only: transfers leadership to `to`, or to the voter that can take over soonest. Returns the new leader. */
+    /**
+     * Leader only: transfers leadership to `to`, or to the voter that can take over soonest. Returns the new leader.
+     */
     transfer: unary('Consensus.transfer', 'server', { to: peerId.optional() }, { leader: peerId }),
     /** The consensus status of the called peer. */
     status: unary('Consensus.status', 'server', nothing, raftPeer)

@@ -259,11 +259,9 @@ export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Arr
 /** An access token in the encoding of `state/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
-/**
- * The names of the pin options that a request has stated explicitly. The sizes of the options below are not limited
- * here, because `checkPin` checks them once the pin is complete.
- */
+/** The names of the pin options that a request has stated explicitly. */
 export const statedOptions = z.array(z.enum(pinOptionNames)).max(pinOptionNames.length).readonly()
+/** The options of a pin. Their sizes are not limited here, because `checkPin` checks them once the pin is complete. */
 export const pinOptions = z
   .object({
     replicationFactorMin: z.number().int(),

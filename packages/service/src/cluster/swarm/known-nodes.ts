@@ -1,6 +1,8 @@
 /**
- * `ipfs-nodes.json` contains the IPFS nodes that may read here. With it, a peer that restarts without a majority serves the members whose metrics it cannot
- * get. The metrics replace all of it, so a peer starts without a file that is missing or damaged. Used by `swarm-peering.ts`.
+ * Reads and writes `ipfs-nodes.json`, which lists the IPFS nodes that may read content from this peer. The list
+ * normally comes from the metrics of the members. The file lets a peer serve the members even if it restarts without a
+ * majority and cannot get their metrics. The metrics later replace everything in the file, so the peer also starts if
+ * the file is missing or damaged. Used by `swarm-peering.ts`.
  */
 
 import { join } from 'node:path'
@@ -11,9 +13,9 @@ import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
 const FILE = 'ipfs-nodes.json'
 
 const schema = z.object({
-  /** The addresses of the node of each member, by the ID of the member. */
+  /** The addresses of each member's IPFS node, keyed by the peer ID of the member. */
   members: z.record(z.string(), z.array(z.string()).readonly()),
-  /** The IDs of the nodes in the datacenters that may read here. */
+  /** The IDs of the IPFS nodes in other datacenters that may read content from this peer. */
   readers: z.array(z.string()).readonly().optional()
 })
 
@@ -22,7 +24,7 @@ export type KnownNodes = z.infer<typeof schema>
 export class KnownNodesFile {
   readonly #folder: string
   readonly #logger: Logger
-  /** The content of the file. */
+  /** The current content of the file, as JSON. */
   #saved = JSON.stringify({ members: {} })
   readonly #saving = new Lock()
   #isFailing = false
@@ -32,7 +34,7 @@ export class KnownNodesFile {
     this.#logger = logger
   }
 
-  /** Never rejects. */
+  /** Reads the file. Returns undefined if it is missing or unreadable, and never rejects. */
   async read(): Promise<KnownNodes | undefined> {
     try {
       const nodes = await readChecked(join(this.#folder, FILE), schema)

@@ -1,8 +1,10 @@
 /**
- * Keeps the IPFS nodes of all members connected, so that they fetch content from each other without a public network. The `ping` metric of
- * each member contains the addresses of its node (`cluster/monitor/exchange.ts`). The nodes of other datacenters are connected too.
+ * Keeps the IPFS nodes of all members connected, so that they can fetch content from each other without a public
+ * network. The addresses of each member's IPFS node come from its `ping` metric (`cluster/monitor/exchange.ts`). The
+ * IPFS nodes of other datacenters are connected too.
  *
- * A private node serves only the nodes that this class names. So they are stored (`known-nodes.ts`), and do not depend on a leader.
+ * A private IPFS node serves only the nodes that this class passes to it. The list is therefore stored on disk
+ * (`known-nodes.ts`), so that it is available without a leader.
  */
 
 import { errorMessage, type Logger } from '@quorate/base'
@@ -11,27 +13,36 @@ import type { IpfsConnector, SwarmRoles } from '@quorate/ipfs'
 import type { Members } from '@quorate/ports'
 import { KnownNodesFile } from './known-nodes.ts'
 
-/** The least time between two changes of the connections, because many addresses change together when a cluster starts. */
+/**
+ * The minimum time between two updates of the connections. It batches the many address changes that occur when a
+ * cluster starts.
+ */
 const SETTLE_MS = 50
-/** How often the own node is asked for its ID: until the first answer, and afterwards. */
+/**
+ * How often the local IPFS node is asked for its ID. The first interval applies until the node has responded, and the
+ * second afterwards.
+ */
 const ASK_FIRST_MS = 200
 const ASK_INTERVAL_MS = 15_000
 const ASK_TIMEOUT_MS = 10_000
-/** How often a warning is logged while the own node does not answer. */
+/** How often a warning is logged while the local IPFS node does not respond. */
 const REPORT_INTERVAL_MS = 10_000
-/** How long the start of the peer waits for the ID of its node. */
+/** How long a starting peer waits for the ID of its IPFS node. */
 const FIRST_ANSWER_MS = 1_000
-/** How often the nodes are compared with the members. */
+/** How often the list of IPFS nodes is compared with the list of members. */
 const MEMBERS_INTERVAL_MS = 500
 
-/** The ID at the end of an address. */
+/** Returns the peer ID at the end of an address. */
 export const nodeIn = (address: MultiaddrString): PeerIdString => address.slice(address.lastIndexOf('/') + 1)
 
 export interface SwarmMembership {
   /** The ID of this peer. */
   readonly id: PeerIdString
   readonly members: Members
-  /** Without a leader, some members may be missing, because the peer may not have applied its log since its start. */
+  /**
+   * Returns the current leader. Without a leader, `members` may be incomplete, because the peer may not have applied
+   * its log since it started.
+   */
   readonly leader: () => PeerIdString | undefined
   /** The data folder. */
   readonly folder: string
@@ -46,51 +57,58 @@ export class SwarmPeering {
   readonly #parts: SwarmPeeringComponents
   readonly #firstDelayMs: number
   readonly #addresses = new Map<PeerIdString, readonly MultiaddrString[]>()
-  /** Those of the members that only store. Their nodes give and read blocks, and are not trusted. They are not stored. */
+  /**
+   * The IPFS addresses of the storing members. Their nodes may serve and read blocks, but are not trusted. These
+   * addresses are not saved to disk.
+   */
   readonly #storing = new Map<PeerIdString, readonly MultiaddrString[]>()
   #far: readonly MultiaddrString[] = []
-  /** Undefined while no leader has told them. A leader of an older release never does. */
+  /**
+   * The IPFS nodes of other datacenters that may read content here. Undefined until a leader has published them, which
+   * a leader of an older release never does.
+   */
   #readers: readonly PeerIdString[] | undefined
-  /** The members that only the file has named so far. */
+  /** The members that are known only from `ipfs-nodes.json` so far. */
   readonly #remembered = new Set<PeerIdString>()
   #membership: SwarmMembership | undefined
-  /** The members at the last comparison, and the servers among them. */
+  /** The IDs of the members and of the servers, as of the last comparison. */
   #ids: readonly PeerIdString[] = []
   #servers: readonly PeerIdString[] = []
   #isComplete = false
-  /** Undefined until it was read. */
+  /** The file with the known nodes. Undefined until it has been read. */
   #file: KnownNodesFile | undefined
   #comparing: NodeJS.Timeout | undefined
   readonly #stopping = new AbortController()
   #lastId: IpfsId | undefined
   #lastFailure: string | undefined
   #reportedMs = 0
-  /** Called when the ID or the addresses of the own node have changed. */
+  /** Called when the ID or the addresses of the local IPFS node have changed. */
   #onId: () => void = () => undefined
   #connecting: NodeJS.Timeout | undefined
   #asking: NodeJS.Timeout | undefined
   #startedMs = 0
   #connectedMs = Number.NEGATIVE_INFINITY
 
-  /** @param firstDelayMs - `connect_swarms_delay`: how long after the start the first connections are made */
+  /** @param firstDelayMs - how long after the start the first connections are made (`connect_swarms_delay`) */
   constructor(components: SwarmPeeringComponents, firstDelayMs: number) {
     this.#parts = components
     this.#firstDelayMs = firstDelayMs
   }
 
-  /** The last known ID and addresses of the own IPFS node. */
+  /** Returns the last known ID and addresses of the local IPFS node. */
   id(): IpfsId | undefined {
     return this.#lastId
   }
 
-  /** Why the own IPFS node does not answer. Undefined if it answered the last request. */
+  /** Returns why the local IPFS node does not respond, or undefined if it responded to the last request. */
   failure(): string | undefined {
     return this.#lastFailure
   }
 
   /**
-   * Asks the own node for its ID and addresses, and repeats this until `stop`.
-   * @param onId - called when the answer has changed
+   * Asks the local IPFS node for its ID and addresses, and repeats this until `stop` is called.
+   *
+   * @param onId - called when the ID or the addresses have changed
    */
   async start(onId: () => void): Promise<void> {
     this.#startedMs = performance.now()
@@ -99,7 +117,10 @@ export class SwarmPeering {
     this.#onId = onId
   }
 
-  /** Reads the nodes of the last run, and from then on keeps only the nodes of members. Never rejects. */
+  /**
+   * Loads the IPFS nodes that the previous run saved, and starts removing nodes whose peers are not members. Never
+   * rejects.
+   */
   async follow(membership: SwarmMembership): Promise<void> {
     this.#membership = membership
     this.#addresses.delete(membership.id)
@@ -118,7 +139,7 @@ export class SwarmPeering {
     this.#connectSoon()
   }
 
-  /** Resolves when the file is written. */
+  /** Stops all timers, and resolves once any running write of the file has finished. */
   async stop(): Promise<void> {
     this.#stopping.abort()
     clearInterval(this.#comparing)
@@ -137,17 +158,20 @@ export class SwarmPeering {
     return this.#addresses.get(peer) ?? this.#storing.get(peer) ?? []
   }
 
-  /** The IDs of the IPFS nodes of all full members, and of this one. */
+  /** Returns the IDs of the local IPFS node and of the IPFS nodes of all other members, except storing members. */
   memberNodes(): readonly PeerIdString[] {
     return [this.#lastId?.id ?? [], ...[...this.#addresses.keys()].map((peer) => this.nodeOf(peer) ?? [])].flat()
   }
 
-  /** The IDs of the IPFS nodes in the datacenters that may read here. */
+  /** Returns the IDs of the IPFS nodes in other datacenters that may read content from this peer. */
   readers(): readonly PeerIdString[] {
     return this.#readers ?? this.#remoteNodes()
   }
 
-  /** Sets the addresses of a member's IPFS node. The known ones stay while the member, or the server that tells of it, knows none. */
+  /**
+   * Sets the addresses of a member's IPFS node. An empty list is ignored, because the member, or the server that relays
+   * its addresses, may not know them at the moment.
+   */
   setPeer(peer: PeerIdString, addresses: readonly MultiaddrString[], { isStoring = false } = {}): void {
     if (peer === this.#membership?.id || addresses.length === 0) return
     const [known, other] = isStoring ? [this.#storing, this.#addresses] : [this.#addresses, this.#storing]
@@ -157,21 +181,26 @@ export class SwarmPeering {
     this.#connectSoon()
   }
 
-  /** Sets the addresses of the IPFS nodes in other datacenters. A new leader does not know them at first. */
+  /**
+   * Sets the addresses of the IPFS nodes in other datacenters. An empty list is ignored, because a new leader does not
+   * know the addresses at first.
+   */
   setFar(addresses: readonly MultiaddrString[]): void {
     if (addresses.length === 0 || this.#stopping.signal.aborted || this.#far.join() === addresses.join()) return
     this.#far = addresses
     this.#connectSoon()
   }
 
-  /** Sets the IDs of the IPFS nodes in the datacenters that may read here. */
+  /** Sets the IDs of the IPFS nodes in other datacenters that may read content from this peer. */
   setReaders(nodes: readonly PeerIdString[]): void {
     if (this.#readers?.join() === nodes.join()) return
     this.#readers = nodes
     this.#connectSoon()
   }
 
-  /** Removes the nodes of former members. The own node no longer treats them as nodes of the cluster. */
+  /**
+   * Removes the IPFS nodes of former members, so that the local IPFS node stops treating them as part of the cluster.
+   */
   #compare({ id, members, leader }: SwarmMembership): void {
     const ids = members.ids()
     const hasLeader = leader() !== undefined
@@ -196,7 +225,10 @@ export class SwarmPeering {
     return [...new Set(this.#far.map(nodeIn)).difference(members)]
   }
 
-  /** Without addresses that name the node of a full member, which would lose its rights. */
+  /**
+   * Returns the IPFS addresses of the storing members. An address that names the node of a full member or of another
+   * datacenter is left out, because that node would otherwise lose its rights.
+   */
   #storingAddresses(): readonly MultiaddrString[] {
     const taken = new Set([...this.memberNodes(), ...this.#far.map(nodeIn)])
     return [...this.#storing.values()].flat().filter((address) => !taken.has(nodeIn(address)))
@@ -236,7 +268,7 @@ export class SwarmPeering {
     } catch (error) {
       if (!this.#stopping.signal.aborted) {
         this.#parts.logger.debug({ error: String(error) }, 'cannot connect the IPFS nodes of the members yet')
-        // An address change may have set the timer meanwhile, so it is replaced.
+        // This replaces any timer that an address change has set in the meantime.
         this.#connectAfter(ASK_INTERVAL_MS)
       }
     }
@@ -247,7 +279,7 @@ export class SwarmPeering {
     try {
       const before = this.#lastId
       this.#lastId = await this.#parts.connector.id({ signal })
-      // An attempt to connect has failed if the node was still starting.
+      // Connect again, because earlier attempts failed if the IPFS node was still starting.
       if (before?.id !== this.#lastId.id && (this.#addresses.size > 0 || this.#file !== undefined)) this.#connectSoon()
       if (before?.id !== this.#lastId.id || before?.addresses.join() !== this.#lastId.addresses.join()) this.#onId()
       this.#report(this.#lastId.id === undefined ? this.#lastId.error || 'it is starting' : undefined)

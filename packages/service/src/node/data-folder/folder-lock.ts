@@ -1,13 +1,15 @@
 /**
- * Locks a configuration folder with the file `cluster.lock`, so that only one process uses it. The daemon holds the lock while it runs. Other
- * commands take it before they change the folder.
+ * Locks a configuration folder with the file `cluster.lock`, so that only one process uses it. The daemon holds the
+ * lock while it runs. Other commands take it before they change the folder.
  *
- * The operating system must release the lock when the process ends, even after a crash. A file with a process ID cannot do this, because
- * process IDs are reused and differ between containers. Node has no API for file locks, but its built-in SQLite takes one: an exclusive
- * transaction holds an `fcntl` write lock on the database file. Nothing is written, so the file stays empty. IPFS Cluster locks the same file
- * by `fcntl`, so the two daemons cannot use a folder at the same time.
+ * The operating system must release the lock when the process ends, even after a crash. A file with a process ID cannot
+ * do this, because process IDs are reused and differ between containers. Node has no API for file locks, but its
+ * built-in SQLite takes one: an exclusive transaction holds an `fcntl` write lock on the database file. Nothing is
+ * written, so the file stays empty. IPFS Cluster locks the same file by `fcntl`, so the two daemons cannot use a folder
+ * at the same time.
  *
- * The file is not deleted when the lock is released. Otherwise two processes could lock two different files of the same name.
+ * The file is not deleted when the lock is released. Otherwise two processes could lock two different files of the same
+ * name.
  */
 
 import { readFileSync, statSync } from 'node:fs'

@@ -1,6 +1,7 @@
 /**
- * Parses log levels such as `info,raft:debug,http:error`: a general level, and levels for single components. The format is that of
- * `--loglevel` in IPFS Cluster. Called by `logger.ts`, and by the command line to reject invalid levels early.
+ * Parses log levels such as `info,raft:debug,http:error`: a general level, and levels for single components. The format
+ * is that of `--loglevel` in IPFS Cluster. Called by `logger.ts`, and by the command line to reject invalid levels
+ * early.
  */
 
 type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'fatal'

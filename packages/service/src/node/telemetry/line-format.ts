@@ -1,9 +1,9 @@
 /**
- * Formats a log record of pino as a readable line: `<time>\t<LEVEL>\t<component>\t<message> field=value …`. This is the format of IPFS Cluster
- * without the source location. Called by `logger.ts`.
+ * Formats a log record of pino as a readable line: `<time>\t<LEVEL>\t<component>\t<message> field=value …`. This is the
+ * format of IPFS Cluster without the source location. Called by `logger.ts`.
  *
- * Some logged values come from other machines. Control characters are escaped, so that a peer can neither forge log lines nor send escape
- * sequences to a terminal.
+ * Some logged values come from other machines. Control characters are escaped, so that a peer can neither forge log
+ * lines nor send escape sequences to a terminal.
  */
 
 /** The fields that are not appended as `field=value`. */

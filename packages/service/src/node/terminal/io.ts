@@ -1,6 +1,6 @@
 /**
- * The streams and the environment of a command, which tests can replace. As in IPFS Cluster, messages go to stderr. Results, questions and
- * help go to stdout.
+ * The streams and the environment of a command, which tests can replace. As in IPFS Cluster, messages go to stderr.
+ * Results, questions and help go to stdout.
  */
 
 import { createInterface, type Interface } from 'node:readline'

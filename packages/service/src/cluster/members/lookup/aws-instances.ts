@@ -1,7 +1,9 @@
 /**
- * Lists the addresses of the running EC2 instances with a tag, by the action `DescribeInstances`. Called by `join-found.ts`.
+ * Lists the addresses of the running EC2 instances that have a given tag, using the action `DescribeInstances`. Called
+ * by `join-found.ts`.
  *
- * Errors show only the code of a refusal. Its message may quote the request, and with it the session token.
+ * When EC2 refuses a request, only its error code is shown. EC2's message may quote the request, including the session
+ * token.
  */
 
 import { isIP, isIPv6 } from 'node:net'
@@ -16,7 +18,7 @@ const REQUEST_TIMEOUT_MS = 15_000
 const PAGING_TIMEOUT_MS = 60_000
 const PAGE_SIZE = 200
 const MAX_PAGES = 50
-/** More pages are not read, because an attempt joins only a few nodes. */
+/** No further page is requested once this many addresses are found, because one attempt joins only a few nodes. */
 const ENOUGH_ADDRESSES = 10_000
 
 const ADDRESS_PATHS = {
@@ -25,12 +27,14 @@ const ADDRESS_PATHS = {
   public_v6: 'networkInterfaceSet/item/ipv6AddressesSet/item/ipv6Address'
 } as const
 
-/** The refusals that other credentials may overcome. EC2 says `RequestExpired` for an expired session too. */
+/** Matches the error codes that fresh credentials may fix. EC2 also reports an expired session as `RequestExpired`. */
 const STALE = /^(?:RequestExpired|ExpiredToken|ExpiredTokenException|AuthFailure)$/
 
 /**
+ * Looks up the addresses of the matching instances.
+ *
  * @returns at least one address
- * @throws {Error} whose message has no secret
+ * @throws {Error} if the lookup fails or finds nothing. The message contains no secret
  */
 export async function awsAddresses(lookup: AwsLookup, context: AwsContext): Promise<readonly string[]> {
   const region = await findRegion(lookup, context)
@@ -54,7 +58,8 @@ export async function awsAddresses(lookup: AwsLookup, context: AwsContext): Prom
   let addresses: string[] = []
   let token: string | undefined
   let pages = 0
-  // A page may be empty although more follow, because EC2 filters after it has cut the page.
+  // A page may be empty although more pages follow, because EC2 applies the filter after it has split the list into
+  // pages.
   do {
     const [found, tokens] = xmlTexts(await readPage(token), 'DescribeInstancesResponse', paths) ?? []
     if (found === undefined) throw new Error(`the answer of ${new URL(url).host} is not a list of EC2 instances`)
@@ -98,7 +103,7 @@ interface Unsigned {
 
 async function signedRequest({ url, region, credentials, body }: Unsigned, context: AwsContext): Promise<AwsAnswer> {
   const { accessKeyId, secretAccessKey, sessionToken, origin } = credentials
-  // The error about an invalid header would quote it.
+  // Check the characters here, because the error for an invalid HTTP header would quote the credentials.
   if (/[^!-~]/.test(accessKeyId + (sessionToken ?? '')))
     throw new Error(`the credentials of ${origin} contain spaces or other invalid characters`)
   const { method, headers } = await new AwsV4Signer({

@@ -1,6 +1,7 @@
 /**
- * Finds the credentials, the region and the endpoint for `provider=aws`, in the order in which the tools of AWS do: the entry, variables, the shared
- * files, and the metadata services. Nothing is kept between two attempts, so renewed credentials are used at once. Called by `aws-instances.ts`.
+ * Finds the credentials, the region and the endpoint for `provider=aws`. Like the AWS tools, it tries these places in
+ * order: the `retry_join` entry, environment variables, the shared AWS files, and the metadata services. Nothing is
+ * cached between attempts, so renewed credentials take effect immediately. Called by `aws-instances.ts`.
  */
 
 import {

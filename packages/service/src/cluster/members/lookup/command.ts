@@ -1,7 +1,8 @@
 /**
  * Runs the command of `exec=`, and reads the addresses that it prints. Called by `join-found.ts`.
  *
- * Errors show neither the arguments nor the output, because both may contain credentials, and errors are logged and served by the API.
+ * Errors show neither the arguments nor the output, because both may contain credentials, and errors are logged and
+ * served by the API.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -10,7 +11,10 @@ import { type CommandLookup, type Environment, joinAddressFault } from '@quorate
 
 const TIMEOUT_MS = 30_000
 const MAX_OUTPUT_BYTES = 1 << 20
-/** The variables with secrets of this node. The command needs only those of its cloud. */
+/**
+ * Matches the environment variables that contain this node's secrets. They are not passed to the command, which needs
+ * only the credentials of its cloud provider.
+ */
 const OWN_SECRETS = /^CLUSTER_.*(?:SECRET|PRIVATEKEY|CREDENTIALS|RETRYJOIN)$/
 
 export interface CommandOptions {
@@ -21,8 +25,10 @@ export interface CommandOptions {
 }
 
 /**
+ * Runs the command and parses its output.
+ *
  * @returns at least one address
- * @throws {Error} if the command fails, passes a limit, or prints anything but addresses
+ * @throws {Error} if the command fails, exceeds the time or output limit, or prints anything other than addresses
  */
 export async function commandAddresses(lookup: CommandLookup, options: CommandOptions): Promise<readonly string[]> {
   const words = (await outputOf(lookup, options)).split(/[\s,]+/).filter((word) => word !== '')
@@ -40,7 +46,7 @@ async function outputOf(
   const child = spawn(program, args, {
     env: Object.fromEntries(Object.entries(env).filter(([name]) => !OWN_SECRETS.test(name))),
     stdio: ['ignore', 'pipe', 'ignore'],
-    // A process group of its own, so that the children of a script end with it.
+    // The command gets its own process group, so that the child processes of a script can be killed with it.
     detached: process.platform !== 'win32',
     windowsHide: true
   })
@@ -50,7 +56,7 @@ async function outputOf(
   const timer = setTimeout(fail, timeoutMs, `the command did not end within ${formatDuration(timeoutMs)}`)
   signal.addEventListener('abort', abort)
   child.on('error', (error) => fail(`cannot run ${program}: ${startFailure(error)}`))
-  // A child that the command has left behind would keep the output open.
+  // Kill any child process that the command has left behind, because it would keep the output pipe open.
   child.once('exit', () => killGroup(child))
   const chunks: Buffer[] = []
   child.once('close', (code, killedBy) => {

@@ -1,4 +1,7 @@
-/** Carries out one lookup of `retry_join`, and joins the nodes that it finds. Loaded by `keep-joined.ts` when it is needed, and by nothing else. */
+/**
+ * Runs one lookup (`provider=` or `exec=`) from `retry_join`, and joins the nodes that it finds. Only `keep-joined.ts`
+ * imports this file, and only when a lookup is configured.
+ */
 
 import { errorMessage } from '@quorate/base'
 import type { JoinOutcome } from '@quorate/client/api'
@@ -8,11 +11,18 @@ import type { Pool } from '../pool.ts'
 import { awsAddresses } from './aws-instances.ts'
 import { commandAddresses } from './command.ts'
 
-/** One node that answers is enough, and a tag may match thousands. Each attempt draws other ones. */
+/**
+ * Maximum number of addresses that one attempt joins. A tag may match thousands of nodes, but one node that responds is
+ * enough. Each attempt takes a new random sample.
+ */
 const MAX_JOINS = 32
 const MAX_SHOWN_ERRORS = 3
 
-/** @returns at most one error, under the label of the lookup. Rejects only when the signal aborts */
+/**
+ * Runs the lookup and joins the nodes. Rejects only if the signal aborts.
+ *
+ * @returns a report with at most one error, whose address is the label of the lookup
+ */
 export async function joinFound(
   pool: Pick<Pool, 'join'>,
   entry: string,

@@ -1,13 +1,19 @@
-/** Reads the texts in an answer of EC2, by the path of their element. It knows as much XML as EC2 writes: no document types, and no CDATA. */
+/**
+ * Extracts the text of selected elements from an EC2 response. It supports only the XML that EC2 produces, so it
+ * handles neither document types nor CDATA.
+ */
 
-/** Answers of EC2 are about ten elements deep. */
+/** Maximum nesting depth. EC2 responses are about ten elements deep. */
 const MAX_DEPTH = 32
 const MAX_NAME_CHARACTERS = 128
 const ENTITIES: Readonly<Record<string, string>> = { lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" }
 
 /**
- * @param paths - names of elements from the root, joined by `/`
- * @returns for each path the texts of its elements, trimmed and without empty ones. Undefined if the XML is invalid, cut off, too deep, or has another root
+ * Returns the texts of the elements at the given paths.
+ *
+ * @param paths - each path consists of element names below the root, joined by `/`
+ * @returns for each path, the trimmed and non-empty texts of its elements. Undefined if the XML is invalid, truncated
+ *   or nested too deeply, or has a different root
  */
 export function xmlTexts(xml: string, root: string, paths: readonly string[]): string[][] | undefined {
   const found = new Map(paths.map((path) => [`${root}/${path}`, [] as string[]]))

@@ -1,4 +1,7 @@
-/** Reports why the embedded IPFS node refuses to collect garbage, for example because it has blocks of unknown origin. `alerts.ts` reads the metric. */
+/**
+ * Reports why the embedded IPFS node refuses to collect garbage, for example because it has blocks of unknown origin.
+ * `alerts.ts` reads the metric.
+ */
 
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '@quorate/ports'

@@ -1,6 +1,6 @@
 /**
- * The `ping` metric shows that a peer is alive, and carries its name and the ID and addresses of its IPFS node. The value is JSON with the keys
- * of IPFS Cluster (`cluster.go`, `PingValue`). Called by `cluster/monitor/exchange.ts`.
+ * The `ping` metric shows that a peer is alive, and carries its name and the ID and addresses of its IPFS node. The
+ * value is JSON with the keys of IPFS Cluster (`cluster.go`, `PingValue`). Called by `cluster/monitor/exchange.ts`.
  */
 
 import { orUndefined } from '@quorate/base'

@@ -1,4 +1,7 @@
-/** Reports whether the public IPFS network can find the content of this node. Only a public embedded node has this informer. */
+/**
+ * Reports whether the public IPFS network can find the content of this node. Only a public embedded node has this
+ * informer.
+ */
 
 import { type PublicDetails, publicDetailsMetric, publicReachMetric } from '@quorate/client'
 import type { IpfsConnector, PublicStatus } from '@quorate/ipfs'

@@ -1,6 +1,6 @@
 /**
- * Publishes the services of this node and the results of their checks to the other nodes. The value is `NodeServices` as JSON. Called by
- * `cluster/monitor/exchange.ts`, and read by `discovery/src/catalog/catalog.ts` on the other nodes.
+ * Publishes the services of this node and the results of their checks to the other nodes. The value is `NodeServices`
+ * as JSON. Called by `cluster/monitor/exchange.ts`, and read by `discovery/src/catalog/catalog.ts` on the other nodes.
  */
 
 import { orUndefined } from '@quorate/base'
