@@ -1,6 +1,9 @@
 /**
- * The server's side of the clients: lets them join, reads and changes the pinset for them, and streams the changes that concern them. Clients have
- * neither consensus nor the pinset (`remote-pins.ts` and `follower.ts` run there). Registered by `agent/server/replicated-state.ts`.
+ * Answers the calls that clients make to a server. The server lets clients join, reads and changes the pinset on their
+ * behalf, and streams to each client the changes that concern it. Clients need this because they neither take part in
+ * consensus nor store the pinset.
+ *
+ * The client's side is in `remote-pins.ts` and `follower.ts`.
  */
 
 import { errorCode } from '@quorate/base'
@@ -38,13 +41,17 @@ export interface AnswerClientsComponents extends FollowComponents {
   readonly pins: LocalPins
   readonly trash: Trash
   readonly pinRecords: PinsetState['records']
-  /** This server, as the REST API calls it. */
+  /** The operations of this server, the same ones that its REST API calls. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
   readonly trust: Pick<Trust, 'rightsOf'>
 }
 
-/** @param self - this server */
+/**
+ * Registers the handlers for all calls of clients, except the calls that belong to a feature.
+ *
+ * @param self - the peer ID of this server
+ */
 export function answerClients(components: AnswerClientsComponents, self: PeerIdString, checks: ClientChecks): void {
   answerJoins(components, self, checks)
   answerFollows(components, checks)
@@ -54,7 +61,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerTokens(components)
 }
 
-/** Lets clients join. */
+/** Registers the handler that admits a client and opens its write session. */
 function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: ClientChecks): void {
   const { rpc, raft, consensus, records, trust } = components
   const storingJoins = new StoringJoins()
@@ -63,7 +70,7 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
     await caughtUp(0, signal)
     checkApplicant(components.admission, self, peer, request)
     await components.membership.refuseDuplicateIdentity({ peer, session: process })
-    // Without a majority, this fails with the missing peers before the client gives up.
+    // If there is no majority, this fails before the client times out, with an error that names the missing peers.
     await consensus.withLeader('open a session', { signal }, (_leader, signal) => raft.readBarrier({ signal }))
     if (namesOf(raft.status().config, peer).length > 0) {
       const advice = 'Remove it first: quorate-ctl peers rm'
@@ -77,7 +84,7 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
       throw new ApiError('bad-request', message)
     }
     const holdsPins = request.holdsPins ? {} : { holdsPins: false as const }
-    // Again, because this server may not have known of a removal before the read barrier.
+    // Check a second time, because before the read barrier this server may not have known that the peer was removed.
     checkApplicant(components.admission, self, peer, request)
     const admitted = isInviteOnlyIn(records) && records.get(peer) !== undefined ? { admitted: true as const } : {}
     const record: PeerRecord = { peerId: peer, peername, addresses, ...holdsPins, ...admitted }
@@ -96,7 +103,7 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
   })
 }
 
-/** Lets clients follow the changes that concern them, or all changes. */
+/** Registers the two streams of changes: one for the pins that a client holds, and one for all pins. */
 function answerFollows(components: AnswerClientsComponents, { caughtUp }: ClientChecks): void {
   const { rpc, raft, consensus } = components
   const followOwn = createFollow(components, 'own')
@@ -105,7 +112,7 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
     async function* ({ after, knowsStoring, takesTokenChanges }, context) {
       await caughtUp(after ?? 0, context.signal)
       for await (const row of followOwn(after, context, takesTokenChanges)) {
-        // A client of an older release would give all rights to the storing members in the list.
+        // A client of an older release would treat the storing members in the member list as members with full rights.
         if (row.inviteOnly === true && knowsStoring !== true)
           throw new ApiError('bad-request', 'this cluster may have members that only store. Upgrade this client')
         yield row
@@ -118,7 +125,8 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
     rpcMethods.pins.changes,
     async function* ({ after }, context) {
       await caughtUp(0, context.signal)
-      // The index comes from a reader of events. If it is in no log, it belongs to another cluster, and the reader has to read all pins again.
+      // The index was supplied by a caller that reads events. If it is still ahead of the log after a read barrier, it
+      // belongs to another cluster, and the caller has to read all pins again.
       const isAhead = (): boolean => after !== undefined && after > raft.status().appliedIndex
       if (isAhead())
         await consensus.readBarrier({ signal: AbortSignal.any([context.signal, AbortSignal.timeout(CATCH_UP_MS)]) })
@@ -128,7 +136,7 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
   )
 }
 
-/** Lets clients read and change the pinset. */
+/** Registers the handlers that let clients read and change the pinset. */
 function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
   const { rpc, pins } = components
   const { caughtUp, handle, handleStream, withIndex } = checks
@@ -141,7 +149,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     return { pin: record, kept, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
   })
   handleStream(rpcMethods.pins.replacements, async function* (_request, { peer, signal }) {
-    // A member that only stores must not learn the names of owners.
+    // A storing member must not learn the names of owners.
     const isStoring = components.records.get(peer)?.storing !== undefined
     for await (const page of pins.replacements({ signal }))
       yield* page.filter(({ owner }) => !isStoring || owner === '')
@@ -193,7 +201,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   })
 }
 
-/** Lets clients create and revoke access tokens. */
+/** Registers the handlers that let clients create, use and revoke access tokens. */
 function answerTokens({ rpc, consensus, tokens }: AnswerClientsComponents): void {
   for (const method of [rpcMethods.tokens.create, rpcMethods.tokens.createLimited])
     rpc.handle(method, ({ record }, { signal }) => consensus.createToken(decodeTokenRecord(record), { signal }))
@@ -204,7 +212,7 @@ function answerTokens({ rpc, consensus, tokens }: AnswerClientsComponents): void
   rpc.handle(rpcMethods.tokens.revoke, ({ id }, { signal }) => consensus.revokeToken(id, { signal }))
 }
 
-/** Lets clients manage the servers, and read the health of the cluster. */
+/** Registers the handlers that let clients manage the servers and read the health of the cluster. */
 function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): void {
   rpc.handle(rpcMethods.servers.add, ({ peer }, { signal }) => servers.add(peer, { signal }))
   rpc.handle(rpcMethods.servers.admit, (request, { signal }) => servers.admit(request, { signal }))

@@ -1,4 +1,4 @@
-/** The server's side of `remote-trash.ts`. Registered by `answer-clients.ts`. */
+/** Lists, restores and purges the trash on a server when a client asks. `remote-trash.ts` is the client's side. */
 
 import type { Trash, TrashEntry } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'

@@ -1,9 +1,11 @@
 /**
  * The checks that a server makes before it answers a call of a client.
  *
- * A client names the log index that it has seen, and the server answers once it has applied that index. So a client
- * that changes to another server never reads an older state. A client numbers its writes in a session that belongs to
- * it alone, so a write that it repeats at another server is applied only once.
+ * Each request names the highest log index that the client has seen, and the server waits until it has applied that
+ * index. A client that switches to another server therefore never reads an older state.
+ *
+ * Each client also has its own session, in which it numbers its writes. If the client retries a write at another
+ * server, the number shows that it is the same write, and it is applied only once.
  */
 
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
@@ -23,19 +25,25 @@ export interface ClientChecks {
   handle: PeerRpc['handle']
   /** Registers the handler of a stream, which starts once this server has applied the log index `after`. */
   handleStream: PeerRpc['handleStream']
-  /** Adds the log index that this server has applied to a response, so that the client's later reads include its write. */
+  /**
+   * Adds the log index that this server has applied to a response. The client sends that index with its later reads, so
+   * that they see its write.
+   */
   withIndex<T extends object>(response: T): T & { index: number }
   /** Returns `local`, or throws `not-ready` with the reason why this server cannot answer yet. */
   ifReady<T>(local: T): T
 }
 
-/** Collects the warnings of a write for its answer. */
+/** Collects the warnings that a write produces, so that they can be sent in the response. */
 export function collectWarnings() {
   const warnings: [message: string, cid: CidString][] = []
   return { warnings, warn: (message: string, cid: CidString): void => void warnings.push([message, cid]) }
 }
 
-/** A server that has not applied an index by then lags behind, and the client asks another one. */
+/**
+ * How long a server waits to apply the index that a client has seen. After that it refuses the call, and the client
+ * asks another server.
+ */
 export const CATCH_UP_MS = 3_000
 
 export interface ClientChecksComponents {
@@ -46,7 +54,11 @@ export interface ClientChecksComponents {
   readonly readiness: { refusal(): string | undefined }
 }
 
-/** @param self - this server */
+/**
+ * Creates the checks for one server.
+ *
+ * @param self - the peer ID of this server
+ */
 export function createClientChecks(
   { rpc, raft, records, readiness }: ClientChecksComponents,
   self: PeerIdString
@@ -66,7 +78,7 @@ export function createClientChecks(
     }
   }
 
-  // A write in the session of another client would be taken for one that is answered already.
+  // A write that used the session of another client could be mistaken for a duplicate of that client's write.
   const checkSession = async (stamp: SessionStamp, { peer, signal }: CallContext): Promise<void> => {
     await caughtUp(stamp.session, signal)
     if (records.get(peer)?.session === stamp.session) return

@@ -1,18 +1,19 @@
 /**
- * The members as a client knows them, from the stream of its server (`follower.ts`), and before that from the file of its last run. Used by all parts
- * of a client, and to decide which peers may call it.
+ * The list of members on a client. It comes from the server's stream (`follower.ts`), or from the file saved by the
+ * previous run until that stream delivers it. All parts of a client read it, and it decides which peers may call this
+ * client.
  */
 
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { Member, Members } from '@quorate/ports'
 import type { Rights, RightsSource } from '../cluster/access/trust.ts'
 
-/** A member, and the addresses of its IPFS node. */
+/** A member, together with the addresses of its IPFS node. */
 export interface FollowedMember extends Member {
   readonly ipfsAddresses: readonly MultiaddrString[]
-  /** Those of the addresses that belong to other datacenters. */
+  /** The entries of `ipfsAddresses` that belong to IPFS nodes in other datacenters. */
   readonly farAddresses?: readonly MultiaddrString[] | undefined
-  /** The IPFS nodes of the datacenters that may read here. At most one member has them. */
+  /** The IPFS nodes of other datacenters that may read from this cluster. At most one member carries this list. */
   readonly farReaders?: readonly PeerIdString[] | undefined
 }
 
@@ -28,7 +29,7 @@ export class ClientMembers implements Members, RightsSource {
     this.set([])
   }
 
-  /** Replaces all members. */
+  /** Replaces the whole list of members. */
   set(members: readonly FollowedMember[]): void {
     this.#members = new Map(members.map((member) => [member.id, member]))
     this.#servers = members.filter(({ role }) => role === 'server').map(({ id }) => id)

@@ -1,6 +1,7 @@
 /**
- * Follows all changes of the pinset on a client, through a stream from its server. If the server fails, the next one continues after the last log
- * index. Used by `api/events/event-hub.ts` while somebody reads the events of this client.
+ * Lets a client receive the changes of all pins, through a stream from its server. If the server fails, the stream
+ * resumes at another server after the last log index received. `api/events/event-hub.ts` uses this while a caller reads
+ * events from this client.
  */
 
 import { pause } from '@quorate/base'
@@ -9,7 +10,7 @@ import { rpcMethods } from '../cluster/rpc/methods.ts'
 import { publishChange } from './follower.ts'
 import type { ServerLink } from './server-link.ts'
 
-/** A server sends something each second. */
+/** The stream counts as failed after this long without a row. A healthy server sends a row every second. */
 const SILENCE_MS = 6_000
 const RETRY_MS = 1_000
 
@@ -38,7 +39,8 @@ export function createFollowPins(link: ServerLink): FollowPins {
       do await run().catch(begun.reject)
       while (await pause(RETRY_MS, signal))
     }
-    // Everything before is unknown. Without `after`, the server says so.
+    // This client has no record of changes before `after`, so it reports `restored`. If `after` is undefined, the
+    // server sends that event itself.
     if (after !== undefined) listener({ type: 'restored' }, after)
     void repeat()
     await begun.promise.catch((error: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, the members, tokens, names and denials. `answer-clients.ts` registers
- * it, and `follower.ts` reads it.
+ * The server's side of the stream that keeps a client up to date. The stream carries changes of the pins that the
+ * client holds, the member list, the access tokens, and the state of features such as names and denials.
+ * `answer-clients.ts` registers the stream, and `follower.ts` reads it on the client.
  */
 
 import { pause, Wakeup } from '@quorate/base'
@@ -22,34 +23,53 @@ import { approximateBytes } from '../state/recent-list.ts'
 import { TokenTable } from '../state/token-table.ts'
 import { TokenSender } from './followed-tokens.ts'
 
-/** How often a client hears from its server. Without it, the client changes to another server. */
+/**
+ * The server sends a row at least this often, even without changes. A client that receives no rows switches to another
+ * server.
+ */
 const FOLLOW_INTERVAL_MS = 1_000
-/** The first change of a burst is sent at once, and the others together at this interval, because a row costs far more than a change. */
+/**
+ * The first change of a burst is sent at once. The following changes are batched at this interval, because sending a
+ * row costs far more than adding a change to it.
+ */
 const BURST_INTERVAL_MS = 50
-/** Limits of the changes that wait for a client that reads slowly. Beyond them, they are dropped, and the client compares everything. */
+/**
+ * Limits for the changes that are buffered for a slow client. When a limit is reached, the buffer is replaced by a
+ * `restored` event, which makes the client compare all of its pins.
+ */
 const MAX_WAITING_CHANGES = 10_000
 const MAX_WAITING_BYTES = 16 * 1024 * 1024
-/** Approximate size of the pins in one row. */
+/** Approximate total size of the encoded pins in one row. */
 const ROW_BYTES = 64 * 1024
-/** A client accepts 256 addresses for a member, and a member has up to 64 itself. */
+/**
+ * Maximum number of addresses of other datacenters that are added to a member. A client accepts 256 addresses for each
+ * member, and up to 64 of these are the member's own.
+ */
 const MAX_REMOTE_ADDRESSES = 192
 
 export type FollowRow = RpcResponse<typeof rpcMethods.cluster.follow>[number]
 type RowMembers = NonNullable<FollowRow['members']>
 
-/** A member as those that only store get it: without the addresses of the wide-area pool and of other datacenters. */
+/**
+ * Returns a member as it is shown to storing members: without the addresses of other datacenters, and without any tag
+ * except `build`, because the tags include addresses of the wide-area gossip pool.
+ */
 const withoutDatacenters = ({ farAddresses = [], ...member }: RowMembers[number]): RowMembers[number] => ({
   ...member,
   tags: member.tags.build === undefined ? {} : { build: member.tags.build },
   ipfsAddresses: member.ipfsAddresses.filter((address) => !farAddresses.includes(address))
 })
 
-/** The state of one feature in the stream to one client. It remembers what that client has received. */
+/** Adds the state of one feature to the stream of one client. It remembers what it has already sent to that client. */
 export interface Feed {
-  /** Calls the listener when the state changes. @returns stops the calls */
+  /**
+   * Calls the listener whenever the feature's state changes.
+   *
+   * @returns a function that stops the notifications
+   */
   watch(listener: () => void): () => void
   hasNews(): boolean
-  /** Returns the feature's fields for the next row. A large change may take several rows. */
+  /** Returns the feature's fields for the next row. A large change may be spread over several rows. */
   take(): Partial<FollowRow>
 }
 
@@ -61,21 +81,23 @@ export interface FollowComponents {
   readonly records: PeerRecords
   readonly tokens: PinsetState['tokens']
   readonly watchTokens: PinsetState['watchTokens']
-  /** Opens the feeds of the features for one more stream. */
+  /** Creates the feeds of all features for a new stream. */
   readonly openFeeds: () => readonly Feed[]
   readonly monitor: PeerMonitor
 }
 
 /**
- * @param which - `own`: the changes of pins that the client holds. `all`: of all pins
- * @returns the handler: yields until the caller is gone, or is no client any more
+ * Creates the handler of a stream of changes.
+ *
+ * @param which - `own` sends the changes of the pins that the client holds, and `all` sends the changes of every pin
+ * @returns a handler that yields rows until the client disconnects or is removed from the cluster
  */
 export function createFollow(
   components: FollowComponents,
   which: 'own' | 'all'
 ): (after: number | undefined, context: CallContext, takesTokenChanges?: boolean) => AsyncGenerator<FollowRow> {
   const directory = createDirectory(components)
-  /** One stream for each client, so that a client cannot fill the memory with queues. */
+  /** A new stream of a client ends its previous one, so that a client cannot fill the server's memory with buffers. */
   const streams = new Map<PeerIdString, AbortController>()
   return async function* (after, { peer, signal }, takesTokenChanges = false) {
     const replaced = new AbortController()
@@ -109,7 +131,7 @@ async function* follow(
   const queue = new ChangeQueue(which === 'all' ? undefined : peer)
   if (after === undefined) queue.push({ type: 'restored' }, begun)
   const unfollow = pins.follow((change, index) => {
-    // A server that restarted applies again what the client has seen.
+    // A restarted server replays its log, so skip the changes that the client has already seen.
     if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
     if (queue.length > 0) news.wake()
   }, after)
@@ -122,7 +144,7 @@ async function* follow(
   try {
     while (!signal.aborted) {
       if (records.get(peer)?.session === undefined) throw new ApiError('forbidden', `${peer} is not a client any more`)
-      // Read before the changes are taken: all changes up to this index are in the queue.
+      // Read the index before taking changes from the queue, so that every change up to this index has been queued.
       const { appliedIndex } = raft.status()
       const { changes, lastIndex, nextIndex } = queue.take()
       const members = directory()
@@ -131,7 +153,8 @@ async function* follow(
       const tokens = (): TokenTable => (isStoring ? TokenTable.empty : readTokens())
       const foundingId = foundingIn(records)?.id
       yield {
-        // The state publishes its changes a moment before the raft package counts them as applied.
+        // `lastIndex` can exceed `appliedIndex`, because the state publishes a change just before Raft counts it as
+        // applied.
         index: Math.max(lastIndex, nextIndex === undefined ? appliedIndex : Math.min(appliedIndex, nextIndex - 1)),
         pinCount: pins.count(),
         ...(leader === undefined ? {} : { leader }),
@@ -154,13 +177,16 @@ async function* follow(
   }
 }
 
-/** The changes that wait for one client. They share their pins with the queues of the other clients. */
+/**
+ * Buffers the changes that have not been sent to one client yet. The pin objects are shared with the queues of other
+ * clients, not copied.
+ */
 class ChangeQueue {
   readonly #peer: PeerIdString | undefined
   #waiting: { readonly change: PinsetChange; readonly index: number; readonly bytes: number }[] = []
   #bytes = 0
 
-  /** @param peer - takes only changes that concern this peer; undefined: all */
+  /** @param peer - the queue accepts only changes of pins that this peer holds. If undefined, it accepts all changes */
   constructor(peer: PeerIdString | undefined) {
     this.#peer = peer
   }
@@ -182,7 +208,12 @@ class ChangeQueue {
     }
   }
 
-  /** @returns some changes, the index of the last of them (0 without any), and that of the first that is left */
+  /**
+   * Removes the changes for one row from the queue.
+   *
+   * @returns the changes, the log index of the last one (0 if there are none), and the log index of the first change
+   *   that remains in the queue
+   */
   take(): {
     readonly changes: FollowRow['changes']
     readonly lastIndex: number
@@ -192,7 +223,7 @@ class ChangeQueue {
     let bytes = 0
     let lastIndex = 0
     for (const { change, index } of this.#waiting) {
-      // The changes of one index stay together, so that the client can continue after it.
+      // Changes with the same log index go into the same row, so that the client can resume after that index.
       if (bytes >= ROW_BYTES && index !== lastIndex) break
       lastIndex = index
       if (change.type === 'restored') changes.push(change)
@@ -206,7 +237,7 @@ class ChangeQueue {
     return { changes, lastIndex, nextIndex: this.#waiting[0]?.index }
   }
 
-  /** Whether the client holds the pin, or held it before. */
+  /** Whether the change concerns a pin that the client holds, or held before the change. */
   #isIts(change: PinsetChange): boolean {
     const peer = this.#peer
     if (change.type === 'restored' || peer === undefined) return true
@@ -215,7 +246,11 @@ class ChangeQueue {
   }
 }
 
-/** @returns the members, from the same array until one has changed. All clients share it, because making it takes longer than sending it */
+/**
+ * Creates a function that returns the member list for the rows. All streams share the list, because building it takes
+ * longer than sending it. The function returns the same array until a member changes, so a stream can detect a change
+ * by comparing references.
+ */
 function createDirectory({ members, monitor }: FollowComponents): () => RowMembers {
   let current: RowMembers = []
   let text = ''
@@ -223,7 +258,8 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
   return () => {
     if (performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
     checkedMs = performance.now()
-    // From the latest leader, because clients get no metrics.
+    // Clients receive no metrics, so the server passes on what the most recent leader has reported about other
+    // datacenters.
     const [remote, readers] = [REMOTE_NODES_METRIC, REMOTE_READERS_METRIC].map((name) =>
       members
         .ids()
@@ -238,7 +274,7 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
         ...member,
         tags: { ...member.tags },
         addresses: [...member.addresses],
-        // Clients of older releases know only this list.
+        // The remote addresses are included here too, because clients of older releases do not know `farAddresses`.
         ipfsAddresses: [...ipfsAddressesIn(monitor.lastOf('ping', member.id)?.value ?? ''), ...farAddresses],
         ...(farAddresses.length > 0 && { farAddresses }),
         ...(readers?.peer === member.id && { farReaders: [...readRemoteMetric(readers.value)] })

@@ -1,6 +1,7 @@
 /**
- * The services of the other nodes, as a client knows them. Clients get no metrics, so this asks a server: now and then, and more often while somebody looks
- * up services at this client.
+ * Keeps a client's copy of the services that the other nodes have registered. Services are published as metrics, which
+ * clients do not receive. So the client polls a server, and polls more often while callers are looking up services at
+ * this client.
  */
 
 import { errorMessage, type Logger, pause, type Startable, Tasks } from '@quorate/base'
@@ -9,11 +10,11 @@ import type { ClusterHealth } from '@quorate/ports'
 import { SERVICES_METRIC } from '../cluster/monitor/informers/services.ts'
 
 const INTERVAL_MS = 30_000
-/** While services are looked up. */
+/** The polling interval while callers are looking up services. */
 const BUSY_INTERVAL_MS = 1_000
-/** A look-up waits for a server if the services were asked for longer ago than this. */
+/** If the last poll is older than this, a lookup first waits for a new one. */
 const OLD_MS = 3_000
-/** The longest time for which a look-up waits. */
+/** Maximum time that a lookup waits for a poll. */
 const REFRESH_WAIT_MS = 500
 
 export class FollowedServices implements Startable {
@@ -41,8 +42,9 @@ export class FollowedServices implements Startable {
   }
 
   /**
-   * Undefined if the services are known well enough for a look-up. Otherwise resolves when a server has answered, or when none answers in time: then
-   * look-ups use what is known.
+   * Call this before a lookup. It returns undefined if the known services are recent enough. Otherwise it returns a
+   * promise that resolves when a server has answered or the wait has timed out. After a timeout, lookups use the old
+   * data.
    */
   readonly refresh = (): Promise<void> | undefined => {
     if (performance.now() - this.#askedMs <= OLD_MS || this.#tasks.signal.aborted) return undefined
@@ -54,7 +56,7 @@ export class FollowedServices implements Startable {
     return this.#refreshing
   }
 
-  /** What the node has published last, as far as known. */
+  /** Returns the last known value of a node's services metric, and starts a poll if one is due. */
   readonly valueOf = (peer: PeerIdString): string | undefined => {
     if (performance.now() - this.#askedMs > BUSY_INTERVAL_MS) this.#ask()
     return this.#values.get(peer)

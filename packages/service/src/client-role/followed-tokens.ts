@@ -1,6 +1,9 @@
 /**
- * Brings the access tokens to a client, in the stream of `follow-stream.ts`: all of them when the stream begins, and then the changes. Upload URLs stay on
- * the servers. A client of a release up to 0.9.0 gets only the tokens without limits, as one list, and so refuses the others.
+ * Replicates the access tokens to a client, in the stream of `follow-stream.ts`. The server sends all tokens when the
+ * stream begins, and afterwards only changes. The tokens of upload URLs are never sent.
+ *
+ * A client of release 0.9.0 or older receives only the tokens without limits, as a complete list each time. It
+ * therefore rejects tokens that have limits.
  */
 
 import { type AccessTokens, isLimited, type StoredToken } from '@quorate/ports'
@@ -11,17 +14,17 @@ import { type TokenChange, TokenTable } from '../state/token-table.ts'
 import { awaitArrival } from './arrival.ts'
 import type { ServerLink } from './server-link.ts'
 
-/** Approximate size of the changes in one row. */
+/** Approximate total size of the token changes in one row. */
 const ROW_BYTES = 64 * 1024
 
 const ARRIVAL_PAUSE_MS = 2
 
 export type TokenNews = Pick<RpcResponse<typeof rpcMethods.cluster.follow>[number], 'tokens' | 'tokenChanges'>
 
-/** The server's side, for one stream. */
+/** Sends the tokens to one client. The server creates a sender for each stream. */
 export class TokenSender {
   readonly #takesChanges: boolean
-  /** What the client has once `#unsent` has ended. */
+  /** The table that the client will have after all changes in `#unsent` have been sent. */
   #told: TokenTable | undefined
   #unsent: Iterator<TokenChange> | undefined
 
@@ -34,7 +37,7 @@ export class TokenSender {
     return tokens !== this.#told || this.#unsent !== undefined
   }
 
-  /** For the next row. */
+  /** Returns the token fields for the next row of the stream. */
   take(tokens: TokenTable): TokenNews {
     if (!this.hasNews(tokens)) return {}
     const isFirst = this.#told === undefined
@@ -64,11 +67,14 @@ export class TokenSender {
   }
 }
 
-/** The client's side. It is only in memory. */
+/** Builds the client's table of tokens from the rows of the stream. The table is not stored on disk. */
 export class TokenReceiver {
-  /** Undefined until a server has sent all. */
+  /** Undefined until a server has sent all tokens. */
   table: TokenTable | undefined
-  /** The first rows of a stream. Requests are checked with the old table until all have arrived. */
+  /**
+   * The tokens from the first rows of a new stream. Until the last of those rows arrives, requests are still checked
+   * against the old table.
+   */
   #arriving: StoredToken[] | undefined
 
   receive({ tokens, tokenChanges }: TokenNews): void {
@@ -92,7 +98,7 @@ export class TokenReceiver {
   }
 }
 
-/** The access tokens of a client. */
+/** Creates the access tokens of a client. Tokens are checked against the local table, and changed through a server. */
 export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(news: TokenNews): void } {
   const known = new TokenReceiver()
   const api = clusterTokens({
@@ -114,7 +120,7 @@ export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(new
     },
     refresh: async (tokenId, options) => {
       const request = { consistency: 'default', after: 0, tokenId } as const
-      // Without a server, the request goes on with what this client knows.
+      // If no server answers, the request continues with the tokens that this client already knows.
       const answer = await link
         .call('check a token', rpcMethods.pins.refresh, request, options)
         .catch(() => options.signal?.throwIfAborted())

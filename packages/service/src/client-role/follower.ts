@@ -1,7 +1,9 @@
 /**
- * Keeps a client up to date through a stream from its server: the members, and the changes of the pins that the client holds. After an interruption the
- * stream continues after the last log index, at the same server or another one. A server that is silent counts as failed. Started by
- * `agent/client/parts.ts`; `answer-clients.ts` is the other side.
+ * Keeps a client up to date by reading the stream from its server (`follow-stream.ts`). The stream delivers the
+ * members, the tokens, the state of features, and the changes of the pins that the client holds.
+ *
+ * After an interruption, the stream resumes after the last log index received, at the same server or another one. A
+ * server that stops sending rows is treated as failed.
  */
 
 import { backoffMs, errorCode, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
@@ -17,17 +19,21 @@ import type { TokenNews } from './followed-tokens.ts'
 import type { Seen } from './remote-pins.ts'
 import type { ServerLink } from './server-link.ts'
 
-/** A server sends something each second. */
+/** The stream counts as failed after this long without a row. A healthy server sends a row every second. */
 const SILENCE_MS = 6_000
 const PAUSE_FIRST_MS = 50
 const PAUSE_LONGEST_MS = 2_000
 const WARN_AFTER_FAILURES = 6
 
-/** Takes the state of one feature from the stream. A `Feed` is the server's side. */
+/** Reads the state of one feature from the stream. Its counterpart on the server is a `Feed`. */
 export interface FeedReceiver {
-  /** Called for every row. @param isFirst - whether the row begins a stream */
+  /**
+   * Called for every row.
+   *
+   * @param isFirst - whether this is the first row of a new stream
+   */
   receive(row: FollowRow, isFirst: boolean): void
-  /** The client does not become ready while this returns false. */
+  /** Whether the feature's state has arrived completely. The client does not become ready while this returns false. */
   isReceived?(): boolean
 }
 
@@ -38,13 +44,16 @@ export interface FollowerComponents {
   readonly changes: Pick<ChangeFeed, 'publish'>
   readonly logger: Logger
   readonly onMembers: (members: readonly FollowedMember[]) => void
-  /** The cluster admits by invitation only. Called after `onMembers`. */
+  /** Called after `onMembers` if the cluster is invitation-only. */
   readonly onInviteOnly: () => void
-  /** Must not reject. */
+  /** Called when the server sends the founding ID of the cluster. It must not reject. */
   readonly onFoundingId?: (id: string) => Promise<void>
   readonly onTokens: (news: TokenNews) => void
   readonly receivers: () => readonly FeedReceiver[]
-  /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
+  /**
+   * Called when a server does not recognize this peer as a client. Either the peer was removed, or that server has not
+   * learned of its join yet.
+   */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
 }
 
@@ -52,7 +61,7 @@ export class Follower {
   readonly #parts: FollowerComponents
   readonly #tasks = new Tasks()
   readonly #first = Promise.withResolvers<void>()
-  /** All changes up to this log index were received. Undefined: none yet. */
+  /** The log index up to which all changes have been received. Undefined if no row has arrived yet. */
   #after: number | undefined
 
   constructor(components: FollowerComponents) {
@@ -67,7 +76,7 @@ export class Follower {
     await this.#tasks.stop()
   }
 
-  /** Resolves when a server has sent the members and the denials for the first time. */
+  /** Resolves when the first row has arrived and every receiver has its complete state. */
   connected(): Promise<void> {
     return this.#first.promise
   }
@@ -114,7 +123,7 @@ export class Follower {
         isFirst = false
         onAnswer()
         if (row.foundingId !== undefined) await this.#parts.onFoundingId?.(row.foundingId)
-        // First, so that the tracker reads a state in which the changes are made.
+        // Record the index before publishing the changes, so that the tracker's next read from a server includes them.
         seen.through(row.index)
         if (row.members !== undefined) onMembers(row.members)
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
@@ -133,7 +142,11 @@ export class Follower {
   }
 }
 
-/** Tells `listener` a change that a server has sent. @param index - of the row that has the change */
+/**
+ * Decodes a change that a server has sent, and passes it to `listener`.
+ *
+ * @param index - the log index of the row that contains the change
+ */
 export function publishChange(listener: PinsetListener, change: FollowRow['changes'][number], index: number): void {
   if (change.type === 'restored') {
     listener({ type: 'restored' }, index)

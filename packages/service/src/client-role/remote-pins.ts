@@ -1,7 +1,10 @@
 /**
- * The pinset on a client, which asks a server for everything (`answer-clients.ts`). It never reads an older state than it has seen, and each of its
- * writes is applied once, also when the server fails and the write is repeated at another one: the number of the write in the session of this client
- * stays the same (`SessionTable` of `@quorate/raft`).
+ * The pinset on a client. A client does not store the pinset, so every read and write is sent to a server
+ * (`answer-clients.ts`). There are two guarantees:
+ *
+ * - A read never returns an older state than this client has already seen.
+ * - A write is applied only once, even if its server fails and the write is retried at another one. Each write has a
+ *   number in this client's session, and retries reuse that number (see `SessionTable` in `@quorate/raft`).
  */
 
 import { type AbortOptions, errorCode, errorMessage, pauseOrThrow } from '@quorate/base'
@@ -42,16 +45,19 @@ import { asApiError, isOfServer, mayHaveArrived, type ServerLink, type Terms } f
 
 const methods = rpcMethods.pins
 
-/** The server sends changes within 50 ms, and its log index each second. */
+/**
+ * How often `allFollowed` checks the progress of the stream. The server sends changes within 50 ms, and its log index
+ * every second.
+ */
 const FOLLOWED_INTERVAL_MS = 100
 
-/** What a client has seen of the state of its servers. */
+/** Records how much of the replicated state a client has seen. */
 export class Seen {
-  /** The highest log index, in an answer or in the stream of changes. */
+  /** The highest log index seen in any response or in the stream of changes. */
   index = 0
-  /** The log index through which the stream of changes was received. */
+  /** The log index up to which the stream of changes has been received. */
   followedIndex = 0
-  /** The number of pins, a moment ago. */
+  /** The number of pins in the cluster, as last reported by the stream. */
   pinCount = 0
   leader: PeerIdString | undefined = undefined
 
@@ -64,10 +70,10 @@ export interface RemotePinsComponents {
   readonly rpc: PeerRpc
   readonly link: ServerLink
   readonly seen: Seen
-  /** Changes of the pins that this client holds. */
+  /** The changes of the pins that this client holds. */
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly session: WriteSession
-  /** Asks a server for a new session. @returns its name */
+  /** Asks a server to open a new write session, and returns the session's number. */
   readonly openSession: (server: PeerIdString, signal: AbortSignal) => Promise<number>
 }
 
@@ -75,7 +81,7 @@ export class RemotePins implements Pins {
   readonly #parts: RemotePinsComponents
   readonly #writeTimeoutMs: number
 
-  /** @param writeTimeoutMs - how long a server may take for a write */
+  /** @param writeTimeoutMs - the timeout for one attempt of a write at one server */
   constructor(components: RemotePinsComponents, writeTimeoutMs: number) {
     this.#parts = components
     this.#writeTimeoutMs = writeTimeoutMs
@@ -100,7 +106,11 @@ export class RemotePins implements Pins {
     return link.call('read a pin', methods.get, () => ({ cid, after: seen.index }), call)
   }
 
-  /** Asks only the server in use, because every list waits for this. A server of an earlier release refuses the call, and has none. */
+  /**
+   * Lists the pins that are being replaced. It asks only the current server and does not retry, because every listing
+   * of pins waits for this call. A server of an older release refuses the call; it has no replacements, so the result
+   * is then empty.
+   */
   async *replacements(call: AbortOptions = {}): AsyncGenerator<readonly Replacement[]> {
     const { link, rpc, seen } = this.#parts
     yield await link.ask('list the replacements', { ...call, findMs: 0 }, (server, signal) =>
@@ -114,7 +124,7 @@ export class RemotePins implements Pins {
     return decoded(this.#records(false, options))
   }
 
-  /** The pins that this client holds, and nothing else, for the tracker. */
+  /** Returns a reader for the tracker, whose lists contain only the pins that this client holds. */
   own(): PinRecordReader {
     return {
       get: (cid) => this.get(cid),
@@ -126,7 +136,10 @@ export class RemotePins implements Pins {
     }
   }
 
-  /** If the server fails, the next one continues after the last pin. */
+  /**
+   * Streams the encoded pins. If the server fails, the next server starts again, and pins that were already yielded are
+   * skipped.
+   */
   async *#records(own: boolean, options: AbortOptions): AsyncGenerator<PinRecord> {
     const { link, seen } = this.#parts
     let last = ''
@@ -154,7 +167,8 @@ export class RemotePins implements Pins {
         const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by }
         return await rpc.call(server, methods.pin, request, limits)
       } catch (error) {
-        // The server refuses before it looks whether an earlier attempt was applied.
+        // A server validates the request before it checks for a duplicate. So if it refuses a retry, the earlier
+        // attempt may still have been applied.
         throw again && isRefusal(error) ? unknownOutcome(error) : error
       }
     })
@@ -166,7 +180,7 @@ export class RemotePins implements Pins {
   async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
     const isUpload = call.claimant === UPLOAD
     const results: (Error | undefined)[] = []
-    // In turn, because a later request may be about the same CID.
+    // Send the batches one after another, because a later request may be about the same CID.
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
       const { refusals, warnings = [] } = await this.write('pin', methods.pinMany, { requests: some, isUpload }, call)
@@ -223,7 +237,7 @@ export class RemotePins implements Pins {
     return stale
   }
 
-  /** Tells the servers the settings of this client, as its first write does. */
+  /** Joins again, which sends this client's current settings to the servers. The first write would do the same. */
   async joinAgain(call: AbortOptions = {}): Promise<void> {
     const { link, session, openSession } = this.#parts
     await link.ask('tell the settings of this client', call, async (server, signal) => {
@@ -239,7 +253,7 @@ export class RemotePins implements Pins {
     while (seen.followedIndex < index) await pauseOrThrow(FOLLOWED_INTERVAL_MS, call.signal)
   }
 
-  /** Only changes of pins that this client holds, or held before. */
+  /** Reports only the changes of pins that this client holds, or held before the change. */
   follow(listener: PinsetListener, after?: number): () => void {
     return this.#parts.changes.follow(listener, after)
   }
@@ -263,7 +277,7 @@ export class RemotePins implements Pins {
     })
   }
 
-  /** Sends a write until a server answers. All attempts have the same number. */
+  /** Retries a write until a server answers. All attempts use the same number in the session. */
   async #send<T extends { readonly index: number }>(
     what: string,
     call: AbortOptions & Pick<Terms, 'ifOff'>,
@@ -276,10 +290,10 @@ export class RemotePins implements Pins {
   ): Promise<T> {
     const { link, seen, session, openSession } = this.#parts
     let command: SessionCommand | undefined
-    /** An earlier attempt may have been applied. */
+    /** Whether an earlier attempt may have been applied. */
     let uncertain = false
     try {
-      // Another server gets as much time as the first, which may have failed at the end of its own.
+      // Allow two timeouts, so that a second server can still be tried if the first one used up its whole timeout.
       const options = { ...call, findMs: 2 * this.#writeTimeoutMs }
       const answer = await link.ask(what, options, async (server, signal) => {
         for (;;) {
@@ -313,7 +327,7 @@ async function* decoded(records: AsyncIterable<PinRecord>): AsyncGenerator<Pin> 
 
 const isExpiry = (error: unknown): boolean => errorCode(error) === 'session-expired'
 
-/** The server has answered that it does not carry out the write. */
+/** Whether the server has answered with a definite refusal of the write. */
 const isRefusal = (error: unknown): boolean =>
   (error as { name?: unknown }).name === 'RpcRemoteError' && !isOfServer(error) && !isExpiry(error)
 

@@ -1,19 +1,28 @@
+/** Lets a client add, remove, drain and inspect members, by sending each operation to a server. */
+
 import type { PeerIdString } from '@quorate/client/api'
 import type { PeersApi, Servers } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { ServerLink, Terms } from './server-link.ts'
 
-/** Garbage is collected first, and the IPFS nodes read every pin before that. */
+/**
+ * How long a rebalance may run without reporting progress. It starts with garbage collection, for which the IPFS nodes
+ * first read every pin.
+ */
 const REBALANCE_SILENCE_MS = 60 * 60 * 1_000
 
 const { servers } = rpcMethods
 
 export interface RemoteServers extends Servers {
-  /** If the server fails, the next one begins again with the disks as they are then. */
+  /** If the server fails, the next server starts a new rebalance from the current disk usage. */
   readonly rebalance: PeersApi['rebalance']
 }
 
-/** @param timeoutMs - how long a server may take */
+/**
+ * Creates the operations with which a client manages the servers.
+ *
+ * @param timeoutMs - the timeout for one attempt at one server
+ */
 export function remoteServers(link: ServerLink, timeoutMs: number): RemoteServers {
   const terms: Terms = { timeoutMs }
   return {

@@ -1,3 +1,5 @@
+/** The trash on a client, which sends every operation to a server. `answer-trash.ts` is the server's side. */
+
 import type { CidString, TrashSelection } from '@quorate/client/api'
 import type { Trash } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
@@ -7,7 +9,10 @@ import { decodeEntry } from '../state/removed-pin.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'
 import type { Terms } from './server-link.ts'
 
-/** A server may read a long trash, or wait for the peers, before it has something to say. */
+/**
+ * The timeout is long, because a server may have to read a large trash or wait for other peers before it sends the
+ * first row.
+ */
 const TERMS: Terms = { timeoutMs: 120_000, ifUnknown: TRASH_IS_OFF }
 
 const { pins, trash } = rpcMethods
@@ -22,7 +27,7 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
       const { pin, kept } = await link.call('read a pin', pins.get, () => ({ cid, after: seen.index }), call)
       return { pin: pin && decodePin(pin).pin, kept }
     },
-    /** If the server fails, the next one continues after the last entry. */
+    /** If the server fails, the next server continues after the last entry received. */
     async *list(selection, call = {}) {
       let last: CidString | undefined
       const request = () => ({ ...requestOf(selection), last: last && idOfCid(cidToBytes(last)) })
@@ -32,7 +37,7 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
         yield [entry]
       }
     },
-    /** If the server fails, the next one restores the rest. */
+    /** If the server fails, the next server restores the remaining pins. */
     async *restore(selection, call = {}) {
       const rows = link.stream('restore pins', trash.restore, () => requestOf(selection), call, TERMS)
       for await (const { index, ...restored } of rows) {

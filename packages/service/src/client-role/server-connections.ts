@@ -1,4 +1,4 @@
-/** Keeps a client connected to all servers, and tells when they or their addresses change. Used by `agent/client/parts.ts`. */
+/** Keeps a client connected to all servers, and calls a listener when the servers or their addresses change. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServerAddresses } from '../cluster/members/pool.ts'
@@ -8,7 +8,7 @@ export class ServerConnections {
   readonly #addressBook: Pick<AddressBook, 'keepConnected'>
   readonly #onChange: (servers: readonly ServerAddresses[]) => void
   readonly #redials = new Map<PeerIdString, AbortController>()
-  /** The servers of the last update, as text. */
+  /** The servers of the last update as JSON, used to detect a change. */
   #known = ''
 
   constructor(
@@ -19,7 +19,10 @@ export class ServerConnections {
     this.#onChange = onChange
   }
 
-  /** Every server chooses peers for new pins, so each needs the metrics of this client. */
+  /**
+   * Sets the servers to stay connected to. The client needs all of them, because every server allocates new pins and
+   * therefore needs this client's metrics.
+   */
   update(servers: readonly ServerAddresses[]): void {
     const ids = new Set(servers.map(({ id }) => id))
     for (const [id, redial] of this.#redials) {

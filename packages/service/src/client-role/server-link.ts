@@ -1,6 +1,6 @@
 /**
- * Finds a server for each call of a client. The client stays with one server. When it fails, the calls to it end and are repeated at the next one.
- * So every call through this file must be safe to repeat. Used by the `remote-*.ts` files and `follower.ts`.
+ * Chooses the server for each call of a client. The client keeps using one server until that server fails. Running
+ * calls are then aborted and retried at the next server, so every call made through this file must be safe to repeat.
  */
 
 import { type AbortOptions, Backoff, errorCode, errorMessage, type Logger } from '@quorate/base'
@@ -18,59 +18,73 @@ import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../clus
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import { FeatureOffError } from '../state/feature-levels.ts'
 
-/** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
+/** Default for how long a call keeps trying servers. It is much longer than a leader election takes. */
 const FIND_SERVER_MS = 10_000
-/** A server that has just started refuses all calls of clients for a moment. */
+/**
+ * How long all servers must keep refusing a call before its feature is considered off. A server that has just started
+ * refuses all calls of clients for a moment.
+ */
 const REFUSED_MS = 3_000
 const PAUSE_FIRST_MS = 20
 const PAUSE_LONGEST_MS = 500
 
 export interface ServerLinkComponents {
   readonly rpc: Pick<PeerRpc, 'call' | 'stream'>
-  /** The servers that the client knows. */
+  /** Returns the servers that the client knows. */
   readonly servers: () => readonly PeerIdString[]
   readonly logger: Logger
-  /** In [0, 1). @default Math.random */
+  /**
+   * Returns a random number in [0, 1).
+   *
+   * @default Math.random
+   */
   readonly random?: () => number
 }
 
 export interface Terms {
-  /** For each attempt. */
+  /** The timeout for one attempt. */
   readonly timeoutMs?: number
-  /** No attempt begins after this time. */
+  /** How long the call keeps trying servers. No new attempt starts after this time. */
   readonly findMs?: number
-  /** The message of the `not-ready` error if a server does not know the method. @default the next server is asked */
+  /**
+   * If a server does not know the method, the call fails with a `not-ready` error that has this message. Without this
+   * option, the next server is tried.
+   */
   readonly ifUnknown?: string
   /**
-   * For a feature that is off while a server runs an older release. The call fails with this message, as `not-ready`, when a server says that the feature is off, or
-   * when all servers keep refusing it. A server of an older release refuses a method that it does not know.
+   * Set this for a feature that is off while any server runs an older release. The call then fails with a `not-ready`
+   * error that has this message, in two cases: a server answers that the feature is off, or all servers keep refusing
+   * the call. The second case exists because older releases refuse methods that they do not know.
    */
   readonly ifOff?: string
 }
 
 type Ask<T> = (server: PeerIdString, signal: AbortSignal) => Promise<T>
 
-/** A request, or a function that creates one for each attempt. */
+/** A request, or a function that creates a fresh request for each attempt. */
 type Asked<M extends UnaryMethod | StreamMethod> = RpcRequest<M> | (() => RpcRequest<M>)
 
 const requestOf = <Q>(asked: Q | (() => Q)): Q => (asked instanceof Function ? asked() : asked)
 
-/** The client uses another server now. The call may have been carried out. */
+/**
+ * Aborts a call because the client has switched to another server. The old server may already have carried out the
+ * call.
+ */
 class ServerChangedError extends Error {
   static override readonly name = 'ServerChangedError'
   override readonly name = ServerChangedError.name
 }
 
-/** Errors of a server that another server may not have. */
+/** Error codes that describe a temporary condition of one server, so that another server may succeed. */
 const passingCodes: ReadonlySet<unknown> = new Set(['not-ready', 'shutting-down', 'no-leader', 'consensus-unavailable'])
 
-/** Whether the server had the request and may have carried it out. */
+/** Whether the server may have received and carried out the request, despite this error. */
 export function mayHaveArrived(error: unknown): boolean {
   const { name, code } = error as { name?: unknown; code?: unknown }
   return name !== 'RpcRefusedError' && code !== 'dial-failed' && code !== 'not-ready'
 }
 
-/** Whether another server may answer. */
+/** Whether the error is specific to one server, so that the call is worth retrying at another. */
 export function isOfServer(error: unknown): boolean {
   const { name, code } = error as { name?: unknown; code?: unknown }
   switch (name) {
@@ -87,18 +101,21 @@ export function isOfServer(error: unknown): boolean {
   }
 }
 
-/** Whether a server has answered that the feature is off. */
+/** Whether the error is a server's answer that the feature is off. */
 const saysFeatureIsOff = (error: unknown): boolean =>
   (error as { remoteName?: unknown }).remoteName === FeatureOffError.name ||
   olderPeers.reasonOf(errorCode(error), errorMessage(error)) === 'feature-off'
 
-/** The error of the API that a server has sent. */
+/** Rebuilds an API error from the code and message that a server has sent. An unknown code gives a plain `Error`. */
 export const asApiError = (code: string, message: string, cause?: unknown): Error =>
   Object.hasOwn(errorCodes, code)
     ? createApiError(code as ErrorCode, message, { cause })
     : new Error(message, { cause })
 
-/** Throws an error that no other server would avoid, as the server has thrown it. */
+/**
+ * Throws the error if retrying at another server would not help. An error from the server's handler is thrown as the
+ * original API error.
+ */
 function throwIfFinal(error: unknown, ifUnknown: string | undefined): void {
   const { name, code } = error as { name?: unknown; code?: unknown }
   if (ifUnknown !== undefined && code === 'unknown-method') throw new ApiError('not-ready', ifUnknown, { cause: error })
@@ -106,15 +123,20 @@ function throwIfFinal(error: unknown, ifUnknown: string | undefined): void {
   throw name === 'RpcRemoteError' ? asApiError(String(code), errorMessage(error), error) : error
 }
 
-/** The answer of a server, such as the missing voters, says more than the silence of another. */
+/**
+ * Chooses which of two failures to report. An error that a server has sent, such as a list of missing voters, is more
+ * useful than a timeout of another server.
+ */
 const moreTelling = (earlier: unknown, latest: unknown): unknown =>
   [latest, earlier].find((error) => (error as Error | undefined)?.name === 'RpcRemoteError') ?? latest
 
 export class ServerLink {
   readonly #parts: ServerLinkComponents
-  /** The server in use is the first. One that fails becomes the last. */
+  /**
+   * The servers in order of preference. The first is the current server, and a server that fails is moved to the end.
+   */
   #order: PeerIdString[] = []
-  /** Servers that have failed and not answered since. The log names each once. */
+  /** Servers that have failed and have not answered since. This set ensures that each outage is logged only once. */
   readonly #silent = new Set<PeerIdString>()
   #inUse = new AbortController()
 
@@ -122,13 +144,13 @@ export class ServerLink {
     this.#parts = components
   }
 
-  /** The server in use; undefined if the client knows none. */
+  /** Returns the current server, or undefined if the client knows no servers. */
   server(): PeerIdString | undefined {
     const { servers, random = Math.random } = this.#parts
     const known = servers()
     const order = this.#order.filter((server) => known.includes(server))
     const added = known.filter((server) => !order.includes(server))
-    // Shuffled, so that the clients spread over the servers.
+    // Add new servers in random order, so that the clients spread evenly over the servers.
     for (let left = added.length; left > 0; left--) order.push(...added.splice(Math.floor(random() * left), 1))
     if (this.#order[0] !== undefined && this.#order[0] !== order[0])
       this.#change(`${this.#order[0]} is no server any more`)
@@ -136,7 +158,7 @@ export class ServerLink {
     return order[0]
   }
 
-  /** Uses another server from now on, if this one is in use. */
+  /** Switches to the next server because `server` has failed. Does nothing unless `server` is the current server. */
   leave(server: PeerIdString, reason: unknown): void {
     if (this.#order[0] !== server) return
     this.#order = [...this.#order.slice(1), server]
@@ -149,12 +171,12 @@ export class ServerLink {
     )
   }
 
-  /** Tells that a server has answered. */
+  /** Records that a server has answered, so that its next failure is logged again. */
   answered(server: PeerIdString): void {
     this.#silent.delete(server)
   }
 
-  /** Aborts when the client uses another server. */
+  /** A signal that aborts when the client switches to another server. */
   get inUse(): AbortSignal {
     return this.#inUse.signal
   }
@@ -164,7 +186,7 @@ export class ServerLink {
     this.#inUse = new AbortController()
   }
 
-  /** Calls a method as `ask` does. */
+  /** Calls a method at a server, with the retries of {@link ask}. */
   call<M extends UnaryMethod>(
     what: string,
     method: M,
@@ -177,7 +199,7 @@ export class ServerLink {
     )
   }
 
-  /** Reads a whole stream from one server. If that server fails, the next one begins again. */
+  /** Reads a whole stream into an array. If the server fails, the stream is read from the start at the next server. */
   collect<M extends StreamMethod>(
     what: string,
     method: M,
@@ -191,11 +213,11 @@ export class ServerLink {
   }
 
   /**
-   * Calls `ask` with the server in use. If that server fails, calls it again with the next one.
+   * Calls the function `ask` with the current server, and retries with the next server if that one fails.
    *
-   * @param what - for the error message, like `read the pins`
-   * @throws {ConsensusUnavailableError} when no server answers
-   * @throws {ApiError} the error of a server that answered
+   * @param what - the action, for the error message, such as `read the pins`
+   * @throws {ConsensusUnavailableError} if no server answers
+   * @throws {ApiError} the error that a server has answered with
    */
   async ask<T>(
     what: string,
@@ -205,7 +227,10 @@ export class ServerLink {
     const endMs = performance.now() + findMs
     const isOff = this.#offTest(ifOff)
     let failure: unknown
-    /** Servers that this call passes over. They answer, and could not carry it out, so other calls stay with them. */
+    /**
+     * Number of servers that this call skips. They were reachable but could not carry out this call, so other calls
+     * keep using the current server.
+     */
     let passed = 0
     const backoff = new Backoff(PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
     for (; ; await backoff.wait(signal)) {
@@ -227,7 +252,7 @@ export class ServerLink {
     }
   }
 
-  /** Returns the test for the failures of one call. See `Terms.ifOff`. */
+  /** Returns a function that decides from the failures of one call whether its feature is off. See `Terms.ifOff`. */
   #offTest(ifOff: string | undefined): (server: PeerIdString, error: unknown) => boolean {
     const startMs = performance.now()
     const refusing = new Set<PeerIdString>()
@@ -239,7 +264,7 @@ export class ServerLink {
     }
   }
 
-  /** A call to the server in use ends when the client changes to another one. */
+  /** Makes one attempt. An attempt at the current server is aborted when the client switches to another server. */
   async #attempt<T>(server: PeerIdString, signal: AbortSignal | undefined, ask: Ask<T>): Promise<T> {
     const limits = [signal, server === this.#order[0] ? this.#inUse.signal : undefined]
     const answer = await ask(server, AbortSignal.any(limits.filter((one) => one !== undefined)))
@@ -257,8 +282,8 @@ export class ServerLink {
   }
 
   /**
-   * Yields the rows that a server answers. If the server fails, the next one is asked. So the request has to continue after the last row, or the
-   * caller has to skip the rows that come again.
+   * Yields the rows of a stream from a server. If the server fails, the request is sent to the next server. So either
+   * the request must ask to continue after the last row, or the consumer must skip rows that arrive twice.
    */
   async *stream<M extends StreamMethod>(
     what: string,

@@ -1,4 +1,7 @@
-/** Decides what the join of a member that only stores writes into the log. It chooses neither the size nor the rate of these entries. Used by `answer-clients.ts`. */
+/**
+ * Decides what is written to the log when a storing member joins. Such a member must not control how large or how
+ * frequent these log entries are, so its record is trimmed and its joins are rate-limited.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
@@ -8,17 +11,19 @@ import type { PeerRecord } from '../state/peer-record.ts'
 
 const MAX_ADDRESSES = 16
 const MAX_ADDRESS_LENGTH = 320
-/** The least time between two entries of one member, at each server. */
+/** Minimum time between two log entries for the same member. Each server enforces it separately. */
 const INTERVAL_MS = 5_000
 
 export class StoringJoins {
-  /** The members that have joined within `INTERVAL_MS`. */
+  /** The members whose record was changed within the last `INTERVAL_MS`. */
   readonly #recent = new Set<PeerIdString>()
 
   /**
-   * @param records - of all peers
-   * @returns the record to commit, or the session if the stored record says the same
-   * @throws {ApiError} `not-ready` if the member has just changed its record
+   * Cleans up the record with which a member wants to join, and decides whether it needs to be committed.
+   *
+   * @param records - the stored records of all peers
+   * @returns the record to commit, or the member's existing session if its stored record is already the same
+   * @throws {ApiError} `not-ready` if the member has changed its record too recently
    */
   next(asked: PeerRecord, records: readonly PeerRecord[]): PeerRecord | number {
     const { peerId } = asked
@@ -28,7 +33,7 @@ export class StoringJoins {
     )
     const record = {
       ...asked,
-      // Operators choose members by name.
+      // Operators select members by name, so a storing member must not take the name of another member.
       peername: isTaken || name === '' ? `${[...name].slice(0, 24).join('')}-${peerId.slice(-6)}` : name,
       addresses: asked.addresses.filter((address) => isUsable(address, peerId)).slice(0, MAX_ADDRESSES)
     }
@@ -41,7 +46,10 @@ export class StoringJoins {
   }
 }
 
-/** Every member lists these addresses in its API. */
+/**
+ * Whether an address is short, valid and belongs to the peer. This matters because every member shows the address in
+ * its API.
+ */
 function isUsable(address: string, peer: PeerIdString): boolean {
   if (address.length > MAX_ADDRESS_LENGTH) return false
   return orUndefined(() => parseMultiaddr(withPeerId(address, peer)))?.endsWith(`/p2p/${peer}`) === true

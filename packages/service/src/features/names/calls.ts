@@ -1,4 +1,7 @@
-/** The calls between peers that concern names, their versions and follows. Clients make nearly all of them at a server. */
+/**
+ * Declares the calls between peers for names, versions and follows. All except `announcements` are calls from a client
+ * to a server.
+ */
 
 import { versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
@@ -24,7 +27,7 @@ const announcement = z.object({
 
 const savedName = z.object({ label: z.string(), key: bytes, sequence, published: z.object(settings).optional() })
 
-/** Servers up to 0.9.0 ignore it. */
+/** Whether the request was made with a limited token. Servers of release 0.9.0 and older ignore this field. */
 const isLimited = z.boolean().optional()
 
 const which = z.string()
@@ -34,7 +37,7 @@ const label = z.string()
 const seriesPin = z.object({ pin: encoded, index: count })
 const asker = z.string().optional()
 
-/** `OwnNames`, for clients (`features/names/own/remote-names.ts`). */
+/** The calls with which a client uses `OwnNames` at a server (`own/remote-names.ts`). */
 export const nameMethods = {
   list: stream('Names.list', 'member', nothing, ownName.extend({ announcement: announcement.optional() })),
   get: unary('Names.get', 'member', { which }, ownName),
@@ -63,11 +66,14 @@ export const nameMethods = {
   sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
   publicKey: unary('Names.publicKey', 'member', { which }, bytes),
   restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
-  /** Leader only: what it has announced of each name. */
+  /** Asks the leader for the announcement status of each name. */
   announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))
 } as const
 
-/** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
+/**
+ * The calls with which a client uses `VersionStore` and `Follows` at a server. The `json` fields and the rows of
+ * `follows` have the JSON format of the HTTP API.
+ */
 export const seriesMethods = {
   list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
   stage: unary(

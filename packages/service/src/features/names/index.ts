@@ -1,7 +1,12 @@
 /**
- * Names (`docs/reference/names.md`). `resolve/` looks up IPNS names and DNSLink. `own/` signs and republishes the
- * cluster's own names. `versions/` keeps the earlier contents of such a name pinned, and `follow/` keeps a pin at the
- * current content of any name. In the replicated state, the versions of one name or one follow are a *series*.
+ * The names feature (`docs/reference/names.md`).
+ *
+ * - `resolve/` looks up IPNS names and DNSLink domains.
+ * - `own/` signs and republishes the cluster's own names.
+ * - `versions/` keeps earlier contents of an own name pinned, so that the name can be rolled back.
+ * - `follow/` keeps the current content of any name pinned.
+ *
+ * In the replicated state, the versions of one name or one follow are called a *series*.
  */
 
 import type { OwnNames, SeriesParts } from '@quorate/ports'
@@ -21,13 +26,13 @@ import { ownerFollows, ownerVersions } from './versions/owner-view.ts'
 import { answerSeries, remoteSeries } from './versions/remote-versions.ts'
 import { versionRoutes } from './versions/routes.ts'
 
-// For the names that `move-in` takes from Kubo.
+// Used by the `move-in` feature to import names from Kubo.
 export { readKeyFile } from './own/key-files.ts'
 export { verifyRecord } from './resolve/ipns-record.ts'
-// The resolver wraps the IPFS node before a role opens, so `agent/` creates it.
+// `agent/` creates the resolver, because it must wrap the IPFS node before the peer starts as a server or client.
 export type { NameResolver } from './resolve/name-resolver.ts'
 export { createNames, resolvingNames } from './resolve/resolving-connector.ts'
-// For backups.
+// Used by the backups feature.
 export { restoreSeries, type SavedSeriesComponents, saveSeries } from './versions/saved-series.ts'
 export { SeriesWriter } from './versions/series-writer.ts'
 

@@ -1,4 +1,7 @@
-/** The server's side of `remote-owners.ts`. Registered by `answer-clients.ts`. */
+/**
+ * Answers the calls with which clients read and change owners and their claims. `remote-owners.ts` is the client's
+ * side.
+ */
 
 import { errorCode, pause } from '@quorate/base'
 import type { OwnerChanges } from '@quorate/client/api'
@@ -12,7 +15,9 @@ import { encodePin } from '../../state/pin-codec.ts'
 import { encodeEntry } from '../../state/removed-pin.ts'
 import { ownerMethods as methods } from './calls.ts'
 
-/** A client takes a longer silence for a failure of its server. */
+/**
+ * How often an idle stream of changes sends a row. A client treats a much longer silence as a failure of the server.
+ */
 export const HEARTBEAT_MS = 2_000
 
 const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })
@@ -71,7 +76,8 @@ export function answerOwners(rpc: PeerRpc, owners: OwnersApi, claims: OwnerClaim
   rpc.handleStream(
     methods.changes,
     async function* ({ owner, after }, { signal }) {
-      // The index may come from a reader of events, and belong to another cluster. `changes` then begins with `restored`.
+      // Do not wait for `after`: it may come from a caller that reads events, and belong to another cluster. In that
+      // case `changes` begins with a `restored` event.
       await caughtUp(0, signal)
       yield* rowsOf((ended) => claims.changes(owner, after, ended), after, signal)
     },

@@ -1,13 +1,18 @@
-/** The blocks of one upload of an owner, so that those which get no claim can be deleted again. Used by `view-content.ts`. */
+/**
+ * Records the blocks of one upload by an owner, so that blocks which end up without a claim can be deleted afterwards.
+ */
 
 import type { CidString } from '@quorate/client/api'
 import { MultihashSet, parseCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 
-/** With more blocks, the smaller half is forgotten. So an upload cannot hide its content behind many small blocks. */
+/**
+ * Maximum number of recorded blocks. When the list is full, the smaller half of the blocks is dropped from it. An
+ * upload therefore cannot keep large blocks off the list by sending many small ones.
+ */
 export const MAX_LISTED_BLOCKS = 65_536
 
-/** Multihashes, and the sum of the lengths of their blocks. */
+/** Blocks without a claim: their multihashes and their total size. */
 export interface UnclaimedBlocks {
   readonly blocks: readonly Uint8Array[]
   readonly bytes: number
@@ -17,7 +22,10 @@ export class ArrivedBlocks {
   #blocks: { readonly cid: CidString; readonly bytes: number }[] = []
   readonly #reached: MultihashSet | undefined
 
-  /** @param isArchive - only a CAR file can have blocks that none of its roots leads to */
+  /**
+   * @param isArchive - whether the upload is a CAR file. Only a CAR file can contain blocks that are not reachable from
+   *   its roots
+   */
   constructor(isArchive: boolean) {
     this.#reached = isArchive ? new MultihashSet() : undefined
   }
@@ -28,19 +36,24 @@ export class ArrivedBlocks {
     this.#blocks.push({ cid, bytes })
   }
 
-  /** A root of the upload leads to this block. */
+  /** Records that this block is reachable from a root of the upload. */
   reach(cid: CID): void {
     this.#reached?.add(cid)
   }
 
-  /** @param mayBeClaimed - whether the roots may have a claim. Their blocks are then left out, because this peer may have the only copy */
+  /**
+   * Returns the blocks that may be deleted.
+   *
+   * @param mayBeClaimed - whether a claim on the roots may have been committed. If so, the blocks reachable from the
+   *   roots are left out, because this peer may have the only copy
+   */
   unclaimed(mayBeClaimed: boolean): UnclaimedBlocks {
     const blocks: Uint8Array[] = []
     let bytes = 0
     for (const block of mayBeClaimed && this.#reached === undefined ? [] : this.#blocks) {
       const cid = parseCid(block.cid)
       if (mayBeClaimed && this.#reached!.has(cid)) continue
-      // A copy, because a message to the thread of the node would take all of a shared buffer.
+      // Copy the bytes, because sending a view to the IPFS node's thread would transfer its whole underlying buffer.
       blocks.push(Uint8Array.from(cid.multihash.bytes))
       bytes += block.bytes
     }

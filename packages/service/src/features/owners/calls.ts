@@ -1,4 +1,7 @@
-/** The calls with which clients read and change owners and their claims at a server (`features/owners/remote-owners.ts`). A part of `methods.ts`. */
+/**
+ * Declares the calls with which clients read and change owners and their claims at a server. `remote-owners.ts` makes
+ * the calls, and `answer-owners.ts` answers them.
+ */
 
 import { maxTrashCids } from '@quorate/client/api'
 import * as z from 'zod'
@@ -18,7 +21,7 @@ import {
 } from '../../cluster/rpc/schemas.ts'
 
 const owner = z.string().max(64)
-/** As in `client-methods.ts`. */
+/** The highest log index that the client has seen. The server applies the log up to this index before it answers. */
 const after = count
 const limits = z.object({ quotaBytes: count, maxPins: count, maxCopies: count })
 const described = limits.extend({
@@ -41,7 +44,7 @@ const trashRequest = z.object({
   selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
   after
 })
-/** Only what follows this ID. */
+/** The ID of the last pin that the client has received. The list continues after it. */
 const last = z.string().optional()
 
 export const ownerMethods = {
@@ -63,7 +66,7 @@ export const ownerMethods = {
     { owner, last, consistency: z.enum(['default', 'linearizable', 'local']).optional(), after },
     ownedPin
   ),
-  /** One command for all. */
+  /** Makes several claims, which are committed together in one command. */
   claim: unary(
     'Owners.claim',
     'member',
@@ -106,7 +109,10 @@ export const ownerMethods = {
     index: count
   }),
   purge: stream('Owners.purge', 'member', trashRequest, { entry: encoded, index: count }),
-  /** Does not end. A row without a change follows each complete group of changes, and is also sent during a silence. */
+  /**
+   * An endless stream of the changes of one owner's pins. A row without `change` marks the end of each group of
+   * changes, and also serves as a heartbeat.
+   */
   changes: stream(
     'Owners.changes',
     'member',

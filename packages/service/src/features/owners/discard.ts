@@ -1,4 +1,7 @@
-/** Deletes what owners have left behind from the IPFS node of one member, when a server asks for it (`sweeper.ts`). */
+/**
+ * Deletes the leftovers of owners from the IPFS node of one member, when a server's sweeper asks for it (`sweeper.ts`).
+ * A leftover is content that its owner has stopped claiming but that members may still store.
+ */
 
 import { type AbortOptions, pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
@@ -7,14 +10,19 @@ import { type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
 import type { PeerParts } from '../feature.ts'
 
-/** How often, and after which pause, a member tries again if its tracker, an upload or a running pin still has a root. */
+/**
+ * Number of attempts to delete a root that the tracker, an upload or a running pin is still using. `RETRY_MS` is the
+ * pause between attempts.
+ */
 const ATTEMPTS = 4
 const RETRY_MS = 500
 
 export type Discarded = RpcResponse<typeof rpcMethods.ipfs.discard>
 export type DiscardAt = (member: PeerIdString, content: Discard, call: Required<AbortOptions>) => Promise<Discarded>
 
-/** Answers the calls of the servers, and returns the function that makes one. */
+/**
+ * Registers this member's handler for discard requests, and returns a function that sends such a request to any member.
+ */
 export function connectDiscards(parts: PeerParts): DiscardAt {
   const { id, rpc } = parts
   rpc.handle(rpcMethods.ipfs.discard, (content, { signal }) => discardHere(parts, content, { signal }))
@@ -28,7 +36,7 @@ export function connectDiscards(parts: PeerParts): DiscardAt {
 async function discardHere(parts: PeerParts, content: Discard, call: Required<AbortOptions>): Promise<Discarded> {
   const { connector, pins, tracker, lookUp } = parts
   const { roots } = content
-  /** Whether the node has a pin that the cluster no longer wants. */
+  /** Whether the IPFS node still has a pin on this root although the cluster does not want that pin any more. */
   const isStale = async ({ cid, mode }: PinRoot): Promise<boolean> => {
     const pinned = await connector.pinLsCid(cid, call)
     if (pinned !== 'recursive' && pinned !== mode) return false
@@ -40,7 +48,8 @@ async function discardHere(parts: PeerParts, content: Discard, call: Required<Ab
     for (const [at, root] of roots.entries()) if (await test(root)) positions.push(at)
     return positions
   }
-  // Kubo would also delete blocks of its own files (MFS), and of pins that it has yet to complete.
+  // With Kubo, only report which roots remain. Deleting there could also remove blocks of Kubo's own files (MFS), or of
+  // pins that it is still fetching.
   if (connector.embedded?.discard === undefined)
     return { remaining: await where((root) => hasRoot(connector, root, call)), canDelete: false }
   await pins.allFollowed(call)

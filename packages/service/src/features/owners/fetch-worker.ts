@@ -1,6 +1,9 @@
 /**
- * Fetches and measures the pins that owners have made by CID, while this server leads, and makes each one pinned or failed. The owners take turns.
- * Only the pending pins are durable, so a new leader begins their attempts again.
+ * The worker `fetching`, which runs on the leader. When an owner pins a CID without uploading it, the pin stays pending
+ * until its size is known. This worker fetches and measures the content, and then marks the pin as pinned or failed.
+ * The owners take turns.
+ *
+ * Only the pending pins are in the replicated state, so a new leader starts their attempts from the beginning.
  */
 
 import { Backoff, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
@@ -11,37 +14,46 @@ import { NoRoomError } from './room.ts'
 
 const MAX_FETCHES = 16
 const MAX_FETCHES_OF_OWNER = 4
-/** An owner has no more pins than this between the start of their fetch and their copies. So its queue waits here, and not at the holders. */
+/**
+ * Maximum number of pins of one owner that are being fetched or are waiting for their copies. The owner's other pins
+ * wait in this worker, so that they do not fill the queues of the holders.
+ */
 const MAX_UNCOPIED_OF_OWNER = 16
-/** The pins of an owner among which the next one is chosen. */
+/** Number of an owner's pending pins that are read when the next one to fetch is chosen. */
 const WINDOW = 256
-/** How often the role and the times of further attempts are checked. */
+/** How often the worker checks whether this server is the leader and whether a retry is due. */
 const LOOK_MS = 250
-/** An attempt ends after this time without a block, or after `pin_timeout` if that is shorter. */
+/** An attempt is aborted if no block arrives for this long, or for `pin_timeout` if that is shorter. */
 const STALL_MS = 30_000
-/** A pin fails when it has made no progress for this many `pin_timeout`. */
+/** A pin fails when it has made no progress for this many times `pin_timeout`. */
 const TIMEOUTS_TO_FAIL = 5
-/** A longer fetch gives its place to an owner that waits. Its blocks stay on the disk, so the next attempt continues it. */
+/**
+ * A fetch that has run for this long may be interrupted to give its slot to a waiting owner. The blocks already fetched
+ * stay on disk, so the next attempt does not download them again.
+ */
 const TURN_MS = 5 * 60_000
 const FIRST_RETRY_MS = 1000
 const LONGEST_RETRY_MS = 60_000
-/** The longest time for which the blocks are kept for a holder. The holders can also fetch them from where this peer did. */
+/**
+ * Maximum time for which fetched blocks are protected from garbage collection while the holders copy them. After that,
+ * the holders can still fetch them from the original source.
+ */
 const KEEP_MS = 3_600_000
 
 export interface FetchWorkerComponents {
   readonly pending: PendingClaims
   readonly isLeader: () => boolean
   readonly contentOf: (owner: string) => Pick<OwnedContent, 'measure' | 'awaitCopy'>
-  /** The owner's pin of a CID, if it is pending. */
+  /** Returns the owner's pin of a CID if that pin is pending, and undefined otherwise. */
   readonly pendingPin: (owner: string, cid: CidString, signal: AbortSignal) => Promise<Pin | undefined>
 }
 
-/** A pin that was tried before. */
+/** The retry state of a pending pin. */
 interface Attempts {
   readonly timestampMs: number
   readonly progress: { bytes: number }
   count: number
-  /** Both by `performance.now()`. */
+  /** When the next attempt is due. This time and `failAtMs` are on the clock of `performance.now()`. */
   nextAtMs: number
   failAtMs: number
 }
@@ -54,13 +66,13 @@ interface Fetch {
 
 class Queue {
   readonly fetches = new Map<CidString, Fetch>()
-  /** Has only pins of the window. */
+  /** The retry state by CID. It contains only pins that were among the `WINDOW` pins read last. */
   readonly attempts = new Map<CidString, Attempts>()
-  /** Fetches, and pins that wait for their copies. */
+  /** Number of pins that are being fetched or are waiting for their copies. */
   uncopied = 0
-  /** Its pins are not read before this time, because none of them is due. */
+  /** The owner's pending pins are not read again before this time, because none of them was due. */
   idleUntilMs = 0
-  /** The number of its last fetch among those of all owners. */
+  /** The sequence number of the owner's latest fetch, counted over all owners. A lower number means a longer wait. */
   turn = 0
 }
 
@@ -120,7 +132,10 @@ export class FetchWorker extends LoopWorker {
     this.#woken.abort()
   }
 
-  /** Begins one fetch for each owner that may have one, while there are places. The owner that has waited longest comes first. */
+  /**
+   * Starts one fetch for each eligible owner while slots are free. Owners with fewer running fetches come first, and
+   * among those, the owner that has waited longest.
+   */
   async #startFetches(signal: AbortSignal): Promise<void> {
     const owners = new Set(this.#parts.pending.owners())
     this.#forgetExcept(owners)
@@ -147,7 +162,10 @@ export class FetchWorker extends LoopWorker {
     else if (state === 'standby') this.activity.wait('idle', '')
   }
 
-  /** For an owner without a fetch. Stops the newest fetch of an owner that has several, or else one whose turn is over. */
+  /**
+   * Frees a slot for an owner that has no running fetch. If an owner has several fetches, its newest is interrupted.
+   * Otherwise the oldest fetch is interrupted, provided that it has run for `TURN_MS`.
+   */
   #makePlace(): void {
     const all = this.#fetches()
     if (all.some(({ stopping }) => stopping.signal.aborted)) return
@@ -157,9 +175,10 @@ export class FetchWorker extends LoopWorker {
     else if (performance.now() - oldest.sinceMs >= TURN_MS) oldest.stopping.abort(INTERRUPTED)
   }
 
-  /** The pin with the fewest attempts among those that are due. */
+  /** Chooses the owner's next pin to fetch: among the pins that are due, the one with the fewest attempts. */
   async #nextOf(owner: string, queue: Queue, signal: AbortSignal): Promise<Pin | undefined> {
-    // Before the read, so that a change during it is not lost. A fetch that ends during it must not begin again.
+    // Do both before reading the pins. A change during the read then resets the idle time instead of being lost, and a
+    // fetch that finishes during the read is not started again.
     queue.idleUntilMs = performance.now() + FIRST_RETRY_MS
     const running = new Set(queue.fetches.keys())
     const pins = await this.#parts.pending.of(owner, WINDOW, { signal })
@@ -189,7 +208,11 @@ export class FetchWorker extends LoopWorker {
     }
   }
 
-  /** Never rejects. @returns what keeps the blocks, if the pin was measured */
+  /**
+   * Makes one attempt to fetch and measure a pin. Never rejects.
+   *
+   * @returns a hold on the fetched blocks if the pin was measured, and undefined otherwise
+   */
   async #attempt(owner: string, queue: Queue, pin: Pin, signal: AbortSignal): Promise<Disposable | undefined> {
     const { pending, contentOf } = this.#parts
     const { cid, mode, origins, timestampMs } = pin
@@ -206,7 +229,8 @@ export class FetchWorker extends LoopWorker {
     const { progress } = attempts
     const bytesBefore = progress.bytes
     const call = { signal, origins, progress, stallMs: Math.min(STALL_MS, this.#pinTimeoutMs) }
-    // The commit ends the pending pin, which aborts the signal.
+    // Use the worker's signal and not the attempt's. Committing the result ends the pending pin, which aborts the
+    // attempt's signal.
     const settle = (result: Parameters<PendingClaims['settle']>[2]): Promise<void> =>
       pending.settle(owner, pin, result, { signal: this.tasks.signal })
     try {
@@ -227,7 +251,10 @@ export class FetchWorker extends LoopWorker {
     }
   }
 
-  /** Goes on when this server stops leading, because it may have the only copy. */
+  /**
+   * Waits until the holders have copied the content. It continues even if this server loses leadership, because this
+   * server may have the only copy.
+   */
   async #awaitCopy(owner: string, cid: CidString, stopped: AbortSignal): Promise<void> {
     using deadline = new Deadline(KEEP_MS, stopped)
     const backoff = new Backoff(FIRST_RETRY_MS, LONGEST_RETRY_MS)
@@ -235,16 +262,18 @@ export class FetchWorker extends LoopWorker {
       try {
         return await this.#parts.contentOf(owner).awaitCopy(cid, { signal: deadline.signal })
       } catch {
-        // The status of the pin tells why no holder has it.
+        // Retry without reporting the error, because the pin's status already shows why no holder has the content.
       }
     } while (await backoff.wait(deadline.signal))
   }
 }
 
 /**
- * Why the pin fails. Undefined if it is tried again, as after every error that is the fault of the cluster.
+ * Decides whether an error makes a pending pin fail permanently.
  *
- * @param waitedMs - defined if the pin has made no progress for too long
+ * @param waitedMs - how long the pin has made no progress. It is given only once that time has exceeded the limit
+ * @returns the reason for the failure, or undefined if the pin should be retried. Errors that are the cluster's own
+ *   fault are always retried
  */
 function failureOf(error: unknown, waitedMs: number | undefined): string | undefined {
   if (error instanceof NoRoomError) return error.isShared ? undefined : error.message

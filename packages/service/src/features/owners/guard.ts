@@ -1,4 +1,7 @@
-/** Owners and their claims as the endpoints get them: a peer that must not change the cluster only reads them, and long lists wait for memory. */
+/**
+ * Wraps the operations on owners and their claims before the HTTP APIs get them. The wrapper refuses writes on a peer
+ * that must not change the cluster, and makes long lists reserve memory first.
+ */
 
 import type { Pin } from '@quorate/client/api'
 import { type ClusterPeer, memoryBySignal, type PageOptions, reserveMemory } from '@quorate/ports'
@@ -9,13 +12,18 @@ const SHORT_LIST_BYTES = 128 * 1024
 
 const bytesOf = ({ name, metadata, origins }: Pin): number => 400 + approximateBytes([name, metadata, origins])
 
-/** While a list waits, its source is closed. Otherwise it would keep its pages, and on a client one of the calls that a server accepts. */
+/**
+ * Yields the pages of a list, and reserves memory once the list grows beyond `SHORT_LIST_BYTES`. While it waits for the
+ * reservation, it closes the underlying list and reopens it afterwards. An open list would keep its pages in memory,
+ * and on a client it would occupy one of the limited calls that a server accepts.
+ */
 async function* budgeted<T extends { readonly pin: Pin }>(
   open: (call: PageOptions) => AsyncIterable<readonly T[]>,
   call: PageOptions = {}
 ): AsyncGenerator<readonly T[]> {
   const memory = call.signal && memoryBySignal.get(call.signal)
-  // This list is probably long too, and a hundred first pages would be much garbage.
+  // Another list of this owner needed a reservation, so this list is probably long too. Reserve at once, because a
+  // hundred lists that each read and drop a first page would produce a lot of garbage.
   if (memory?.isReservedBeside('list') === true) await reserveMemory('list', call.signal)
   let [bytes, rest] = [0, call]
   for (;;) {
@@ -60,7 +68,7 @@ export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseF
       pages: (owner, call) => budgeted((rest) => claims.pages(owner, { ...call, ...rest }), call),
       async *trashed(owner, selection, call) {
         const open = (rest: PageOptions = {}) => claims.trashed(owner, selection, rest)
-        // Named entries are not sorted, so their list cannot be continued.
+        // Entries that are selected by CID are not sorted, so their list cannot be closed and resumed.
         if (selection.cids.length > 1) await reserveMemory('list', call?.signal)
         yield* selection.cids.length > 0 ? open(call) : budgeted(open, call)
       },

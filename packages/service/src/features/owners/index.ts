@@ -1,7 +1,10 @@
 /**
- * Owners: people or projects that share one cluster, each with its own tokens, pins and quota
- * (`docs/reference/owners.md`). `view/` is the peer as one owner sees it. The leader fetches the pins that owners make
- * by CID (`fetch-worker.ts`), and has the content deleted that they leave behind (`sweeper.ts`).
+ * The owners feature. Owners are people or projects that share one cluster, each with its own tokens, pins and quota
+ * (`docs/reference/owners.md`).
+ *
+ * - `view/` restricts the peer's operations to what one owner may see and do.
+ * - `fetch-worker.ts` runs on the leader, and fetches and measures the content that owners pin by CID.
+ * - `sweeper.ts` makes the members delete content that owners have stopped claiming.
  */
 
 import { Semaphore } from '@quorate/base'
@@ -26,11 +29,11 @@ import { OwnerEvents } from './view/owner-events.ts'
 import { ownerView } from './view/owner-view.ts'
 import { pinOfOwner } from './view/view-pins.ts'
 
-// For backups.
+// Used by the backups feature.
 export { OwnerLog } from './owner-log.ts'
 export * from './saved-owners.ts'
 
-/** The removal of an owner waits this long for the members to delete its content. */
+/** How long the removal of an owner waits for the members to delete the owner's content. */
 const SWEEP_MS = 10_000
 
 export const owners: Feature = {
@@ -82,7 +85,8 @@ function onEveryPeer(peer: PeerParts, owners: OwnersApi, ownerClaims: OwnerClaim
     connector: peer.refusing,
     rooms: new Rooms(owners, { canDiscard: peer.connector.embedded !== undefined }),
     askCopies: chosenCopies(peer, peer.id),
-    // A batch may read much more than it has brought (`local-claims.ts`).
+    // Owners get fewer slots than operators, because a small batch can make a server read much more data than the
+    // request contains (see `local-claims.ts`).
     batchSlots: new Semaphore(MAX_BATCHES / 4)
   }
   const events = new OwnerEvents(viewParts)

@@ -1,4 +1,7 @@
-/** The claims of owners on a server: prepares each request, chooses the peers, and commits it. Clients ask through `answer-owners.ts`. */
+/**
+ * Reads and changes the claims of owners on a server. For each request to pin, it builds the claim, allocates peers and
+ * commits the result. Clients reach it through `answer-owners.ts`.
+ */
 
 import { type AbortOptions, asError, errorMessage, Semaphore, Wakeup } from '@quorate/base'
 import {
@@ -45,12 +48,15 @@ import type { ServerParts } from '../feature.ts'
 import type { OwnerLog } from './owner-log.ts'
 import type { OwnerRequests, Requester } from './owner-request.ts'
 
-/** A reader of changes that is further behind gets `restored`. */
+/** Maximum size of the changes buffered for one reader. Beyond it, the buffer is replaced by a `restored` event. */
 const MAX_UNREAD_BYTES = 256 * 1024
-/** A request of a few bytes may name a pin with 64 KiB of metadata. So named pins are read in groups, and one call may read only this much. */
+/**
+ * Number of pins that are read concurrently. A request of a few bytes can refer to a pin with 64 KiB of metadata, so
+ * the pins are read in groups, and one call stops reading after `MAX_READ_BYTES`.
+ */
 const READ_AT_ONCE = 16
 const MAX_READ_BYTES = 2 * 1024 * 1024
-/** Calls that handle more text than this run one at a time. */
+/** Calls that process more bytes of names, metadata and origins than this run one at a time. */
 const HEAVY_BYTES = 256 * 1024
 
 export interface LocalOwnerClaimsComponents extends Pick<ServerParts, 'state' | 'consensus' | 'pins' | 'keptContent'> {
@@ -99,7 +105,8 @@ export class LocalOwnerClaims implements OwnerClaims {
     { warn, ...call }: WriteOptions & WarnOptions = {}
   ): Promise<readonly (OwnedPin | Error)[]> {
     const { consensus, owners } = this.#parts
-    // A pin that another peer has acknowledged must be seen here, or it would be replaced.
+    // These requests are merged with the existing pin. Catch up first, or a pin that another peer has just acknowledged
+    // would be overwritten.
     if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
     const owner = await owners.get(name, call)
     using turn = new DisposableStack()
@@ -110,7 +117,7 @@ export class LocalOwnerClaims implements OwnerClaims {
       turn.defer(await this.#heavy.acquire())
     }
     const { found, count } = await this.#readFor(name, requests, weigh)
-    /** For a later request of the same CID. */
+    /** The pins prepared so far in this call. A later request for the same CID builds on the earlier one. */
     const asked = new Map<CidString, Pin>()
     let copiedBytes = 0
     const prepared = requests.map((request, at): NewClaim | Error | undefined => {
@@ -123,7 +130,8 @@ export class LocalOwnerClaims implements OwnerClaims {
         const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
         if (excess !== undefined) return excess
         if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)
-        // Each result has its own copy of the texts that the request has not brought.
+        // Count the text that was copied from stored pins instead of sent in the request, because each result keeps its
+        // own copy.
         copiedBytes += Math.max(0, (claim ? textBytes(claim.pin) : textBytesIn(content)) - textBytes(options))
         return claim
       } catch (error) {
@@ -146,7 +154,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
   }
 
-  /** The log decides about the limits, but it would store a large pin even if it refuses it. */
+  /**
+   * Returns an error if the pin's record would exceed the owner's limits. The state machine makes the final decision,
+   * but a large pin would take up space in the log even if it is then refused.
+   */
   #recordExcess(name: string, { pin, bytes = 0, replaces }: NewClaim): Error | undefined {
     const owner = this.#parts.state.owners.all.get(name)
     if (owner === undefined || replaces !== undefined) return undefined
@@ -155,7 +166,11 @@ export class LocalOwnerClaims implements OwnerClaims {
     return excess === undefined ? undefined : new ApiError('over-quota', excess)
   }
 
-  /** What the owner has of the CIDs that the requests name, and their holders. @returns `count`: for how many of the requests that was read */
+  /**
+   * Reads the owner's records and the current holders for the CIDs in the requests, until `MAX_READ_BYTES` is exceeded.
+   *
+   * @returns the data by CID in `found`, and in `count` the number of requests, from the start, whose data was read
+   */
   async #readFor(owner: string, requests: readonly OwnerRequest[], weigh: (bytes: number) => Promise<void>) {
     const found = new Map<CidString, readonly [OwnedContent | undefined, readonly PeerIdString[]]>()
     let [count, bytes] = [0, 0]
@@ -174,7 +189,11 @@ export class LocalOwnerClaims implements OwnerClaims {
     return { found, count }
   }
 
-  /** @returns undefined if the pin stays as it is */
+  /**
+   * Builds the claim for one request.
+   *
+   * @returns undefined if the request does not change the existing pin
+   */
   #prepare(
     owner: Requester,
     request: OwnerRequest,
@@ -192,17 +211,22 @@ export class LocalOwnerClaims implements OwnerClaims {
     const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
     if (stated?.length === 0 && replaces === undefined && own !== undefined && own === pinned && !isExpired(own))
       return undefined
-    // As for the operators, a pin takes the options of a version, and outlasts it.
+    // If the CID is only pinned as a version, the new pin inherits that version's options but not its expiry. The
+    // operators' pins behave the same way.
     const version = stated === undefined || content === undefined ? undefined : listedPin(content)
     const base = own ?? (version && { ...version, expireAtMs: undefined })
     const pin = requests.prepare(owner, request, base, source && (listedPin(source) ?? source.request?.pin))
-    // Also for a pin that will be pending, so that too few peers are reported at once.
+    // Allocate even if the pin will be pending, so that a shortage of peers is reported at once.
     const allocated = requests.allocated(pin, holders, { placed, isLenient: requests.asksForAll(request.options) })
     const isMeasured = bytes !== undefined || (content?.claims.length ?? 0) > 0
     return { pin: isMeasured ? allocated : pin, bytes, isUnpinned, replaces }
   }
 
-  /** Each command needs its own number in the session. The request of a client has only one number, and its pins fit into one command. */
+  /**
+   * Commits claims, split into several commands if they are too large for one. A client's request is never split,
+   * because each command needs its own session number and the request has only one. Its pins always fit into one
+   * command.
+   */
   async #commit(
     owner: string,
     claims: readonly NewClaim[],
@@ -211,7 +235,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     const { log } = this.#parts
     if (call.stamp !== undefined) return await log.claim(owner, claims, call)
     const refusals: (Error | undefined)[] = []
-    // In turn, because a later claim may be about the same CID.
+    // Commit the batches one after another, because a later claim may be about the same CID.
     for (const { length } of splitBatch(claims.map(({ pin }) => encodePin(pin))))
       refusals.push(...(await log.claim(owner, claims.slice(refusals.length, refusals.length + length), call)))
     return refusals
@@ -226,7 +250,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     if (outcome instanceof Error) return outcome
     const present = outcome?.isUnpinned === true ? undefined : await this.get(owner, cid)
     if (present !== undefined) return present
-    // It is in no list, or was removed meanwhile.
+    // The claim is either for an upload without a pin, which is never listed, or it has been removed since the commit.
     const content = before.get(cid)![0]
     const { pin, bytes } = outcome ?? { pin: listedPin(content!)!, bytes: content!.bytes }
     return { pin, state: bytes === undefined ? 'pending' : 'pinned', bytes: bytes ?? 0, error: '' }
@@ -236,7 +260,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     return (await this.#parts.state.get(cid))?.allocations ?? []
   }
 
-  /** The claim of a version or a follow, which `series-writer.ts` commits. */
+  /** Prepares an owner's claim for a version or a follow. `series-writer.ts` commits it. */
   async ofSeries(owner: string, cid: CidString, options: PinOptions): Promise<Pin> {
     const { owners, requests } = this.#parts
     return requests.ofSeries(await owners.get(owner), cid, options, await this.#holdersOf(cid))
@@ -343,7 +367,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     }
   }
 
-  /** For the fetch worker. */
+  /** Returns the operations on pending pins that the fetch worker needs. */
   pending(): PendingClaims {
     const { state, log, requests } = this.#parts
     const replacedBy: PendingClaims['replacedBy'] = async (owner, cid) =>
@@ -354,10 +378,11 @@ export class LocalOwnerClaims implements OwnerClaims {
         (await state.owners.pending(owner, limit, call)).map(({ request }) => request!.pin),
       settle: async (owner, pin, result, call) => {
         const holders = await this.#holdersOf(pin.cid)
-        // The holders of a replaced pin have most of the blocks.
+        // Prefer the holders of the pin that is being replaced, because they already have most of the blocks.
         const replaced = holders.length === 0 ? await replacedBy(owner, pin.cid) : undefined
         const placed = replaced === undefined ? [] : await this.#holdersOf(replaced)
-        // The request was checked against the peers when it was made. Repair adds the copies that are missing now.
+        // Accept fewer peers than wanted, because their number was checked when the request was made. Repair adds the
+        // missing copies later.
         const settled = 'bytes' in result ? requests.allocated(pin, holders, { placed, isLenient: true }) : pin
         await log.settle(owner, settled, result, call)
       },

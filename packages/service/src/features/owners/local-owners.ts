@@ -1,4 +1,4 @@
-/** The owners on a server. Clients ask through `answer-owners.ts`. */
+/** Lists, creates, changes and removes owners on a server. Clients reach it through `answer-owners.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
@@ -40,7 +40,7 @@ export class LocalOwners implements OwnersApi {
 
   async get(name: string, { signal }: AbortOptions = {}): Promise<Owner> {
     const { state, pins } = this.#parts
-    // Another peer may have created it just now.
+    // Catch up before reporting an unknown owner, because it may just have been created through another peer.
     if (!state.owners.all.has(name)) await pins.refresh('default', signal && { signal })
     const owner = state.owners.all.get(name)
     if (owner === undefined) throw new ApiError('owner-not-found', `there is no owner ${JSON.stringify(name)}`)

@@ -1,6 +1,9 @@
 /**
- * Measures a DAG: the sum of the lengths of its distinct blocks. What a block says about sizes is never used. A stranger has made the DAG, so the
- * memory and the work of a walk have limits, and so has the memory of all walks together. Called by `view-content.ts`.
+ * Measures the size of a DAG for an owner's quota, by walking it and adding up the lengths of its distinct blocks.
+ * Sizes that are declared inside blocks are never trusted.
+ *
+ * The DAG is untrusted input. So each walk has limits on its memory and work, and all walks together have a memory
+ * limit.
  */
 
 import { type AbortOptions, Deadline, threadTurns } from '@quorate/base'
@@ -19,47 +22,77 @@ import {
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 
-/** 750 GB in blocks of 256 KiB. A set of this many takes 64 MiB. */
+/**
+ * Maximum number of blocks in a DAG. That is about 750 GB in blocks of 256 KiB, and a set of their hashes takes 64 MiB.
+ */
 export const MAX_BLOCKS = 3_000_000
-/** Nodes between the root and the blocks that are being read. */
+/** Maximum number of unfinished nodes between the root and the blocks that are being read. */
 const MAX_PATH_NODES = 100_000
-/** A step is a visit, or the decoding of this many bytes that do not count for the size. */
+/**
+ * The work of a walk is counted in steps. Visiting a block is one step. Decoding bytes that do not add to the measured
+ * size, such as an inline block, costs one step for this many bytes.
+ */
 const STEP_BYTES = 64
-/** A walk may take this many steps, and one more for every `BYTES_FOR_A_STEP` of the size. A link with a hash has at least 24 bytes. */
+/**
+ * A walk may take this many steps, plus one for every `BYTES_FOR_A_STEP` bytes measured so far. A DAG of 12 MB may thus
+ * take 1,020,000 steps. Ordinary DAGs stay below that, because a link with a hash takes at least 24 bytes.
+ */
 const FREE_STEPS = 20_000
 const BYTES_FOR_A_STEP = 12
 const MAX_STEPS = 10_000_000
-/** Each walk has its share. A block has at most 2 MiB. */
+/** Maximum number of concurrent block reads, divided among all running walks. A block has at most 2 MiB. */
 const MAX_READS = 128
-/** Above this estimate for all walks, the largest one is stopped. */
+/** If the estimated memory of all walks exceeds this limit, the largest walk is aborted. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 const SET_ENTRY_BYTES = 32
-/** Decoded links take this many times the bytes of their block, up to the limits of `walkDag`. */
+/**
+ * Estimates the memory of decoded links as this multiple of their block's size. The limits of `walkDag` cap it at
+ * `MAX_LINK_MEMORY_BYTES`.
+ */
 const LINK_MEMORY_FACTOR = 25
 const MAX_LINK_MEMORY_BYTES = 100 * 1024 * 1024
-/** A larger block waits for its turn on the main thread before it is decoded. */
+/** Before a block larger than this is decoded, the walk lets other work run on the main thread. */
 const SMALL_BLOCK_BYTES = 16 * 1024
 const STALL_MS = 30_000
-/** The leaves of an older version are not read. This stands in for their length, which only decides how many steps the walk may take. */
+/**
+ * The assumed length of each leaf of the older version, whose leaves are not read. It only affects how many steps that
+ * walk may take.
+ */
 const LEAF_BYTES = 1024
 
 export interface MeasureInit extends AbortOptions {
   readonly getBlock: (cid: CidString, call: AbortOptions) => ReturnType<IpfsConnector['getBlock']>
-  /** Gets the length of each distinct block, and whether `older` has it too. It ends the walk by throwing. */
+  /**
+   * Called for each distinct block with its length, and whether `older` contains it too. It can abort the walk by
+   * throwing.
+   */
   readonly count: (bytes: number, isShared: boolean) => Promise<void> | void
-  /** The version that this DAG replaces. If a part of it cannot be read, the blocks below that part do not count as shared. */
+  /**
+   * The older version that this DAG replaces. If part of it cannot be read, the blocks below that part are not counted
+   * as shared.
+   */
   readonly older?: PinRoot | undefined
-  /** The length of a block that is known to have no links. It is not read. */
+  /**
+   * Returns the length of a block that is known to have no links, so that the block need not be read. Returns undefined
+   * for other blocks.
+   */
   readonly leafBytes?: ((cid: CID) => number | undefined) | undefined
-  /** How long no block may arrive. @default 30000 */
+  /**
+   * The walk times out if no block arrives for this long.
+   *
+   * @default 30000
+   */
   readonly stallMs?: number | undefined
   /** @default MAX_BLOCKS */
   readonly maxBlocks?: number
 }
 
 /**
- * @returns the size in bytes. Blocks that are inside their CIDs count only as a part of their parents
- * @throws {ApiError} `too-large` beyond the limits of a walk, `ipfs-timeout` without progress, `rate-limited` if the peer is short of memory
+ * Walks a DAG and measures it.
+ *
+ * @returns the size in bytes. A block that is inlined in its CID is counted only as part of its parent
+ * @throws {ApiError} `too-large` if the DAG exceeds the limits of a walk, `ipfs-timeout` if the walk makes no progress,
+ *   or `rate-limited` if all walks together need too much memory
  * @throws {IpfsRequestError} if the links of a block cannot be read
  */
 export async function measureDag(root: PinRoot, init: MeasureInit): Promise<number> {
@@ -82,7 +115,7 @@ async function run(walk: Walk): Promise<number> {
 
 /** The running walks of this process. */
 const walks = new Set<Walk>()
-/** Visits of all walks, by which their memory is checked from time to time. */
+/** Counts the visits of all walks, so that their memory can be checked at regular intervals. */
 let visits = 0
 
 function stopLargestIfShort(): void {
@@ -104,7 +137,10 @@ class Walk {
   #steps = 0
   #linkBytes = 0
 
-  /** @param counted - gets the blocks of this DAG @param older - the blocks of an older version */
+  /**
+   * @param counted - the set to which the walk adds the blocks of this DAG
+   * @param older - the blocks of the older version
+   */
   constructor(root: PinRoot, init: MeasureInit, counted: MultihashSet, older?: MultihashSet) {
     this.#counted = counted
     this.#older = older
@@ -153,7 +189,10 @@ class Walk {
     return this.#bytes
   }
 
-  /** Returns undefined for a block that is known to have no links. */
+  /**
+   * Counts a block and returns its bytes. Returns undefined, without reading the block, if it is known to have no
+   * links.
+   */
   async #visit(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const { getBlock, count, leafBytes, maxBlocks = MAX_BLOCKS } = this.#init
     if (Math.max(this.#seen.size, this.#counted.size) > maxBlocks)
@@ -162,7 +201,7 @@ class Walk {
     this.#step(inline?.length ?? 0)
     if (inline !== undefined) return inline
     assertHashKnown(cid)
-    // Before the read, so that many links to one leaf cause one read.
+    // Mark the block before reading it, so that many links to the same leaf cause only one read.
     const isNew = this.#counted.add(cid)
     if (!isNew && isLeafCodec(cid)) return undefined
     const known = leafBytes?.(cid)

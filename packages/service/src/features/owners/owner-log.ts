@@ -1,4 +1,7 @@
-/** Commits the commands of owners (`state/owner-ops.ts`), and turns their results into the errors of the API. A pin is removed with `logUnpin`. */
+/**
+ * Commits the commands that change owners and their claims (`state/owner-ops.ts`), and turns refusals into API errors.
+ * Removing a single pin is not here, because it uses `logUnpin` of the consensus.
+ */
 
 import { type AbortOptions, pause } from '@quorate/base'
 import {
@@ -19,7 +22,10 @@ import { type OwnedContent, ownClaim } from '../../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owner-ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
-/** The leftovers of one command. */
+/**
+ * Maximum number of leftovers in one command. A leftover is content that its owner has stopped claiming but that
+ * members may still store.
+ */
 const SWEPT_AT_ONCE = 1024
 
 export interface OwnerLogComponents {
@@ -28,11 +34,18 @@ export interface OwnerLogComponents {
     'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
   >
   readonly state: Pick<PinsetState, 'owners' | 'names'>
-  /** How long the removal of an owner waits for the members to delete its content. @default 0 */
+  /**
+   * How long the removal of an owner waits for the members to delete the owner's content.
+   *
+   * @default 0
+   */
   readonly sweepMs?: number
 }
 
-/** Each method resolves once this peer can read the change. All throw the `ApiError` `not-ready` below feature level 9, and `owner-not-found`. */
+/**
+ * Each writing method resolves once the change can be read on this peer. It can throw an `ApiError` with the code
+ * `not-ready` if the feature level is below 9, or `owner-not-found`.
+ */
 export class OwnerLog {
   readonly #parts: OwnerLogComponents
 
@@ -40,10 +53,14 @@ export class OwnerLog {
     this.#parts = components
   }
 
-  /** @throws {ApiError} `owner-exists` */
+  /**
+   * Creates an owner.
+   *
+   * @throws {ApiError} `owner-exists`
+   */
   async create(owner: string, limits: OwnerLimits, createdMs: number, call: WriteOptions = {}): Promise<void> {
     await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
-    // If this fails, the leader does it a moment later.
+    // Start counting the owner's leftovers. If this fails, the leader's sweeper does it a moment later.
     if (this.canSweep()) await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
   }
 
@@ -52,9 +69,10 @@ export class OwnerLog {
   }
 
   /**
-   * First ends the owner's trash and its uploads without a pin, which may be too many for one command.
+   * Removes an owner. Its trash entries and its uploads without a pin are removed first, in separate commands, because
+   * there may be too many for one.
    *
-   * @param call - `purgeTrash`: also if they still keep content
+   * @param call - with `purgeTrash`, those entries and uploads are removed even if they are still keeping content
    * @throws {ApiError} `owner-in-use`
    */
   async remove(
@@ -86,7 +104,8 @@ export class OwnerLog {
     }
     for await (const all of state.owners.contentPages(owner, own)) {
       if (!isIdle()) break
-      // What the owner has added since the check stays, and the log then refuses the removal.
+      // Leave anything that the owner has added since the check above. The state machine then refuses to remove the
+      // owner.
       const page = purgeTrash ? all : all.filter((content) => !isKept(content))
       await this.purge(
         owner,
@@ -98,7 +117,7 @@ export class OwnerLog {
         uploads.map(({ cid }) => cid),
         { ...own, claimant }
       )
-      // Their successors are gone, so the leader would release them in a moment.
+      // Release superseded claims now. Their successors are gone, so the leader would release them shortly anyway.
       for (const { cid, claims } of page)
         for (const claim of claims.filter(successorOf))
           await consensus.logUnpins([cid], { ...own, claimant: claim.claimant })
@@ -118,22 +137,26 @@ export class OwnerLog {
     }
   }
 
-  /** Whether all servers know leftovers. They came with the same feature level as superseded claims. */
+  /** Whether all servers support leftovers. They were introduced at the same feature level as superseded claims. */
   canSweep(): boolean {
     return this.#parts.consensus.hasSuperseded()
   }
 
-  /** Records which leftovers the members have deleted. The first call for an owner also starts the counting, so the list may be empty. */
+  /**
+   * Records which leftovers the members have deleted. The first call for an owner also starts the counting of its
+   * leftovers, so a call with an empty list is useful too.
+   */
   async sweep(owner: string, swept: readonly SweptLeftover[], call: AbortOptions = {}): Promise<void> {
     for (let at = 0; at === 0 || at < swept.length; at += SWEPT_AT_ONCE)
       await this.#commit({ kind: 'owner-sweep', owner, swept: swept.slice(at, at + SWEPT_AT_ONCE) }, call)
   }
 
   /**
-   * Makes claims with one command, so they must be at most `batchLimits.changes`, and fit into an entry of the log.
+   * Commits claims in a single command. There must be at most `batchLimits.changes` of them, and they must fit into one
+   * log entry.
    *
-   * @param call - `isUnlimited`: the quota and `maxPins` are not checked
-   * @returns why each was refused, in their order; undefined for each that is pinned or pending
+   * @param call - with `isUnlimited`, the quota and `maxPins` are not checked
+   * @returns for each claim, in order, the reason why it was refused, or undefined if it is now pinned or pending
    */
   async claim(
     owner: string,
@@ -154,10 +177,10 @@ export class OwnerLog {
   }
 
   /**
-   * Makes a pending pin pinned or failed. Does nothing if the owner has changed or removed it.
+   * Marks a pending pin as pinned or failed. Does nothing if the owner has changed or removed the pin in the meantime.
    *
-   * @param pin - the pending pin, with the allocations that it is to get
-   * @throws {ApiError} `rate-limited` if it stays pending until earlier replacements have ended
+   * @param pin - the pending pin, with the allocations that it should get
+   * @throws {ApiError} `rate-limited` if the pin must stay pending until earlier replacements have finished
    */
   async settle(owner: string, pin: Pin, result: Measurement, call: AbortOptions = {}): Promise<void> {
     const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
@@ -171,12 +194,18 @@ export class OwnerLog {
     if (!outcome.ok && outcome.code === 'REPLACEMENTS_WAITING') throw new ApiError('rate-limited', outcome.message)
   }
 
-  /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */
+  /**
+   * Deletes entries from the owner's trash, so that their content is not kept any longer. An entry is skipped if a
+   * newer removal of the same CID has replaced it.
+   */
   async purge(owner: string, removed: readonly TrashEntry[], call: AbortOptions = {}): Promise<void> {
     await purgeEntries(this.#parts.consensus, removed, call, owner)
   }
 
-  /** Lets a claim keep the pin that it replaces, if all servers can. */
+  /**
+   * Adds `sharedBytes` to a claim that replaces a pin, which keeps the old pin as a superseded claim. This is done only
+   * if all servers support superseded claims.
+   */
   #superseding({ sharedBytes = 0, ...claim }: NewClaim): NewClaim {
     return claim.replaces !== undefined && this.#parts.consensus.hasSuperseded() ? { ...claim, sharedBytes } : claim
   }

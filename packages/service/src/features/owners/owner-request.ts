@@ -1,4 +1,7 @@
-/** Turns the request of an owner into the pin of its claim. The result and the errors depend on no other holder, except for the choice of peers. */
+/**
+ * Turns an owner's request into the pin for its claim. The result and the errors must not reveal other claimants of the
+ * same CID, so only the choice of peers depends on them.
+ */
 
 import {
   ApiError,
@@ -30,7 +33,7 @@ export interface OwnerRequestsComponents extends Pick<ServerParts, 'allocate' | 
 
 export interface Requester {
   readonly name: string
-  /** 0: no limit. */
+  /** Maximum number of copies of a pin, or 0 for no limit. */
   readonly maxCopies: number
 }
 
@@ -44,10 +47,10 @@ export class OwnerRequests {
   }
 
   /**
-   * Returns the claim, without allocations.
+   * Returns the pin for the owner's claim, without allocations.
    *
-   * @param own - the owner's pin of this CID
-   * @param source - the owner's pin that `pinUpdate` names
+   * @param own - the owner's existing pin of this CID
+   * @param source - the owner's pin that the option `pinUpdate` refers to
    */
   prepare(owner: Requester, { cid, options, stated }: PinRequest, own?: Pin, source?: Pin): Pin {
     const refusal = refusalOf(owner.name, options)
@@ -71,7 +74,11 @@ export class OwnerRequests {
     return { ...pin, allocations: [] }
   }
 
-  /** Lowers the replication factors, and their defaults, to `maxCopies`. In place of every peer, the minimum is what the cluster can give. */
+  /**
+   * Limits the replication factors to the owner's `maxCopies`, after filling in the cluster's defaults. A factor of -1,
+   * which means every peer, becomes `maxCopies`. If the minimum was -1, it is also limited to the number of members
+   * that can hold pins.
+   */
   capped<T extends Factors>({ maxCopies }: Requester, asked: T): T {
     if (maxCopies === 0) return asked
     const { replication, holderCount } = this.#parts
@@ -84,16 +91,17 @@ export class OwnerRequests {
     return { ...asked, replicationFactorMin: least, replicationFactorMax: most }
   }
 
-  /** Whether the request asks for every peer, which needs no more than one that is up. */
+  /** Whether the request asks for a copy on every peer. Such a request succeeds as long as one peer is up. */
   asksForAll({ replicationFactorMin }: Factors): boolean {
     return (replicationFactorMin || this.#parts.replication.replicationFactorMin) === -1
   }
 
   /**
-   * Chooses the peers of a claim, and prefers those that hold the content.
+   * Allocates peers to a claim, preferring peers that already hold the content.
    *
-   * @param holders - the allocations of the cluster's pin
-   * @param choice - `placed`: the peers that an upload has chosen. `isLenient`: one peer is enough for the moment
+   * @param holders - the allocations of the cluster's existing pin of this CID
+   * @param choice - `placed` lists the peers that an upload has already chosen. With `isLenient`, a single peer is
+   *   enough for now
    * @throws {NotEnoughAllocationsError}
    */
   allocated(
@@ -113,12 +121,17 @@ export class OwnerRequests {
     try {
       return { ...pin, allocations: this.#parts.allocate({ ...request, existing: { ...pin, allocations: holders } }) }
     } catch {
-      // The numbers in that error would tell that another holder has the CID.
+      // Try again without the existing pin, because the numbers in the first error would reveal that another claimant
+      // has pinned this CID.
       return { ...pin, allocations: this.#parts.allocate({ ...request, existing: undefined }) }
     }
   }
 
-  /** The claim of a version or a follow. @param options - `userAllocations` are those that an upload has chosen */
+  /**
+   * Returns the allocated pin for a version or a follow.
+   *
+   * @param options - its `userAllocations` are the peers that an upload has chosen, not a choice of the owner
+   */
   ofSeries(owner: Requester, cid: CidString, options: PinOptions, holders: readonly PeerIdString[]): Pin {
     const pin = this.prepare(owner, { cid, options: { ...options, userAllocations: [] } })
     return this.allocated(pin, holders, { placed: options.userAllocations, isLenient: this.asksForAll(options) })
@@ -135,7 +148,12 @@ export function refusalOf(owner: string, options: PinOptions): ApiError | undefi
   return options.userAllocations.length > 0 ? forOperators(owner, 'choose the peers of a pin') : undefined
 }
 
-/** Only the defaults and -1 are lowered to the limit. @throws {InvalidPinError} if the request names more copies */
+/**
+ * Refuses a request that explicitly asks for more copies than the owner may have. Only default factors and -1 are
+ * silently lowered to the limit.
+ *
+ * @throws {InvalidPinError}
+ */
 export function refuseCopies({ name, maxCopies }: Requester, options: Factors): void {
   const copies = Math.max(options.replicationFactorMin, options.replicationFactorMax)
   if (maxCopies > 0 && copies > maxCopies)

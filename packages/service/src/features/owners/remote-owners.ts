@@ -1,3 +1,8 @@
+/**
+ * Owners and their claims on a client, which sends every operation to a server (`answer-owners.ts`). As in
+ * `remote-pins.ts`, a read never returns an older state than the client has seen, and a write is applied only once.
+ */
+
 import { ApiError, type TrashSelection } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '@quorate/ports'
 import { asApiError, type Terms } from '../../client-role/server-link.ts'
@@ -12,17 +17,23 @@ import { HEARTBEAT_MS } from './answer-owners.ts'
 import { ownerMethods as methods } from './calls.ts'
 
 const TERMS: Terms = { ifOff: OWNERS_ARE_OFF }
-/** A server may read a long list, or wait for the peers, before it has something to say. */
+/**
+ * The timeout is long, because a server may have to read a long list or wait for other peers before it sends the first
+ * row.
+ */
 const SLOW: Terms = { ...TERMS, timeoutMs: 120_000 }
 const PAGE_ROWS = 256
 const PAGE_BYTES = 64 * 1024
-/** Each reader of changes holds one of the 256 calls that a server accepts from a client. */
+/**
+ * Limits on the concurrent readers of changes. Each reader occupies one of the 256 calls that a server accepts from a
+ * client.
+ */
 const MAX_READERS = { ofOwner: 16, inAll: 128 } as const
 
 export function remoteOwners(parts: ServerCalls): OwnersApi {
   const { link, seen, pins } = parts
   return {
-    /** If the server fails, the next one begins again. */
+    /** If the server fails, the list is read from the start at the next server. */
     async *list(call = {}) {
       const all = await link.collect('list the owners', methods.list, { after: seen.index }, call, TERMS)
       for (let from = 0; from < all.length; from += PAGE_ROWS) yield all.slice(from, from + PAGE_ROWS)
@@ -34,7 +45,7 @@ export function remoteOwners(parts: ServerCalls): OwnersApi {
     set: async (owner, changes, call) =>
       (await pins.write('change an owner', methods.set, { owner, changes }, { ...call, ...TERMS })).owner,
     async remove(owner, { purgeTrash = false, ...call } = {}) {
-      // A server of an earlier release would purge the trash without a confirmation.
+      // Check the trash here, because a server of an older release would purge it without confirmation.
       if (!purgeTrash) {
         for await (const page of remoteOwnerClaims(parts).trashed(owner, { cids: [] }, call)) {
           const kept = page.find(keepsContent)
@@ -66,7 +77,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
       const { found } = await link.call('read a pin', methods.pin, request, call, TERMS)
       return found && decodeOwned(found)
     },
-    /** If the server fails, the next one continues after the last pin. */
+    /** If the server fails, the next server continues after the last pin received. */
     async *pages(owner, { after: last, consistency, ...call } = {}) {
       let page: OwnedPin[] = []
       let bytes = 0
@@ -83,7 +94,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
     },
     async claim(owner, all, call) {
       const results: (OwnedPin | Error)[] = []
-      // In turn, because a later request may be about the same CID.
+      // Send the batches one after another, because a later request may be about the same CID.
       for (let from = 0; from < all.length; from += MAX_PINS_AT_ONCE) {
         const requests = all.slice(from, from + MAX_PINS_AT_ONCE)
         const answer = await pins.write('pin', methods.claim, { owner, requests }, { ...call, ...TERMS })
@@ -103,7 +114,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
         yield [{ pin, removedAtMs, keptUntilMs, by }]
       }
     },
-    /** If the server fails, the next one restores the rest. */
+    /** If the server fails, the next server restores the remaining pins. */
     async *restore(owner, selection, call = {}) {
       const rows = link.stream('restore pins', methods.restore, () => requestOf(owner, selection), call, SLOW)
       for await (const { index, ...restored } of rows) {
@@ -123,7 +134,10 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
   }
 }
 
-/** If the server fails, the next one continues after the last complete group of changes. */
+/**
+ * Streams the changes of an owner's pins from a server. If the server fails, the next server continues after the last
+ * complete group of changes.
+ */
 function remoteChanges({ link, seen }: ServerCalls): OwnerClaims['changes'] {
   const readers: string[] = []
   async function* read(owner: string, after: number, signal: AbortSignal): AsyncGenerator<readonly OwnedChange[]> {

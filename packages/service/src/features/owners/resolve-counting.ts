@@ -1,4 +1,7 @@
-/** Resolves a path for an owner. The node keeps the folders that it fetches on the way, so they count as the owner's waste (`room.ts`). */
+/**
+ * Resolves a path on behalf of an owner. The IPFS node stores the folders that it fetches along the path, although
+ * nobody claims them. So these blocks are charged to the owner as waste, which is rate-limited (see `room.ts`).
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, parseContentPath } from '@quorate/client/api'
@@ -30,7 +33,7 @@ export async function resolveCounting(
     isFetching = false
     return bytes
   }
-  // The node has the last word on a path that is wrong or denied.
+  // Report only a failed fetch here. For a wrong or denied path, the IPFS node below gives the proper error.
   await resolvePath([first, ...segments].join('/'), read, signal).catch((error: unknown) => {
     if (isFetching) throw error
   })

@@ -1,9 +1,14 @@
 /**
- * What the running uploads and fetches of each owner may still store at this peer. The log decides about the quota when a claim commits. This stops
- * content earlier, while it arrives.
+ * Limits how much the running uploads and fetches of each owner may store on this peer. The state machine enforces the
+ * quota when a claim is committed. This file stops content earlier, while it is still arriving. Each upload or fetch
+ * gets a *room*, which counts its bytes against the owner's remaining quota.
  *
- * The members delete the blocks of an upload that get no claim, and the owner waits while they have too much to delete. Other blocks without a claim
- * are the owner's *waste*. One quota of it is forgotten in each hour, and with more than two quotas the owner has to wait too.
+ * If blocks of an upload end up without a claim, the members delete them. While too much is waiting to be deleted, the
+ * owner's new requests have to wait.
+ *
+ * All other blocks without a claim are the owner's *waste*. The waste counter drains at one quota per hour, and the
+ * owner's requests are refused while it exceeds two quotas. With a 10 GB quota, an owner that has wasted 25 GB can
+ * upload again after 30 minutes.
  */
 
 import { type AbortOptions, Backoff } from '@quorate/base'
@@ -14,18 +19,27 @@ import { MAX_DISCARDED_BLOCKS } from '../../cluster/rpc/schemas.ts'
 import type { UnclaimedBlocks } from './arrived-blocks.ts'
 
 const HOUR_MS = 3_600_000
-/** A smaller quota counts as this one for the waste, because it cannot fill a disk. With Kubo every refused upload is waste. */
+/**
+ * For the waste limit, a smaller quota is raised to this value, because so little data cannot fill a disk. The value is
+ * higher with Kubo, where every refused upload becomes waste.
+ */
 const LEAST_WASTE_QUOTA = { embedded: 16e6, kubo: 1e9 } as const
-/** An owner waits while the members have more than two quotas to delete, or this much if that is more. */
+/**
+ * An owner has to wait while the members have more than twice its quota left to delete, but never for less than this
+ * many bytes.
+ */
 const LEAST_LEFTOVER_BYTES = 2e6
 const LEFTOVER_WAIT_MS = 20_000
-/** What a node stores for a block besides its bytes. */
+/** Estimated disk space that an IPFS node needs for each block in addition to its bytes. */
 const BLOCK_OVERHEAD_BYTES = 128
-/** Of all owners. Further blocks are waste. */
+/**
+ * Maximum number of blocks that are being deleted at a time, for all owners together. Blocks beyond this limit count as
+ * waste instead.
+ */
 const MAX_DISCARDING_BLOCKS = 200_000
 
 export class NoRoomError extends ApiError {
-  /** The content would have fitted so far, without the owner's other uploads and fetches. */
+  /** True if the content received so far would have fitted without the owner's other running uploads and fetches. */
   readonly isShared: boolean
 
   constructor({ name, bytes, quotaBytes }: Owner, ownBytes: number, otherBytes: number, replacedBytes = 0) {
@@ -40,17 +54,19 @@ export class NoRoomError extends ApiError {
   }
 }
 
-/** What the requests of one owner share. */
+/** The accounting that all running requests of one owner share. */
 interface Account {
   owner: Owner
-  /** The sum over its open rooms. */
+  /** Total bytes counted by the owner's open rooms. */
   takenBytes: number
   rooms: number
-  /** Claims that are being committed. Their bytes may be in `owner` and in `takenBytes`. */
+  /**
+   * The commits that are in progress. Their bytes may briefly be counted twice, in `owner.bytes` and in `takenBytes`.
+   */
   readonly commits: Set<Promise<unknown>>
-  /** When all of its waste is forgotten, by the clock of `Rooms`. */
+  /** The time at which the owner's waste counter will have drained to zero, on the clock of `Rooms`. */
   wasteUntilMs: number
-  /** What the members are deleting of its uploads at this peer. */
+  /** Bytes from the owner's uploads to this peer that the members are currently deleting. */
   discardingBytes: number
 }
 
@@ -65,7 +81,7 @@ export class Rooms {
   readonly #canDiscard: boolean
   readonly #now: () => number
   #discardingBlocks = 0
-  /** Of the owners that have open rooms or waste. */
+  /** The accounts by owner name. An owner has one only if it has open rooms or has had waste. */
   readonly #accounts = new Map<string, Account>()
 
   constructor(owners: Pick<OwnersApi, 'get' | 'discard'>, { canDiscard, now = () => performance.now() }: RoomsInit) {
@@ -75,8 +91,12 @@ export class Rooms {
   }
 
   /**
-   * @param wastedBytes - what earlier attempts have left of the same content. It is not waste a second time
-   * @throws {ApiError} `rate-limited` if the owner has too much waste, or if the members do not delete its leftovers in time
+   * Opens a room for one upload or fetch.
+   *
+   * @param wastedBytes - the waste that earlier attempts at the same content have caused. It is not counted a second
+   *   time
+   * @throws {ApiError} `rate-limited` if the owner has too much waste, or if the members do not delete its unclaimed
+   *   content in time
    */
   async open(name: string, call: AbortOptions, wastedBytes = 0): Promise<Room> {
     const owner = await this.#whenSwept(name, call)
@@ -133,7 +153,11 @@ export class Rooms {
     }
   }
 
-  /** Goes on after the request has ended. Never rejects. @returns whether the blocks were deleted */
+  /**
+   * Asks the members to delete blocks. This continues after the owner's request has ended, and never rejects.
+   *
+   * @returns whether the blocks were deleted
+   */
   async #discard(account: Account, blocks: readonly Uint8Array[], bytes: number): Promise<boolean> {
     if (!this.#canDiscard || this.#discardingBlocks + blocks.length > MAX_DISCARDING_BLOCKS) return false
     this.#discardingBlocks += blocks.length
@@ -153,19 +177,28 @@ export class Rooms {
 
 type OnClosed = (unclaimedBytes: number, listed: UnclaimedBlocks | undefined) => void
 
-/** The share of one upload or fetch. The caller must dispose of it. */
+/** Counts the bytes of one upload or fetch against the owner's quota. Whoever opens a room must dispose of it. */
 export class Room implements Disposable {
   readonly #account: Account
   readonly #read: () => Promise<Owner>
   readonly #onClosed: OnClosed
-  /** All that has arrived, and the parts of it that are in the account and that were claimed. */
+  /**
+   * Total bytes received. `#takenBytes` is the part that is counted in the account, and `#claimedBytes` is the part
+   * that has been claimed.
+   */
   #bytes = 0
   #takenBytes = 0
   #claimedBytes = 0
   #failure: NoRoomError | undefined
-  /** The size of the version that the content replaces. This much may arrive without room, because the log judges the usage after the replacement. */
+  /**
+   * The size of the older version that this content replaces. This many bytes may arrive without being counted, because
+   * the state machine checks the quota against the usage after the replacement.
+   */
   replacedBytes = 0
-  /** Set by an upload: its blocks without a claim, and how many there are besides those that are listed. */
+  /**
+   * Set by an upload. It returns the upload's unclaimed blocks, and the number of further unclaimed blocks that are not
+   * in that list.
+   */
   unclaimed: (() => UnclaimedBlocks & { readonly unlisted: number }) | undefined
 
   constructor(account: Account, read: () => Promise<Owner>, onClosed: OnClosed) {
@@ -178,15 +211,16 @@ export class Room implements Disposable {
     return this.#account.owner
   }
 
-  /** What has arrived. */
+  /** Total bytes received. */
   get bytes(): number {
     return this.#bytes
   }
 
   /**
-   * Counts a block.
+   * Counts a block against the quota.
    *
-   * @param isStored - whether the cluster has the block already. If so, it may pass the limit, because the owner may be sending content again
+   * @param isStored - returns whether the cluster already has the block. Such a block may exceed the quota, because the
+   *   owner may be uploading content that it has already been charged for
    * @throws {NoRoomError}
    */
   async take(length: number, isStored?: () => Promise<boolean>): Promise<void> {
@@ -198,7 +232,7 @@ export class Room implements Disposable {
       this.owner.quotaBytes === 0 || this.owner.bytes + account.takenBytes + bytes <= this.owner.quotaBytes
     if (!fits() && account.commits.size > 0) await Promise.allSettled(account.commits)
     const isAgain = !fits() && this.#bytes + bytes <= this.owner.bytes && (await isStored?.()) === true
-    // The owner may have removed something, or got a larger quota.
+    // Read the owner again before refusing, because it may have removed content or been given a larger quota.
     if (!isAgain && !fits() && this.#failure === undefined) account.owner = await this.#read()
     if (!isAgain && !fits())
       this.#failure ??= new NoRoomError(
@@ -208,7 +242,7 @@ export class Room implements Disposable {
         this.replacedBytes
       )
     if (this.#failure !== undefined) {
-      // At once, so that the others do not fail too.
+      // Release this room's bytes at once, so that the owner's other requests do not fail too.
       this.#giveBack()
       throw this.#failure
     }
@@ -218,7 +252,11 @@ export class Room implements Disposable {
     account.takenBytes += bytes
   }
 
-  /** Counts a block that will get no claim, and that needs no room. @throws {ApiError} `too-large` */
+  /**
+   * Counts a block that will never be claimed. It becomes waste, and is not checked against the quota.
+   *
+   * @throws {ApiError} `too-large`
+   */
   waste(length: number): void {
     this.#bytes += length + BLOCK_OVERHEAD_BYTES
     if (this.#bytes > LEAST_WASTE_QUOTA.embedded)
@@ -228,13 +266,16 @@ export class Room implements Disposable {
       )
   }
 
-  /** Runs the commit of claims with this many bytes. They then count in the usage, and not in this room. */
+  /**
+   * Runs `claim`, which commits claims of `bytes` bytes in total. Afterwards these bytes count in the owner's usage
+   * instead of in this room.
+   */
   async commit<T>(bytes: number, claim: () => Promise<T>): Promise<T> {
     const account = this.#account
     const committing = (async (): Promise<T> => {
       const result = await claim()
       this.#claimedBytes += bytes
-      // If the usage is not known, the log still checks it.
+      // A failed read can be ignored, because the state machine still enforces the quota.
       if (this.owner.quotaBytes > 0) account.owner = await this.#read().catch(() => account.owner)
       this.#giveBack(bytes)
       return result

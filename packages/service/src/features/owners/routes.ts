@@ -1,4 +1,6 @@
-/** The owners, `/owners`, and the one that calls, `/owner`. */
+/**
+ * The REST routes for owners. `/owners` manages all owners, and `/owner` describes the owner that makes the request.
+ */
 
 import { ApiError, routes } from '@quorate/client/api'
 import type { RouteServer } from '@quorate/http'

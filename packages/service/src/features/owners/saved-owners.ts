@@ -1,6 +1,6 @@
 /**
- * Owners and their claims in a backup. A restore ignores the limits, because an owner may be above one that was lowered. The trash and uploads without a
- * pin are not saved.
+ * Saves owners and their claims in a backup, and restores them. A restore ignores the owners' limits, because an owner
+ * may legitimately exceed a limit that was lowered later. The trash and uploads without a pin are not saved.
  */
 
 import { type AbortOptions, asError, each, errorCode, errorMessage, threadTurns } from '@quorate/base'
@@ -30,24 +30,27 @@ import { keepsAllOf } from '../../state/removed-pin.ts'
 import type { OwnerLog } from './owner-log.ts'
 
 const VERSION = 1
-/** Commands that wait for the log at a time. */
+/** Maximum number of commands that are being committed at a time. */
 const AT_ONCE = 32
 const PINS_PER_TURN = 256
 
 export interface SavedOwnersComponents {
   readonly state: Pick<PinsetState, 'owners' | 'get'>
   readonly ownerLog: Pick<OwnerLog, 'create' | 'claim'>
-  /** Checks a saved pin, and chooses its peers. */
+  /** Validates a saved pin and allocates peers to it. */
   readonly allocated: (saved: Pin) => Pin
 }
 
-/** The owner's pin and versions of a CID are one line, as those of the operators are. A superseded claim is saved as a pin. */
+/**
+ * Returns what a backup saves of an owner's claims on one CID. The owner's pin and versions are merged into one entry,
+ * as for the operators. A superseded claim is saved as an ordinary pin.
+ */
 export function savedClaimOf(content: OwnedContent): SavedClaim | undefined {
   const pin = listedPin(content) ?? content.claims.find(successorOf)?.pin
   return pin && { owner: content.owner, pin, bytes: content.bytes }
 }
 
-/** Yields JSON for each owner, and for each pin that is pending or has failed. */
+/** Yields one line of JSON for each owner, and one for each pin that is pending or has failed. */
 export async function* saveOwners({ state }: SavedOwnersComponents, call: AbortOptions): AsyncGenerator<string> {
   for (const name of state.owners.names()) {
     const owner = state.owners.all.get(name)
@@ -60,13 +63,19 @@ export async function* saveOwners({ state }: SavedOwnersComponents, call: AbortO
   }
 }
 
-/** The owner's own pin, unless it has expired. */
+/**
+ * Returns the owner's direct claim on the content, as opposed to a version or a follow. Returns undefined if there is
+ * none or it has expired.
+ */
 function lastingPin(content: OwnedContent | undefined): Pin | undefined {
   const pin = content && ownClaim(content, ownerClaimant(content.owner))
   return pin && !isExpired(pin) ? pin : undefined
 }
 
-/** The cluster's pin, if the owner has pinned all of its content. A version may go at any time, so a restore must not skip it. */
+/**
+ * For each owner and CID, returns the cluster's pin if that owner already has its own recursive pin, so that a restore
+ * can skip the content. A version does not count, because it may be removed at any time.
+ */
 export async function findClaimed(
   { state }: SavedOwnersComponents,
   asked: readonly { readonly owner: string; readonly cid: CidString }[]
@@ -83,7 +92,11 @@ export async function findClaimed(
   return found
 }
 
-/** @returns for each claim the cluster's pin, or why it was refused */
+/**
+ * Restores the saved claims of owners.
+ *
+ * @returns for each claim, the cluster's pin or the reason why the claim was refused
+ */
 export async function restoreClaims(
   parts: SavedOwnersComponents,
   saved: readonly SavedClaim[],
@@ -92,11 +105,12 @@ export async function restoreClaims(
   const { state, allocated } = parts
   const outcomes = await claimMissing(parts, saved, call, async ({ pin, bytes }, content) => {
     const own = lastingPin(content)
-    // The mark of a version says that the owner had no pin of its own when it was saved.
+    // If the saved pin is marked as a version or a follow, the owner had no pin of its own at backup time. Any existing
+    // claim of the owner may then satisfy it.
     const present = content !== undefined && isManaged(pin) ? listedPin(content) : own
     if (present !== undefined && !isExpired(present) && keepsAllOf(present, pin)) return undefined
     const holders = (await state.get(pin.cid))?.allocations ?? []
-    // A direct pin keeps its name and metadata.
+    // Merge with the owner's existing direct pin, so that its name and metadata are kept.
     const wanted = own === undefined ? pin : merge([own, pin])
     return { pin: allocated({ ...wanted, allocations: holders.length > 0 ? holders : pin.allocations }), bytes }
   })
@@ -110,9 +124,10 @@ export async function restoreClaims(
 }
 
 /**
- * Adds the owners and the waiting pins that are missing. An owner that exists keeps its limits. A pin that had failed is tried again.
+ * Restores the owners and the pending pins that are missing. An existing owner keeps its current limits. A pin that had
+ * failed is tried again.
  *
- * @returns sentences for the user
+ * @returns messages for the user
  */
 export async function restoreOwners(
   parts: SavedOwnersComponents,
@@ -146,8 +161,10 @@ export async function restoreOwners(
 }
 
 /**
- * @param plan - returns undefined if the owner needs no claim
- * @returns for each whether a claim was made, or why it was refused
+ * Commits the claims that `plan` asks for, in batches for each owner.
+ *
+ * @param plan - returns the claim for a saved pin, or undefined if none is needed
+ * @returns for each saved pin, whether a claim was made, or the reason why it was refused
  */
 async function claimMissing<Saved extends { readonly owner: string; readonly pin: Pin }>(
   { state, ownerLog }: SavedOwnersComponents,
@@ -182,7 +199,11 @@ async function claimMissing<Saved extends { readonly owner: string; readonly pin
   return outcomes
 }
 
-/** @throws {BadRequestError} */
+/**
+ * Parses the lines that `saveOwners` has written, given as a JSON array.
+ *
+ * @throws {BadRequestError}
+ */
 function readRows(json: string): readonly { owner: string; record: Owner | undefined; pin: Pin | undefined }[] {
   try {
     const rows = parseJson(json, 'the text')

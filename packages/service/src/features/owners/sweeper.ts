@@ -1,6 +1,9 @@
 /**
- * The worker `leftovers`: it lets the members delete content that owners no longer claim, so that it cannot serve as free hosting (decision 0074).
- * The leader does this for the leftovers in the log. Every server does it for the blocks of refused uploads that it is given.
+ * The worker `leftovers`. A *leftover* is content that its owner has stopped claiming but that members may still store.
+ * This worker makes the members delete leftovers, so that the cluster cannot be used as free hosting (decision 0074).
+ *
+ * The leader handles the leftovers that are recorded in the replicated state. In addition, every server handles the
+ * blocks of refused uploads that are passed to its `discard` method.
  */
 
 import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
@@ -14,14 +17,20 @@ import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'
 
-/** The shortest pause between two rounds. It also lets the holders end the upload whose blocks are to be discarded. */
+/**
+ * Minimum pause between two rounds. It also gives the holders time to finish an upload whose blocks are about to be
+ * deleted.
+ */
 const LOOK_MS = 500
-/** A round reads all pins on every member, so the pause after it is this many times as long as the round. */
+/**
+ * The pause after a round is this many times the round's duration. Rounds are expensive, because each reads all pins on
+ * every member.
+ */
 const PAUSE_FACTOR = 3
 const LONGEST_PAUSE_MS = 10_000
-/** The pause before the members are asked again about content that one of them could not delete. It doubles each time. */
+/** The pause before retrying content that a member could not delete. It doubles with each retry. */
 const RECHECK_MS = { first: 2000, longest: 10 * 60_000 } as const
-/** A member that only stores cannot delay a round for longer. */
+/** The timeout for a storing member, which limits how long such a member can delay a round. */
 const STORING_MS = 30_000
 const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
 
@@ -34,7 +43,7 @@ export interface SweeperComponents extends Pick<ServerParts, 'state' | 'isLeader
 interface Found extends PinRoot, Leftover {
   readonly owner: string
   readonly isAbandoned: boolean
-  /** The leader may be fetching it again. */
+  /** Whether the owner has a pending pin of this CID. The leader may then be fetching the content again. */
   readonly isPending: boolean
 }
 
@@ -43,7 +52,10 @@ interface Queued {
   readonly resolve: (canDelete: boolean) => void
 }
 
-/** How much of its leftovers an owner has beyond the room that its quota leaves. */
+/**
+ * Returns how many bytes of an owner's leftovers do not fit into its unused quota. With a quota of 10 GB, 7 GB pinned
+ * and 5 GB of leftovers, that is 2 GB.
+ */
 const excessOf = ({ quotaBytes, bytes, leftoverBytes }: StoredOwner): number =>
   quotaBytes === 0 ? 0 : Math.min(leftoverBytes, bytes + leftoverBytes - quotaBytes)
 
@@ -52,10 +64,10 @@ const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
 export class Sweeper extends LoopWorker {
   readonly #parts: SweeperComponents
   readonly #queue: Queued[] = []
-  /** By `performance.now()`. */
+  /** When failed deletions are next retried, on the clock of `performance.now()`. */
   #recheckAtMs = 0
   #rechecks = 0
-  /** The members that were alive at the last recheck. */
+  /** The IDs of the members that were alive at the last retry, joined with commas. */
   #alive = ''
 
   constructor(components: SweeperComponents) {
@@ -63,7 +75,10 @@ export class Sweeper extends LoopWorker {
     this.#parts = components
   }
 
-  /** See `OwnersApi.discard`. The blocks are deleted even if the caller does not wait. */
+  /**
+   * Implements `OwnersApi.discard`. The blocks are queued for the next round, and are deleted even if the request is
+   * aborted.
+   */
   async discard(blocks: readonly Uint8Array[], _call?: AbortOptions): Promise<boolean> {
     const queued = this.#queue.reduce((sum, { blocks }) => sum + blocks.length + 1, blocks.length)
     if (queued > MAX_QUEUED_BLOCKS || this.tasks.signal.aborted)
@@ -90,16 +105,17 @@ export class Sweeper extends LoopWorker {
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
     const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
     if (!isDue && this.#queue.length === 0) {
-      // For example, this server has lost the lead in the middle of a round.
+      // Clear an earlier failure, because no work is left. The failure may, for example, have been a loss of leadership
+      // during a round.
       if (this.status().state === 'failing') this.activity.finish()
       return
     }
     if (isRecheck) {
-      // A member that has just returned may not be ready yet.
+      // Restart the backoff if the members have changed, because a member that has just returned may not be ready yet.
       this.#planRecheck(alive.join() === this.#alive ? this.#rechecks + 1 : 0)
       this.#alive = alive.join()
     }
-    // So that the large uploads of one owner do not delay the others.
+    // Take the smallest requests first, so that one owner's large uploads do not delay the others.
     this.#queue.sort((a, b) => a.blocks.length - b.blocks.length)
     const taken: Queued[] = []
     for (let room = MAX_DISCARDED_BLOCKS; room >= (this.#queue[0]?.blocks.length ?? Infinity); ) {
@@ -132,7 +148,10 @@ export class Sweeper extends LoopWorker {
     this.#recheckAtMs = performance.now() + backoffMs(RECHECK_MS.first, RECHECK_MS.longest, count)
   }
 
-  /** A member that cannot delete must not block an owner. Its leftovers then stay in the log without their bytes. */
+  /**
+   * Asks one member to delete content. If the member is down or fails, all roots are reported as remaining. These
+   * leftovers then stay in the state with a size of 0, so that the member does not block their owner.
+   */
   async #ask(member: Member, content: Discard, { signal }: Required<AbortOptions>): Promise<Discarded> {
     using deadline = new Deadline(member.storing === undefined ? DISCARD_MS : STORING_MS, signal)
     try {
@@ -144,7 +163,10 @@ export class Sweeper extends LoopWorker {
     return { remaining: [...content.roots.keys()], canDelete: false }
   }
 
-  /** The leftovers to delete, the largest first, and the removed pins that a restore may still need. */
+  /**
+   * Chooses the work for a round. `due` lists the leftovers to delete, largest first. `spared` lists removed pins whose
+   * blocks must be kept, because they may still be restored from a trash.
+   */
   async #choose(
     isDue: boolean,
     isRecheck: boolean,
@@ -161,7 +183,7 @@ export class Sweeper extends LoopWorker {
     const decide = (): void => {
       const owner = own[0] && state.owners.all.get(own[0].owner)
       let excess = owner === undefined ? 0 : excessOf(owner)
-      // The oldest go first, so that a recent mistake can be undone.
+      // Delete abandoned leftovers first and then the oldest, so that a recent accidental removal can still be undone.
       for (const found of own.sort((a, b) => Number(b.isAbandoned) - Number(a.isAbandoned) || a.index - b.index)) {
         const isWanted = found.bytes === 0 ? isRecheck : found.isAbandoned || excess > 0
         if (isDue && isWanted && !found.isPending) {

@@ -1,16 +1,16 @@
-/** The calls between peers that deny, find and erase content. */
+/** Declares the calls between peers for denying, searching for and erasing content. */
 
 import * as z from 'zod'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { cid, count, encoded, MAX_CIDS, MAX_ROOTS, roots, stamp } from '../../cluster/rpc/schemas.ts'
 
-/** As in `client-methods.ts`. */
+/** The highest log index that the client has seen. The server applies the log up to this index before it answers. */
 const after = count
 const denialRequest = z.object({ cid, path: z.string(), reason: z.string(), by: z.string() })
 const denial = denialRequest.extend({ deniedAtMs: count, erased: z.boolean() })
 const written = z.object({ denial, index: count })
 
-/** With these calls, clients read and change the list of denied content at a server. */
+/** The calls with which clients read and change the list of denied content at a server. */
 export const denialMethods = {
   list: stream('Denials.list', 'member', { after }, denial),
   add: unary('Denials.add', 'member', { request: denialRequest, stamp, after }, written),
@@ -25,7 +25,7 @@ const blocks = z.array(encoded).max(MAX_CIDS)
 
 const committed = z.object({ index: count })
 
-/** The steps of an erasure. Clients make the first four calls at a server. */
+/** The calls for an erasure. The first four are calls from a client to a server. */
 export const erasureMethods = {
   begin: unary('Erasures.begin', 'member', { request: denialRequest, roots: rootCids, after }, committed),
   addBlocks: unary('Erasures.addBlocks', 'member', { cid, blocks, after }, committed),
@@ -36,7 +36,10 @@ export const erasureMethods = {
     committed
   ),
   listed: stream('Erasures.listed', 'member', { cid, after }, { erasedIndex: count, isComplete: z.boolean(), blocks }),
-  /** Whether the called peer has completed the erasure of this log index. It answers when that is known, or after a second. */
+  /**
+   * Asks a peer whether it has completed the erasure with this log index. The peer answers as soon as it has an
+   * outcome, or with `working` after about a second.
+   */
   progress: unary(
     'Erasures.progress',
     'member',
@@ -45,12 +48,18 @@ export const erasureMethods = {
   )
 } as const
 
-/** The search for the pins that contain a block. Members that only store neither make nor receive these calls. */
+/** The calls for finding the pins that contain a block. Storing members neither make nor receive these calls. */
 export const searchMethods = {
-  /** The search of the called peer (`features/takedown/search/local-search.ts`). */
+  /** Runs the search on the called peer only (`search/local-search.ts`). */
   here: stream('Search.here', 'member', { cid }, { found: z.array(cid).max(MAX_ROOTS), searched: count, total: count }),
-  /** For clients: the search of all members, in the JSON of `searchReportCodec`. */
+  /**
+   * Asks a server to search all members on behalf of a client. Each row is a report in the JSON format of
+   * `searchReportCodec`.
+   */
   everywhere: stream('Search.everywhere', 'member', { cid }, z.string()),
-  /** For clients: the roots of the removed pins, and of the pins of owners that are not in the pinset. */
+  /**
+   * Gives a client the roots that must be searched although they are not in the pinset: removed pins, and the pending,
+   * failed and leftover content of owners.
+   */
   unlisted: stream('Search.unlisted', 'member', z.null(), roots)
 } as const

@@ -1,6 +1,9 @@
 /**
- * Takes content down (decision 0069). `deny/` keeps the list of blocks that the cluster must not serve, `search/` finds
- * the pins that contain a block, and `erase/` removes those pins and wipes the blocks from the disks of all peers.
+ * The takedown feature (decision 0069).
+ *
+ * - `deny/` keeps the list of blocks that the cluster must not serve.
+ * - `search/` finds the pins that contain a block.
+ * - `erase/` removes those pins, and wipes the blocks from the disks of all peers.
  */
 
 import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi } from '@quorate/ports'
@@ -21,11 +24,12 @@ import { ClusterSearch } from './search/cluster-search.ts'
 import { createLocalSearch } from './search/local-search.ts'
 import { remoteSearch } from './search/remote-search.ts'
 
-// The deny list lasts as long as the process, and wraps the IPFS node before a role opens. So `agent/` creates it.
+// `agent/` creates these parts, because the deny list lasts for the whole process and must wrap the IPFS node before
+// the peer starts as a server or client.
 export { CurrentList } from './deny/current-list.ts'
 export { DenyFiles } from './deny/deny-files.ts'
 export { refusingConnector } from './deny/refusing-connector.ts'
-// For backups.
+// Used by the backups feature.
 export { readSavedDenials, restoreDenials, saveDenials } from './deny/saved-denials.ts'
 
 export const takedown: Feature = {

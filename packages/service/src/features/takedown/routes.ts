@@ -1,4 +1,4 @@
-/** The list of denied content: `/denials`. */
+/** The REST routes for denying and erasing content. */
 
 import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
 import { confirmAdmitted, type RouteServer } from '@quorate/http'

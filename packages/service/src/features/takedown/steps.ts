@@ -1,9 +1,14 @@
+/** Turns a long task into a generator, so that a streaming response can report progress while the task runs. */
+
 import { pause } from '@quorate/base'
 
 const STEP_MS = 500
 export const SILENCE_MS = 10_000
 
-/** Runs long work, and yields at its start and then twice a second, so that the caller can report progress. The work is aborted if the caller stops. */
+/**
+ * Runs a long task, and yields when it starts and then twice a second, so that the consumer can report progress. The
+ * task is aborted if the consumer stops iterating.
+ */
 export async function* stepsOf(
   work: (signal: AbortSignal) => Promise<void>,
   signal: AbortSignal | undefined
@@ -11,13 +16,13 @@ export async function* stepsOf(
   const ended = new AbortController()
   const aborted = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
   const running = work(aborted).finally(() => ended.abort())
-  // The error is thrown below.
+  // Prevent an unhandled rejection. The error is thrown by `await running` below.
   running.catch(() => undefined)
   try {
     do yield
     while (await pause(STEP_MS, aborted))
     signal?.throwIfAborted()
-    // The work may have found something before it failed.
+    // Yield once more, so that the consumer can report what the task found before it finished or failed.
     yield
     await running
   } finally {
@@ -25,7 +30,10 @@ export async function* stepsOf(
   }
 }
 
-/** Yields `sign` while long work runs, so that no proxy closes the connection. It begins late, because an error before it gets its own HTTP status. */
+/**
+ * Runs a long task and yields `sign` as a heartbeat, so that no proxy closes the idle connection. The heartbeats start
+ * only after `SILENCE_MS`, because an error can get its own HTTP status only while nothing has been sent.
+ */
 export async function* withSignsOfLife<Result, Sign>(
   work: (signal: AbortSignal) => Promise<Result>,
   sign: Sign,

@@ -1,4 +1,9 @@
-/** The worker `follows`: on the leader, it keeps the pins that follow a name up to date. All progress is in the state, so the next leader continues. */
+/**
+ * The worker `follows`, which runs on the leader and keeps each follow up to date. When a followed name points to new
+ * content, that content is pinned as the *successor*, and replaces the current pin once it has its copies.
+ *
+ * All progress is stored in the replicated state, so a new leader continues where the previous one stopped.
+ */
 
 import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
@@ -7,25 +12,31 @@ import { clusterClock, ownerIn } from '@quorate/ports'
 import type { FollowSeries, LocalFollows } from './local-follows.ts'
 
 const TICK_MS = 1000
-/** A name is looked up again when its TTL ends, within these limits. After a failure the pause doubles from the first to the second. */
+/**
+ * A name is looked up again when its TTL expires, but the pause is clamped to this range. After failures, the pause
+ * doubles from the shortest to the longest.
+ */
 const SHORTEST_PAUSE_MS = 5_000
 const LONGEST_PAUSE_MS = 5 * 60_000
-/** A successor that has no copies by then is reported. */
+/** If a successor still lacks its copies after this time, the follow reports a problem. */
 const OVERDUE_MS = 60_000
-/** For the operators, and again for all owners together. */
+/**
+ * Maximum number of concurrent checks. The operators have this limit, and all owners together have a separate limit of
+ * the same size.
+ */
 const MAX_RUNNING = 16
 const MAX_RUNNING_OF_OWNER = 2
 
 export interface FollowUpdaterComponents {
   readonly follows: LocalFollows
   readonly isLeader: () => boolean
-  /** Whether a pin has its minimum number of copies. */
+  /** Reports whether a pin has its minimum number of copies. */
   readonly copiesOf: (cid: CidString, options: AbortOptions, owner: string | undefined) => Promise<Verdict>
-  /** Unpins what no series needs any more. */
+  /** Unpins content that no version or follow needs any more. */
   readonly tidy: (options: AbortOptions) => Promise<void>
 }
 
-/** What this leader remembers of a follow. Times are those of `Date.now`. */
+/** The leader's in-memory schedule for one follow. Times are on the clock of `Date.now()`. */
 interface Schedule {
   lookUpAtMs: number
   checkAtMs: number
@@ -35,7 +46,7 @@ interface Schedule {
 
 export class FollowUpdater extends LoopWorker {
   readonly #parts: FollowUpdaterComponents
-  /** By the ID of the follow. The empty ID is that of `tidy`. */
+  /** The IDs of the follows that are being checked. The empty string stands for a running `tidy`. */
   readonly #running = new Set<string>()
   #schedules = new Map<string, Schedule>()
 
@@ -51,7 +62,8 @@ export class FollowUpdater extends LoopWorker {
   override status(): WorkerStatus {
     const status = this.activity.status()
     if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
-    // An owner sees the errors of its follows in their list. They are no fault of the cluster.
+    // Leave out the follows of owners. Their errors are not faults of the cluster, and each owner sees them in its own
+    // list.
     const all = this.#parts.follows.all().filter(({ id }) => ownerIn(id) === undefined)
     const failing = all.filter(({ follow }) => follow.error !== '')
     const waiting = all.filter(({ pending }) => pending.length > 0).length
@@ -80,7 +92,7 @@ export class FollowUpdater extends LoopWorker {
     this.#schedules = new Map(all.map(({ series, schedule }) => [series.id, schedule]))
     const dueAtMs = ({ series, schedule }: (typeof all)[number]): number =>
       series.pending.length > 0 ? Math.min(schedule.checkAtMs, schedule.lookUpAtMs) : schedule.lookUpAtMs
-    // The longest overdue comes first, so that slow names cannot starve the others.
+    // Check the most overdue follow first, so that slow names cannot starve the others.
     for (const { series, schedule } of all
       .filter((one) => dueAtMs(one) <= Date.now())
       .sort((a, b) => dueAtMs(a) - dueAtMs(b)))
@@ -124,7 +136,11 @@ export class FollowUpdater extends LoopWorker {
     schedule.lookUpAtMs = Date.now() + Math.min(Math.max(pauseMs, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
   }
 
-  /** @returns the problem of the successor; empty if there is none */
+  /**
+   * Checks the copies of a follow's successor, and makes it the current pin if it has enough.
+   *
+   * @returns a description of the successor's problem, or an empty string if there is none
+   */
   async #awaitSuccessor(id: string, schedule: Schedule, call: AbortOptions): Promise<string> {
     const next = this.#parts.follows.get(id)?.pending[0]
     if (next === undefined) return ''

@@ -1,4 +1,7 @@
-/** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-updater.ts` takes on the leader. */
+/**
+ * Manages follows on a server. It handles the requests of callers to add, list and end follows, and provides the steps
+ * with which the leader's worker (`follow-updater.ts`) moves a follow to new content.
+ */
 
 import { type AbortOptions, Deadline, Lock } from '@quorate/base'
 import {
@@ -27,18 +30,23 @@ import {
   type SeriesWriter
 } from '../versions/series-writer.ts'
 
-/** Of the operators. Owners have room of their own. */
+/** Maximum number of follows of the operators. Owners have separate limits. */
 const MAX_FOLLOWS = 1000
 export const MAX_OWNER_FOLLOWS = { each: 20, all: 1000 } as const
 const MAX_PATH_CHARACTERS = 1024
 const MAX_OPTIONS_CHARACTERS = 8192
 const MAX_ERROR_CHARACTERS = 500
-/** Twice the longest chain of names. */
+/**
+ * Maximum number of IPNS keys whose sequence number a follow remembers. It is twice the longest allowed chain of names.
+ */
 const MAX_SEQUENCES = 64
-/** For the name, and the blocks on the way to the end of the path. */
+/** The timeout for resolving a followed path, including the name lookup and fetching the blocks along the path. */
 const LOOKUP_MS = 90_000
 
-/** How much of its successor was measured to be in `replaces` too. That CID may no longer be the current one of the follow. */
+/**
+ * How many bytes of the new content are also in the older content `replaces`. The follow may have moved on since this
+ * was measured, so `replaces` is not necessarily its current CID.
+ */
 interface Shared {
   readonly replaces: CidString | undefined
   readonly sharedBytes: number
@@ -49,7 +57,7 @@ export type FollowSeries = Series & { readonly follow: FollowState }
 export const isFollowing = (series: Series | undefined): series is FollowSeries =>
   series?.follow !== undefined && series.versions.length > 0
 
-/** Why the follow with this ID cannot begin; undefined if it can. */
+/** Returns the reason why a follow with this ID cannot be added, or undefined if it can. */
 export function refusalOfFollow(all: ReadonlyMap<string, Series>, id: string): string | undefined {
   if (isFollowing(all.get(id))) return undefined
   const ids = [...all.values()].filter(isFollowing).map((series) => series.id)
@@ -59,10 +67,10 @@ export function refusalOfFollow(all: ReadonlyMap<string, Series>, id: string): s
   return isFull ? `the cluster follows ${MAX_FOLLOWS} paths, which is its limit` : undefined
 }
 
-/** `<owner>/ipns/…` without the owner. */
+/** Strips the owner from a path of the form `<owner>/ipns/…`. */
 const pathIn = (which: string): string => which.slice(ownerIn(which)?.length ?? 0)
 
-/** What a path leads to. */
+/** The result of resolving a followed path. */
 interface Target {
   readonly cid: CidString
   readonly sequences: ReadonlyMap<string, bigint>
@@ -73,9 +81,9 @@ export interface LocalFollowsComponents {
   readonly writer: SeriesWriter
   readonly names: Pick<Names, 'resolve'>
   readonly connector: Pick<IpfsConnector, 'resolve'>
-  /** @throws if the operators have denied the block */
+  /** Throws if the operators have denied this CID. */
   readonly refuseDenied?: (cid: CidString) => void
-  /** Fetches content for an owner, and calls `claim` with its size. */
+  /** Fetches and measures content for an owner, and then calls `claim` with its size. */
   readonly measure: (
     owner: string,
     cid: CidString,
@@ -87,7 +95,7 @@ export interface LocalFollowsComponents {
 
 export class LocalFollows implements Follows {
   readonly #parts: LocalFollowsComponents
-  /** The follows of owners begin one at a time, so that parallel requests cannot pass the limit. */
+  /** Adds the follows of owners one at a time, so that concurrent requests cannot exceed the limit. */
   readonly #beginning = new Lock()
 
   constructor(components: LocalFollowsComponents) {
@@ -165,21 +173,25 @@ export class LocalFollows implements Follows {
     if (!wasFound) throw new ApiError('pin-not-found', `no pin follows ${pathIn(which)}. See quorate-ctl pin follows`)
   }
 
-  /** Looks the path up, and pins what it leads to as the successor. @returns how long the answer is valid, in ms */
+  /**
+   * Resolves the followed path. If it leads to new content, that content is pinned as the successor.
+   *
+   * @returns the TTL of the lookup's result, in milliseconds
+   */
   async update({ id, follow, versions, pending }: FollowSeries, call: AbortOptions): Promise<number> {
     const target = await this.#lookUp(follow.path, call)
     const replaces = versions[0]?.cid
     const change = (bytes?: number, sharedBytes = 0) =>
       this.#change(id, (series) => this.#towards(series, target, bytes, { replaces, sharedBytes }), call)
     const owner = ownerIn(id)
-    // An older record is refused before its content is fetched.
+    // This throws if the record is older than one seen before, so that its content is not even fetched.
     withSequences(follow, target)
     if (owner === undefined || [...versions, ...pending].some(({ cid }) => cid === target.cid)) await change()
     else await this.#parts.measure(owner, target.cid, optionsOf(follow), change, { ...call, replaces })
     return target.ttlMs
   }
 
-  /** Makes the successor the current pin. The caller has seen its copies. */
+  /** Makes the successor the follow's current pin. Call this only after checking that the successor has its copies. */
   async promote(id: string, cid: CidString, call: AbortOptions): Promise<void> {
     await this.#change(
       id,
@@ -194,14 +206,14 @@ export class LocalFollows implements Follows {
     )
   }
 
-  /** Stores why the pin may be out of date, so that every peer can list it. */
+  /** Stores in the replicated state why the follow may be out of date, so that every peer can show the reason. */
   async report(id: string, problem: string, call: AbortOptions): Promise<void> {
     const error = problem.slice(0, MAX_ERROR_CHARACTERS).toWellFormed()
     if (this.get(id)?.follow.error === error) return
     await this.#change(id, async (series) => ({ series: { ...series, follow: { ...series.follow, error } } }), call)
   }
 
-  /** Does nothing if the follow has ended. */
+  /** Applies a change to a follow. Does nothing if the follow has been removed. */
   async #change(
     id: string,
     change: (series: FollowSeries) => Promise<SeriesChange | undefined>,
@@ -214,7 +226,11 @@ export class LocalFollows implements Follows {
     await this.#parts.writer.change(attempt, { ...call, by: 'follow' })
   }
 
-  /** @returns undefined if the series knows the target already */
+  /**
+   * Computes the change that moves a follow towards the resolved target.
+   *
+   * @returns undefined if nothing needs to be committed
+   */
   async #towards(
     before: FollowSeries,
     target: Target,
@@ -227,14 +243,17 @@ export class LocalFollows implements Follows {
       return series.follow === before.follow ? undefined : { series }
     if (cid === series.versions[0]?.cid) return { series: replaced(series, { pending: [] }) }
     const owner = ownerIn(series.id)
-    // The follow has changed during the lookup. The next one measures the content.
+    // The content was not measured, because the follow changed during the lookup. The next lookup measures it.
     if (owner !== undefined && bytes === undefined) return undefined
     const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
     const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
     return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
   }
 
-  /** Kubo could resolve the name too, but does not tell the sequence numbers. */
+  /**
+   * Resolves a followed path. The name is resolved by this peer even with Kubo, because Kubo does not report the
+   * sequence numbers of the records.
+   */
   async #lookUp(path: string, call: AbortOptions): Promise<Target> {
     using deadline = new Deadline(
       LOOKUP_MS,
@@ -259,7 +278,11 @@ export class LocalFollows implements Follows {
 
 const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))
 
-/** The same for all spellings of a name. @throws {BadRequestError} */
+/**
+ * Returns the ID of the follow of a path. All spellings of the same name give the same ID.
+ *
+ * @throws {BadRequestError}
+ */
 export function followIdOf(which: string): string {
   const path = pathIn(which)
   if (path.length > MAX_PATH_CHARACTERS)
@@ -278,8 +301,10 @@ export function followIdOf(which: string): string {
 }
 
 /**
- * @returns `follow` itself if it knows the sequence numbers of the target
- * @throws {ApiError} if a record is older than one that was seen, also by an earlier leader
+ * Records the sequence numbers of the target's IPNS records in the follow.
+ *
+ * @returns the same `follow` object if none of the numbers is new
+ * @throws {ApiError} if a record is older than one seen before, whether by this leader or an earlier one
  */
 function withSequences(follow: FollowState, { sequences }: Target): FollowState {
   const seen = new Map(follow.sequences)

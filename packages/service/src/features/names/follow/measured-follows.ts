@@ -1,4 +1,6 @@
-/** Fetches and measures the content of owners' follows, on a server. */
+/**
+ * Fetches and measures the content of an owner's follow on a server, so that it can be charged to the owner's quota.
+ */
 
 import { Backoff, BoundedMap, Tasks } from '@quorate/base'
 import type { ClusterPeer } from '@quorate/ports'
@@ -6,15 +8,24 @@ import { measureOf } from '../versions/owner-view.ts'
 import type { LocalFollowsComponents } from './local-follows.ts'
 import { MAX_OWNER_FOLLOWS } from './local-follows.ts'
 
-/** After this time without copies the blocks may be collected here. The holders then fetch them from the network. */
+/**
+ * Maximum time for which fetched blocks are protected from garbage collection while the holders copy them. After that,
+ * the holders have to fetch them from the network.
+ */
 const HOLD_MS = 3_600_000
 
 export function measuredFollows(api: ClusterPeer): Pick<LocalFollowsComponents, 'measure'> & { stop(): Promise<void> } {
   const tasks = new Tasks()
-  /** By owner and CID, so that the attempts for content that does not fit count once as waste. */
+  /**
+   * The bytes fetched so far, by owner and CID. Repeated attempts at content that exceeds the quota are thus charged as
+   * waste only once (see `features/owners/room.ts`).
+   */
   const progresses = new BoundedMap<string, { bytes: number }>(MAX_OWNER_FOLLOWS.all)
   return {
-    /** Calls `claim` with the size, and keeps the blocks until the claim has its copies. */
+    /**
+     * Calls `claim` with the measured size, and then protects the blocks in the background until the pin has its
+     * copies.
+     */
     async measure(owner, cid, { mode, origins }, claim, call) {
       const progress = progresses.get(`${owner} ${cid}`) ?? { bytes: 0 }
       progresses.set(`${owner} ${cid}`, progress)

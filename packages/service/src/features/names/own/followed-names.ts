@@ -1,4 +1,7 @@
-/** Brings the signed records of the cluster's names to a client, in the stream of `follow-stream.ts`. The keys and labels stay on the server. */
+/**
+ * Replicates the signed records of the cluster's own names to a client, in the stream of `follow-stream.ts`. The
+ * private keys and the labels are not part of the stream.
+ */
 
 import type { PeerIdString } from '@quorate/client/api'
 import { awaitArrival } from '../../../client-role/arrival.ts'
@@ -8,10 +11,10 @@ import type { FollowedNames } from '../../../cluster/rpc/followed-names.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { StoredName, StoredNames, StoredPublication } from '../../../state/stored-name.ts'
 
-/** Each has up to 10 KiB. */
+/** Maximum number of records in one row. A record has up to 10 KiB. */
 const RECORDS_PER_ROW = 32
 
-/** The server's side, for one stream. */
+/** Sends the records to one client. The server creates a sender for each stream. */
 export class NameSender implements Feed {
   readonly #state: Pick<PinsetState, 'names' | 'watchNames'>
   readonly #told = new Map<PeerIdString, StoredName>()
@@ -42,14 +45,14 @@ export class NameSender implements Feed {
   }
 }
 
-/** The client's side. It is only in memory. */
+/** Keeps the records that a client has received. They are not stored on disk. */
 export class NameReceiver implements FeedReceiver {
   readonly #names = new Map<PeerIdString, FollowedNames['changed'][number]>()
 
   receive({ names }: Partial<FollowRow>): void {
     if (names === undefined) return
     const { ids, changed } = names
-    // A copy, because the bytes are a part of a larger buffer.
+    // Copy the record, because its bytes are a view that would keep a larger buffer in memory.
     for (const { published, ...name } of changed)
       this.#names.set(name.id, {
         ...name,
@@ -63,7 +66,11 @@ export class NameReceiver implements FeedReceiver {
     return this.#names.get(id)?.published
   }
 
-  /** Waits for a change that this client has asked for. @param revision - undefined: the name was removed */
+  /**
+   * Waits briefly until a change that this client has made arrives in the stream.
+   *
+   * @param revision - the name's revision after the change, or undefined if the name was removed
+   */
   async arrival(id: PeerIdString, revision: number | undefined): Promise<void> {
     await awaitArrival(() =>
       revision === undefined ? !this.#names.has(id) : (this.#names.get(id)?.revision ?? -1) >= revision

@@ -1,4 +1,7 @@
-/** The cluster's own names as the endpoints get them: a peer that must not change the cluster only lists them. */
+/**
+ * Wraps the operations on the cluster's own names before the HTTP APIs get them. On a peer that must not change the
+ * cluster, the wrapper refuses to change names, to sign with their keys and to export keys.
+ */
 
 import type { OwnNames } from '@quorate/ports'
 import type { NameContents } from './name-content.ts'
@@ -26,9 +29,9 @@ export function guardNames(
     remove: (...call) => guarded(() => names.remove(...call)),
     importKey: (...call) => guarded(() => names.importKey(...call)),
     restore: (...call) => guarded(() => names.restore(...call)),
-    // The holder of a key can change its name.
+    // Exporting counts as a write, because whoever has the key can change the name.
     exportKey: (...call) => guarded(() => names.exportKey(...call)),
-    // A server makes its backups also in follower mode.
+    // This is not guarded, because a server must be able to make backups in follower mode too.
     saved: (...call) => names.saved(...call)
   }
 }

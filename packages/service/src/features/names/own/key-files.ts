@@ -1,4 +1,7 @@
-/** Makes the keys of names, and reads and writes them in the formats of `ipfs key export`. No message here may contain a part of a key. */
+/**
+ * Generates the keys of names, and reads and writes them in the formats of `ipfs key export`. Error messages in this
+ * file must never contain any part of a key.
+ */
 
 import { createPrivateKey } from 'node:crypto'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
@@ -10,7 +13,7 @@ import type { StoredName } from '../../../state/stored-name.ts'
 
 export const MAX_KEY_FILE_BYTES = 16 * 1024
 const RSA_BITS = [2048, 3072, 4096]
-/** Kubo refuses the records of other RSA keys. */
+/** The allowed sizes of an RSA key. Kubo rejects records that are signed with a smaller or larger key. */
 const RSA_MODULUS_BYTES = { min: 256, max: 1024 }
 
 export type NameKey = Pick<StoredName, 'id' | 'keyType' | 'key'>
@@ -33,21 +36,25 @@ export async function generateKey({ keyType = 'ed25519', bits }: CreateNameOptio
 
 const unreadable = (reason: string): Error => new BadRequestError(`cannot import the key: ${reason}`)
 
-/** @throws {BadRequestError} */
+/**
+ * Refuses a key file that is empty or too large.
+ *
+ * @throws {BadRequestError}
+ */
 export function checkKeyFileSize({ length }: Uint8Array): void {
   if (length === 0) throw unreadable('the file is empty')
   if (length > MAX_KEY_FILE_BYTES)
     throw unreadable(`the file has ${length} bytes, and a key has at most ${MAX_KEY_FILE_BYTES}`)
 }
 
-// The cause is dropped, because a parser may quote its input.
+// The parser's error is not attached as the cause, because it may quote the key.
 const noKey = (): Error =>
   unreadable('it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext')
 
-/** Undefined for a key of another type. */
+/** Parses a private key in protobuf or PEM format. Returns undefined for a PEM key of an unsupported type. */
 function parseKeyFile(file: Uint8Array): PrivateKey | undefined {
   checkKeyFileSize(file)
-  // Without its zero bytes, PEM in UTF-16 is ASCII too.
+  // Removing the zero bytes turns a PEM file in UTF-16 into plain ASCII.
   const text = Buffer.from(file).toString('latin1').replaceAll('\0', '')
   if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text))
     throw unreadable('it is encrypted. Decrypt it first: openssl pkey -in FILE')
@@ -59,19 +66,28 @@ function parseKeyFile(file: Uint8Array): PrivateKey | undefined {
   }
 }
 
-/** For the keys of owners, because signing blocks the thread. It signs nothing itself. @throws {BadRequestError} */
+/**
+ * Refuses an RSA key that is too large for an owner, because signing with a large key blocks the main thread. This
+ * check does not sign anything itself.
+ *
+ * @throws {BadRequestError}
+ */
 export function checkCheapKey(file: Uint8Array): void {
   const key = parseKeyFile(file)
   if (key?.type !== 'RSA') return
   const { n, d, p, q, dp, dq, qi, e } = key.jwk
   const fit = (bytes: number, ...parts: (string | undefined)[]): boolean =>
     parts.every((part = '') => Buffer.from(part, 'base64url').length <= bytes)
-  // A number may have a leading zero.
+  // The limits allow one extra byte, because a number may be encoded with a leading zero.
   if (!fit(513, n, d) || !fit(257, p, q, dp, dq, qi) || !fit(8, e))
     throw unreadable('the RSA key of an owner may have at most 4096 bits')
 }
 
-/** @throws {BadRequestError} unless the file has a private key whose signatures Kubo accepts */
+/**
+ * Reads and validates a key file.
+ *
+ * @throws {BadRequestError} unless the file contains a private key whose signatures Kubo accepts
+ */
 export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
   const key = parseKeyFile(file)
   let isWhole = false
@@ -79,9 +95,10 @@ export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
     const probe = Buffer.from('probe')
     isWhole = key !== undefined && (await key.publicKey.verify(probe, await key.sign(probe)))
   } catch {
-    // Newer releases of Node.js refuse to sign with a key whose parts do not match.
+    // Newer releases of Node.js throw when signing with a key whose parts do not match. That key is reported as damaged
+    // below.
   }
-  // The library signs with ECDSA in another encoding than Kubo verifies.
+  // ECDSA is refused because the library encodes its signatures differently from what Kubo verifies.
   if (key === undefined || key.type === 'ECDSA')
     throw unreadable('its type is not supported. These are: Ed25519, RSA, and secp256k1 as a protobuf')
   if (!isWhole) throw unreadable('it is damaged: its public part does not match its private part')
@@ -93,7 +110,7 @@ export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
   return describe(key)
 }
 
-/** Undefined for a key of another type. */
+/** Parses a private key in PEM format. Returns undefined unless it is an RSA or Ed25519 key. */
 function fromPem(text: string): PrivateKey | undefined {
   const key = createPrivateKey(text)
   if (key.asymmetricKeyType === 'rsa') return privateKeyFromRaw(key.export({ type: 'pkcs1', format: 'der' }))
@@ -102,7 +119,11 @@ function fromPem(text: string): PrivateKey | undefined {
   return privateKeyFromRaw(new Uint8Array([...Buffer.from(d, 'base64url'), ...Buffer.from(x, 'base64url')]))
 }
 
-/** @throws {BadRequestError} if the format cannot hold a key of this type */
+/**
+ * Encodes a key for export.
+ *
+ * @throws {BadRequestError} if the format does not support this type of key
+ */
 export function writeKeyFile({ key: stored }: NameKey, format: KeyFormat): Uint8Array {
   if (format === 'libp2p-protobuf-cleartext') return stored.slice()
   const key = privateKeyFromProtobuf(stored)

@@ -1,10 +1,15 @@
-/** Checks and finds the labels of the cluster's names, and describes a name without its key. */
+/** Finds one of the cluster's own names by its label or ID, and describes a name without revealing its key. */
 
 import { ApiError } from '@quorate/client/api'
 import { idIn, nameOfId, type OwnName, ownerIn, shown, withOwner, withoutOwner } from '@quorate/ports'
 import type { StoredName, StoredNames } from '../../../state/stored-name.ts'
 
-/** @param which - a label, an ID, or `<owner>/<ID>` for the name only if it is that owner's @throws {ApiError} `name-not-found` */
+/**
+ * Finds a stored name.
+ *
+ * @param which - a label, an ID, or `<owner>/<ID>`. The last form matches only if the name belongs to that owner
+ * @throws {ApiError} `name-not-found`
+ */
 export function findName(names: StoredNames, which: string): StoredName {
   const name = names.get(idIn(withoutOwner(which)) ?? '') ?? names.values().find(({ label }) => label === which)
   const owner = ownerIn(which)
@@ -12,10 +17,13 @@ export function findName(names: StoredNames, which: string): StoredName {
   throw new ApiError('name-not-found', `the cluster has no name ${shown(which)}. See: quorate-ctl name ls`)
 }
 
-/** Finds the same name after its label has changed, but not after it was given to somebody else. */
+/**
+ * Returns a reference for `findName` that still matches after the name is renamed, but not after an owner's name is
+ * transferred to somebody else.
+ */
 export const ownedId = ({ label, id }: Pick<OwnName, 'label' | 'id'>): string => withOwner(ownerIn(label), id)
 
-/** Lists the fields one by one, so that no key gets out. */
+/** Returns the public description of a name. The fields are copied one by one, so that the private key cannot leak. */
 export function describeName({ label, id, keyType, createdMs, revision, published }: StoredName): OwnName {
   const name = nameOfId(id)
   if (published === undefined) return { label, id, name, keyType, createdMs, revision }

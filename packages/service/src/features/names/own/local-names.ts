@@ -1,6 +1,9 @@
 /**
- * The cluster's own names on a server (decision 0053). A change reads the name, signs a record, and commits it on the condition that the name is still
- * as it was read. A record that loses is dropped, so no two values with one sequence number get out. `republisher.ts` announces what is committed.
+ * Manages the cluster's own names on a server (decision 0053).
+ *
+ * Changes use compare-and-set: the server reads the name, signs a new record, and commits it on the condition that the
+ * name has not changed since the read. If another change was faster, the signed record is discarded. Two different
+ * values with the same sequence number are therefore never published. `republisher.ts` announces the committed records.
  */
 
 import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
@@ -31,9 +34,15 @@ import { describeName, findName, ownedId } from './labels.ts'
 import { networkRecord } from './network-record.ts'
 import { higherOf, signed, valueIn, withValue } from './signing.ts'
 
-/** In each round, one of the concurrent changes of a name wins. */
+/**
+ * Maximum number of compare-and-set attempts for one change. In each round, one of the concurrent changes of a name
+ * succeeds.
+ */
 const MAX_ATTEMPTS = 64
-/** A new cluster raises its feature level a moment after it is ready. */
+/**
+ * How long a change waits for the feature level that supports names. A new cluster raises its level shortly after it
+ * becomes ready.
+ */
 const LEVEL_WAIT_MS = 3_000
 const LEVEL_PAUSE_MS = 100
 
@@ -46,15 +55,17 @@ const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
 export interface LocalNamesComponents {
   readonly state: Pick<PinsetState, 'names' | 'series'>
   readonly consensus: Pick<RaftConsensus, 'commit' | 'requireOwners'>
-  /** Whether all servers know names. */
+  /** Whether all servers support names. */
   readonly isSupported: () => boolean
-  /** Resolves once the state has all that is committed. Waits for a leader as a write does. */
+  /**
+   * Resolves once this server has applied everything that is committed. Like a write, it waits until there is a leader.
+   */
   readonly catchUp: (options: AbortOptions) => Promise<void>
-  /** The same, but resolves soon without a quorum. */
+  /** Like `catchUp`, but if there is no quorum, it resolves after a short time with the local state unchanged. */
   readonly refresh: (options: AbortOptions) => Promise<unknown>
-  /** Undefined on a private node. */
+  /** Access to the DHT and the routers. Undefined if the IPFS node is on a private network. */
   readonly routing: NameRouting | undefined
-  /** From the leader; empty if it does not answer. */
+  /** Returns the leader's announcement status for each name, or an empty map if the leader does not answer. */
   readonly announcements: (options: AbortOptions) => Promise<ReadonlyMap<PeerIdString, Announcement>>
 }
 
@@ -92,8 +103,9 @@ export class LocalNames implements OwnNames {
   }
 
   /**
-   * The command that `publish` would commit, for a caller that commits it together with other changes. It fails with `NAME_CHANGED` if the name changes
-   * first. Its record must not get out unless it is committed.
+   * Returns the command that `publish` would commit, so that it can be committed together with other changes. The
+   * command fails with `NAME_CHANGED` if the name changes first. The signed record in it must not be revealed unless
+   * the command is committed.
    */
   async prepare(which: string, value: string, options: PublishOptions = {}): Promise<NameOperation> {
     await this.#beforeChange(options)
@@ -103,7 +115,7 @@ export class LocalNames implements OwnNames {
   async rename(which: string, label: string, options: AbortOptions = {}): Promise<OwnName> {
     checkLabel(label)
     return await this.#update(which, options, async (name) => {
-      // Their claims would stay with the former holder.
+      // Refuse the transfer, because the claims of the versions would stay with the previous owner.
       if (ownerIn(label) !== ownerIn(name.label) && this.#parts.state.series().has(ownedId(name)))
         throw new ApiError(
           'bad-request',
@@ -128,13 +140,14 @@ export class LocalNames implements OwnNames {
     if (present?.label === label) return describeName(present)
     const found = await networkRecord(this.#parts.routing, key.id, options.signal)
     const name = { ...newName(label, key), isImported: true, highestSequence: found?.sequence ?? 0n }
-    // A value that cannot be signed here does not keep the key out.
+    // Keep the value that the network has. If that value cannot be signed here, the key is still imported, without a
+    // value.
     const kept = found && (await withValue(name, found.value, { ttlMs: found.ttlMs }).catch(() => undefined))
     return await this.#add(kept ?? name, options)
   }
 
   async exportKey(which: string, format: KeyFormat, options: AbortOptions = {}): Promise<Uint8Array> {
-    // Also without a quorum, so that keys can be saved from what is left of a cluster.
+    // This works without a quorum too, so that keys can be rescued from the remains of a cluster.
     await this.#parts.refresh(options)
     return writeKeyFile(this.#find(which), format)
   }
@@ -176,13 +189,19 @@ export class LocalNames implements OwnNames {
     return 'restored'
   }
 
-  /** Signs the value again with a later end. The sequence number stays, as in Kubo. Does nothing if the name has changed since. */
+  /**
+   * Signs the current value again with a later expiry time. As in Kubo, the sequence number stays the same. Does
+   * nothing if the name has changed since it was read.
+   */
   async renew(name: StoredName, options: AbortOptions): Promise<void> {
     if (name.published === undefined) return
     await this.#commit({ kind: 'name-update', name: await signed(name, name.published) }, options)
   }
 
-  /** Makes the next value exceed a sequence number of the network. Does nothing if the name has changed since. */
+  /**
+   * Records a higher sequence number that was seen on the network, so that the next published value exceeds it. Does
+   * nothing if the name has changed since it was read.
+   */
   async noteSequence(name: StoredName, highestSequence: bigint, options: AbortOptions): Promise<void> {
     await this.#commit({ kind: 'name-update', name: { ...name, highestSequence } }, options)
   }
@@ -198,7 +217,7 @@ export class LocalNames implements OwnNames {
       const message = `the name "${name.label}" has ${current || 'no value'}, and ${ifValue || 'no value'} was expected`
       throw new ApiError('name-changed', message)
     }
-    // The network may have been out of reach at the import.
+    // Look up the sequence number again, because the network may have been unreachable when the key was imported.
     const isUnknown = name.isImported && name.published === undefined
     const found = isUnknown ? await networkRecord(this.#parts.routing, name.id, signal) : undefined
     return await withValue(
@@ -240,9 +259,14 @@ export class LocalNames implements OwnNames {
     )
   }
 
-  /** @returns the index of the command; undefined if the name had changed, or the result is not known any more */
+  /**
+   * Commits a command.
+   *
+   * @returns the command's log index. Undefined if the name had changed, or if the command's result is not stored any
+   *   more
+   */
   async #commit(operation: NameOperation, { signal }: AbortOptions): Promise<number | undefined> {
-    // An older server would not check that the owner exists.
+    // Require that all servers support owners, because an older server would not check that the owner exists.
     if ('name' in operation && ownerIn(operation.name.label) !== undefined) this.#parts.consensus.requireOwners()
     const { index, result } = await this.#parts.consensus.commit(operation, { ...(signal && { signal }) })
     if (result.ok) return index

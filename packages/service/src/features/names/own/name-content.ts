@@ -1,9 +1,9 @@
 /**
- * Tells for each name of the cluster whether the cluster keeps the content to which it leads, and what to do if not. `GET /names` returns the result, and
- * `name ls`, `doctor` and the web page show it.
+ * Checks for each of the cluster's own names whether the cluster keeps the content that the name points to, and
+ * suggests a remedy if it does not. `GET /names` returns the result, and `name ls`, `doctor` and the web page show it.
  *
- * Content is kept if its root is pinned, in either version of the CID, or lies inside of a pinned DAG. No index tells the latter, so the pinned DAGs are
- * searched for a short time.
+ * Content is kept if its root is pinned, as CIDv0 or CIDv1, or if the root lies inside a pinned DAG. There is no index
+ * for the second case, so the pinned DAGs are searched for a short time.
  */
 
 import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
@@ -15,9 +15,9 @@ import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
 import type { PeerParts } from '../../feature.ts'
 
 const NAMES_AT_ONCE = 16
-/** For all names together. `doctor` waits six seconds for the list. */
+/** Time limit for checking all names. `doctor` waits six seconds for the list. */
 const CHECK_MS = 4_000
-/** For the lookup of a name that is not the cluster's, and for the search in the pinned DAGs. */
+/** Time limit for one slow step, such as looking up an external name or searching the pinned DAGs. */
 const STEP_MS = 1_500
 const MAX_SCANNED_BLOCKS = 10_000
 const BLOCKS_AT_ONCE = 64
@@ -31,12 +31,12 @@ export interface NameContentComponents extends Pick<PeerParts, 'members' | 'conn
   readonly pins: Pick<PinsetReader, 'get' | 'list'>
   readonly trash: Pick<TrashApi, 'list'>
   readonly versions: Pick<VersionStore, 'list'>
-  /** Reads blocks from the members, and from nobody else. */
+  /** Reads blocks from the members only, never from the public network. */
   readonly blocks: ReadBlocks
   readonly survey: (call: AbortOptions) => Pick<CopySurvey, 'gapOf'>
 }
 
-/** A name whose root has no pin that keeps all of it. */
+/** A name whose root has no recursive pin of its own. */
 interface Unpinned {
   readonly name: ListedName
   readonly root: CID
@@ -45,7 +45,7 @@ interface Unpinned {
 
 export class NameContents {
   readonly #parts: NameContentComponents
-  /** Callers share a check, so that many of them cannot flood the members. */
+  /** The running check. Concurrent requests share it or wait for it, so that many requests cannot flood the members. */
   #running: { readonly key: string; readonly result: Promise<ReadonlyMap<string, NameContent>> } | undefined
   readonly #ofOwners = new BoundedMap<string, NameContents>(REMEMBERED_OWNERS)
 
@@ -53,7 +53,10 @@ export class NameContents {
     this.#parts = components
   }
 
-  /** A check that knows only the pins and the trash of an owner. It does not wait for the checks of others. */
+  /**
+   * Returns a checker that sees only one owner's pins and trash. Its checks do not wait for those of other owners or
+   * the operators.
+   */
   ofOwner(owner: string, claims: OwnerClaims): NameContents {
     const contents =
       this.#ofOwners.get(owner) ??
@@ -72,7 +75,7 @@ export class NameContents {
     return contents
   }
 
-  /** Adds `content` to each name that has a value. */
+  /** Returns the names, with the field `content` added to each name that has a value. */
   async describe(names: readonly ListedName[], call: AbortOptions): Promise<readonly ListedName[]> {
     const key = names.map(({ id, revision }) => `${id} ${revision}`).join()
     while (this.#running !== undefined && this.#running.key !== key) await this.#running.result
@@ -82,7 +85,11 @@ export class NameContents {
     return names.map((name) => (contents.has(name.id) ? { ...name, content: contents.get(name.id) } : name))
   }
 
-  /** @returns the results by the IDs of the names */
+  /**
+   * Checks the content of each name that has a value.
+   *
+   * @returns the results, keyed by the ID of the name
+   */
   async #check(names: readonly ListedName[]): Promise<ReadonlyMap<string, NameContent>> {
     const signal = AbortSignal.timeout(CHECK_MS)
     const survey = this.#parts.survey({ signal })
@@ -97,7 +104,8 @@ export class NameContents {
     })
     if (unpinned.length === 0) return contents
     const { places, isComplete } = await this.#scan(unpinned.map(({ root }) => root))
-    // A member that is away may have the blocks that the search has missed.
+    // The search is conclusive only if all members that hold pins are up, because a member that is down may have the
+    // missing blocks.
     const hasAskedAll = this.#parts.members.list().every(({ holdsPins, status }) => !holdsPins || status === 'alive')
     for (const one of unpinned) {
       const place = places.get(blockKey(one.root))
@@ -157,16 +165,17 @@ export class NameContents {
   }
 
   /**
-   * Looks for blocks inside of the pinned DAGs. It reads folders, but not the chunks of files.
+   * Searches the pinned DAGs for the given blocks. It reads folders, but not the chunks of files.
    *
-   * @returns by `blockKey`, a pin that contains the block, or `nowhere` if no member has it; and whether all pins were searched
+   * @returns `places` maps the `blockKey` of a block to a pin that contains it, or to `nowhere` if no member has the
+   *   block. `isComplete` is false if some pins were not searched
    */
   async #scan(roots: readonly CID[]): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
     const { pins, blocks } = this.#parts
     const signal = AbortSignal.timeout(STEP_MS)
     const places = new Map<string, Pin | 'nowhere'>()
     const wanted = new Set(roots.map(blockKey))
-    /** The pin that each block to read belongs to. */
+    /** The blocks that still have to be read, each with the pin that it belongs to. */
     const open = new Map<CID, Pin>()
     const seen = new Set<string>()
     let isComplete = true
@@ -183,7 +192,7 @@ export class NameContents {
         for await (const { cid, bytes } of blocks([...open.keys().take(BLOCKS_AT_ONCE)], signal)) {
           const pin = open.get(cid)!
           open.delete(cid)
-          // A block that no member has keeps nothing below it.
+          // If no member has a block, the pin does not keep anything below that block.
           for (const [link, isRead] of bytes === undefined ? [] : linksToScan(cid, bytes)) meet(link, pin, isRead)
         }
       }
@@ -204,7 +213,11 @@ export class NameContents {
     return { places, isComplete }
   }
 
-  /** @param isCertain - no pinned DAG contains the root */
+  /**
+   * Describes why a name's content is not kept, and how to fix that.
+   *
+   * @param isCertain - whether it is certain that no pinned DAG contains the root
+   */
   async #explain({ name, root, isDirect }: Unpinned, isCertain: boolean): Promise<NameContent> {
     const { trash, versions } = this.#parts
     const call = { signal: AbortSignal.timeout(STEP_MS) }
@@ -235,13 +248,16 @@ async function ofPin(pin: Pin, survey: Pick<CopySurvey, 'gapOf'>): Promise<NameC
   return gap.status === 'pinning' ? unknown(gap.next) : unknown(gap.reason)
 }
 
-/** A pin may have the CID in version 0 or 1. */
+/** Returns the forms in which a CID may have been pinned: CIDv0 and CIDv1 if both exist. */
 function spellingsOf(cid: CID): CidString[] {
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
   return (hasVersion0 ? [cid.toV0(), cid.toV1()] : [cid]).map(String)
 }
 
-/** The links of a block, each with whether its own links matter. A link of dag-pb without a name leads to a chunk of a file. */
+/**
+ * Returns the links of a block, each with a flag that says whether the linked block must be read too. A dag-pb link
+ * without a name leads to a chunk of a file, which need not be read.
+ */
 function linksToScan(cid: CID, bytes: Uint8Array): readonly (readonly [CID, boolean])[] {
   if (cid.code !== DAG_PB) return linksOf(cid, bytes).map((link) => [link, true])
   return decodeNamed(bytes).Links.map(({ Hash, Name }) => [Hash, Boolean(Name)])

@@ -1,4 +1,7 @@
-/** Asks the network what it has of a name of the cluster, because somebody else may have its key too. */
+/**
+ * Looks up the newest record of one of the cluster's own names on the network. Somebody else may have the same key, and
+ * may have published with it.
+ */
 
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
@@ -8,7 +11,7 @@ import type { NameRouting } from '../resolve/ipns-records.ts'
 
 export const NETWORK_LOOKUP_MS = 20_000
 
-/** Undefined if there is none, or the network cannot be asked in time. */
+/** Returns the newest valid record, or undefined if there is none or the lookup fails or times out. */
 export async function networkRecord(
   routing: NameRouting | undefined,
   id: PeerIdString,

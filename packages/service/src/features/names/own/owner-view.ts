@@ -1,11 +1,17 @@
-/** The names as one owner sees them. They are stored with the label `<owner>/<label>`, and a server finds `<owner>/<key>` only among that owner's. */
+/**
+ * Restricts the operations on names to those of one owner. An owner's names are stored with the label
+ * `<owner>/<label>`. This file adds that prefix to requests and removes it from responses. A server resolves
+ * `<owner>/<ID>` only among that owner's names.
+ */
 
 import { ApiError, BadRequestError } from '@quorate/client/api'
 import { checkPlainLabel, type OwnName, type OwnNames, ownerIn, withOwner, withoutOwner } from '@quorate/ports'
 import { checkCheapKey } from './key-files.ts'
 import type { NameContents } from './name-content.ts'
 
-/** Rethrows an error with the labels as the owner has written them. */
+/**
+ * Returns an error handler that removes the owner's prefix from the label in an error message, and rethrows the error.
+ */
 export const asSeenBy =
   (owner: string) =>
   (error: unknown): never => {
@@ -13,7 +19,11 @@ export const asSeenBy =
     throw error
   }
 
-/** @param contents - must know only the owner's pins */
+/**
+ * Creates the operations on names for one owner.
+ *
+ * @param contents - returns a content checker, which must see only this owner's pins
+ */
 export function viewNames(names: OwnNames, owner: string, contents: () => Pick<NameContents, 'describe'>): OwnNames {
   const stored = (which: string): string => withOwner(owner, which)
   const shown = <T extends OwnName>(name: T): T => ({ ...name, label: withoutOwner(name.label) })
@@ -31,7 +41,7 @@ export function viewNames(names: OwnNames, owner: string, contents: () => Pick<N
     },
     get: (which, call) => answer(names.get(stored(which), call)),
     async create(label, call) {
-      // Making one occupies a thread for seconds, and cannot be aborted.
+      // Generating an RSA key occupies a thread for seconds, and cannot be aborted.
       if (call?.keyType === 'rsa')
         throw new BadRequestError('an owner cannot create an RSA key. Use the type ed25519, or import the key')
       return await answer(names.create(newLabel(label), call))

@@ -1,6 +1,9 @@
 /**
- * The cluster's own names on a client, which asks a server for everything, and the server's answers. No call returns a key. One that is imported passes through
- * the memory of the client, and is not kept. A call may be repeated at another server, so each is safe to repeat.
+ * The cluster's own names on a client, which sends every operation to a server, and the server's handlers for these
+ * calls. Each call may be retried at another server, so each must be safe to repeat.
+ *
+ * No call returns a private key. A key that is imported through a client passes through its memory, but is not stored
+ * there.
  */
 
 import { errorCode } from '@quorate/base'
@@ -26,7 +29,7 @@ const refuseKeys = (): Promise<never> =>
 export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received: NameReceiver): OwnNames {
   const terms: Terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
   const get: OwnNames['get'] = (which, options = {}) => link.call('read a name', methods.get, { which }, options, terms)
-  /** Waits until this client has received the changed name. */
+  /** Waits until the changed name has arrived at this client in the stream from its server. */
   const arrived = async (name: OwnName): Promise<OwnName> => {
     await received.arrival(name.id, name.revision)
     return name
@@ -47,7 +50,7 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
         try {
           return await rpc.call(server, methods.create, { label, keyType, bits }, call)
         } catch (error) {
-          // The earlier attempt has created it.
+          // If the label was free before and this is a retry, an earlier attempt has created the name.
           if (!isFree || !isRepeated || errorCode(error) !== 'name-exists') throw error
           return await rpc.call(server, methods.get, { which: label }, call)
         }
@@ -64,7 +67,7 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
       return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, terms))
     },
     async remove(which, options = {}) {
-      // By its ID, so that a repeated call cannot remove a new name with the same label.
+      // Remove the name by its ID, so that a retry cannot remove a new name that has the same label.
       const name = await get(which, options)
       await link
         .call('remove a name', methods.remove, { which: ownedId(name) }, options, terms)
@@ -87,7 +90,11 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
   }
 }
 
-/** @param names - throws if this server cannot answer yet */
+/**
+ * Registers the server's handlers.
+ *
+ * @param names - returns the server's names, or throws if this server cannot answer yet
+ */
 export function answerNames(rpc: PeerRpc, names: () => OwnNames): void {
   rpc.handleStream(methods.list, async function* (_request, { signal }) {
     yield* await names().list({ signal })

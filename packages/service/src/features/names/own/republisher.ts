@@ -1,6 +1,7 @@
 /**
- * Keeps the records of the cluster's names valid, and announces them to the DHT and the routers. Only the leader does this. What it has announced is only
- * in its memory, so a new leader announces everything.
+ * The worker `names`, which runs on the leader. It renews the records of the cluster's own names before they expire,
+ * and announces them to the DHT and the routers. The announcement status is kept only in memory, so a new leader
+ * announces all names again.
  */
 
 import { backoffMs, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
@@ -13,27 +14,29 @@ import type { LocalNames } from './local-names.ts'
 import { networkRecord } from './network-record.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** As in Kubo, because the nodes of the DHT come and go. */
+/**
+ * How often a record is announced again, which is necessary because DHT nodes come and go. Kubo uses the same interval.
+ */
 const ANNOUNCE_INTERVAL_MS = 4 * 3_600_000
 const ANNOUNCE_TIMEOUT_MS = 120_000
 const RETRY_FIRST_MS = 2_000
-/** Short, so that a name is found soon after the network has returned. */
+/** Maximum pause between retries. It is short, so that a name can be resolved soon after a network outage ends. */
 const RETRY_LONGEST_MS = 60_000
 const MAX_RUNNING = 16
 
 export interface RepublisherComponents {
   readonly state: Pick<PinsetState, 'names' | 'watchNames'>
   readonly names: Pick<LocalNames, 'renew' | 'noteSequence'>
-  /** Undefined on a private node. */
+  /** Access to the DHT and the routers. Undefined if the IPFS node is on a private network. */
   readonly routing: NameRouting | undefined
   readonly isLeader: () => boolean
   readonly logger: Logger
 }
 
-/** The work on one record. A new record of the name replaces it. */
+/** The announcement state of one record. It is replaced when the name gets a new record. */
 interface Task {
   readonly published: StoredPublication
-  /** Set while it is being announced. */
+  /** Aborts the announcement that is in progress. Undefined if there is none. */
   running: AbortController | undefined
   dueMs: number
   failures: number
@@ -79,7 +82,7 @@ export class Republisher extends LoopWorker {
     return { ...status, state: this.#announcingCount > 0 ? 'working' : 'idle', detail: `${all.length} with a value` }
   }
 
-  /** Of the names that have a value. Empty unless this peer leads. */
+  /** Returns the announcement status of each name that has a value. The map is empty unless this peer is the leader. */
   announcements(): Map<PeerIdString, Announcement> {
     const all = new Map<PeerIdString, Announcement>()
     if (!this.#parts.isLeader()) return all
@@ -142,7 +145,7 @@ export class Republisher extends LoopWorker {
   #startAnnouncing(): void {
     const { routing } = this.#parts
     if (routing === undefined) return
-    // The latest change comes first, because a user waits for it.
+    // Among new records, announce the most recently published first, because a user is probably waiting for it.
     const waiting = [...this.#byName]
       .filter(([, { running, dueMs }]) => running === undefined && dueMs <= Date.now())
       .filter(([, { published }]) => published.expiresAtMs > clusterClock.now())
@@ -152,7 +155,8 @@ export class Republisher extends LoopWorker {
       const signal = AbortSignal.any([task.running.signal, this.tasks.signal])
       this.#announcingCount++
       this.tasks.run(async () => {
-        // If the lookup or the note fails, the next announcement repeats both.
+        // Only looking up the record or storing its sequence number can throw. The next announcement repeats both
+        // steps.
         await this.#announce(routing, id, task, signal).catch(() => undefined)
         task.running = undefined
         this.#announcingCount--
@@ -175,7 +179,8 @@ export class Republisher extends LoopWorker {
       this.#report(id, task.error, task.failures === 0)
       task.dueMs = Date.now() + backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, task.failures++)
     }
-    // Nodes ignore a record that is older than theirs, often without an error.
+    // Check whether the network has a newer record, because other nodes often ignore an older record without reporting
+    // an error.
     const found = await networkRecord(routing, id, signal)
     const name = this.#parts.state.names().get(id)
     if (found === undefined || name === undefined || found.sequence <= name.highestSequence) return

@@ -1,4 +1,4 @@
-/** The cluster's own IPNS names: `/names`. */
+/** The REST routes for the cluster's own IPNS names, under `/names`. */
 
 import { routes } from '@quorate/client/api'
 import {
@@ -15,7 +15,7 @@ import type { ClusterPeer, OwnNames } from '@quorate/ports'
 export function nameRoutes(server: RouteServer, peer: ClusterPeer): void {
   const namesOf = (sender: Sender | undefined): OwnNames => peerFor(peer, sender).names
   server.stream(routes.names, async function* ({ sender, signal }) {
-    // The check of the content would tell a limited token what is pinned.
+    // Skip the content check for a token that is limited to certain names, because it would reveal what is pinned.
     const listed = await namesOf(sender).list({ signal, withContent: sender?.names === undefined })
     yield* listed.filter(({ label }) => mayUseName(sender, label))
   })

@@ -1,4 +1,7 @@
-/** Chooses the sequence numbers of the cluster's names, and signs their records. Nothing here commits or announces a record. */
+/**
+ * Chooses the sequence numbers for the cluster's own names, and signs their records. Nothing in this file commits or
+ * announces a record.
+ */
 
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
@@ -7,16 +10,21 @@ import { clusterClock, idIn, LONGEST_MS, type PublishOptions, shown } from '@quo
 import type { StoredName } from '../../../state/stored-name.ts'
 
 const DEFAULT_TTL_MS = 60_000
-/** As in Kubo. The DHT keeps a record no longer. */
+/** The same default as in Kubo. DHT nodes do not keep a record for longer than this. */
 const DEFAULT_LIFETIME_MS = 48 * 3_600_000
-/** Each renewal is an entry in the log. */
+/** The lifetime has a minimum, because each renewal adds an entry to the log. */
 const MIN_LIFETIME_MS = 60_000
 const MAX_DURATION_MS = 3650 * 24 * 3_600_000
-/** A record contains its value twice. */
+/** The limit is small, because a record contains its value twice. */
 const MAX_VALUE_BYTES = 1024
 const MAX_SEQUENCE = 2n ** 64n - 1n
 
-/** The path as it is signed. @param text - a CID or a path @throws {BadRequestError} */
+/**
+ * Validates the value of a name, and returns it as the normalized path that is signed.
+ *
+ * @param text - a CID or a path
+ * @throws {BadRequestError}
+ */
 export function valueIn(text: string): string {
   const refuse = (reason: string): never => {
     throw new BadRequestError(`${shown(text)} cannot be the value of a name: ${reason}`)
@@ -29,7 +37,7 @@ export function valueIn(text: string): string {
     refuse(errorMessage(error))
   }
   if (value.startsWith('/ipld/')) refuse('it must begin with "/ipfs/" or "/ipns/"')
-  // The library would sign another value.
+  // The IPNS library would alter such a value before signing it.
   if (value !== value.trim() || !value.isWellFormed()) refuse('it ends with a space, or is not valid Unicode')
   return value
 }
@@ -40,8 +48,9 @@ function checkDuration(what: string, ms: number, minMs: number): number {
 }
 
 /**
- * The name with a new value. Its sequence number is at least the time in milliseconds. So it exceeds the numbers that were published after a backup, or
- * by another Quorate cluster, also when the network is unreachable.
+ * Returns the name with a new value and a signed record. The new sequence number is at least the current time in
+ * milliseconds. It therefore exceeds numbers that this cluster does not know of, even while the network is unreachable:
+ * those published after a backup was made, or by another Quorate cluster.
  */
 export async function withValue(
   name: StoredName,
@@ -69,7 +78,7 @@ export async function withValue(
 
 export const higherOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)
 
-/** The name with a record that is valid from now on. */
+/** Returns the name with a newly signed record, whose lifetime starts now. */
 export async function signed(name: StoredName, publication: Omit<NameValue, 'expiresAtMs'>): Promise<StoredName> {
   const { createIPNSRecordWithExpiration, marshalIPNSRecord } = await import('ipns')
   const { value, sequence, ttlMs, lifetimeMs } = publication

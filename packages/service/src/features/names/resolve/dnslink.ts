@@ -1,5 +1,5 @@
 /**
- * Reads the path that a domain links to, from the TXT records of `_dnslink.<domain>`. Called by `name-resolver.ts`.
+ * Looks up the content path of a domain in the TXT records of `_dnslink.<domain>`.
  *
  * @see https://dnslink.dev/
  */
@@ -10,18 +10,22 @@ import { ApiError, type ContentPath, parseContentPath } from '@quorate/client/ap
 import type { Answer } from './lookup-cache.ts'
 
 const PREFIX = 'dnslink='
-/** `node:dns` does not report the TTL of TXT records. */
+/** How long a result is cached. The time is fixed, because `node:dns` does not report the TTL of TXT records. */
 const TTL_MS = 60_000
-/** How long a site stays reachable while its DNS servers do not reply. */
+/** How long a cached result may still be used while the DNS servers do not reply. */
 const STALE_MS = 60 * 60_000
 
-/** @param servers - as for `dns.setServers`. Empty: those of the system */
+/**
+ * Looks up the DNSLink of a domain, without using a cache.
+ *
+ * @param servers - DNS servers in the format of `dns.setServers`. If empty, the system's servers are used
+ */
 export async function lookUpDnslink(
   domain: string,
   servers: readonly string[],
   signal: AbortSignal
 ): Promise<Answer<ContentPath>> {
-  // Each lookup has its own resolver, because `cancel` ends all queries of one.
+  // Each lookup needs its own resolver, because `cancel` aborts all queries of a resolver.
   const resolver = new Resolver({ timeout: 2_000, tries: 2 })
   if (servers.length > 0) resolver.setServers(servers)
   signal.addEventListener('abort', () => resolver.cancel(), { once: true })
@@ -33,14 +37,17 @@ export async function lookUpDnslink(
   return { value: linkIn(domain, records), freshUntilMs: nowMs + TTL_MS, usableUntilMs: nowMs + STALE_MS }
 }
 
-/** Of several valid links, the first in sorted order counts, so that all peers choose the same. */
+/**
+ * Extracts the link from TXT records. If several are valid, the first in sorted order is used, so that all peers choose
+ * the same one.
+ */
 function linkIn(domain: string, records: readonly (readonly string[])[]): ContentPath {
   const links = records
-    // `node:dns` gives one character for each byte.
+    // `node:dns` returns each byte as one character, so decode the text as UTF-8 here.
     .map((strings) => Buffer.from(strings.join(''), 'latin1').toString().trim())
     .filter((text) => text.startsWith(PREFIX))
     .map((text) => text.slice(PREFIX.length).trim())
-    // Old records have only a CID.
+    // Records in the old format contain only a CID.
     .map((link) => (link.startsWith('/') ? link : `/ipfs/${link}`))
     .sort()
   let reason = `_dnslink.${domain} has no TXT record that begins with "${PREFIX}"`

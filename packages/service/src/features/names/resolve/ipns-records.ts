@@ -1,4 +1,7 @@
-/** Finds the newest IPNS record of a key, and keeps the records that callers put. Called by `name-resolver.ts`. */
+/**
+ * Looks up and caches the newest IPNS record of a key. It also stores the records that callers submit to this peer with
+ * `put`.
+ */
 
 import { type AbortOptions, Deadline, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type PeerIdString } from '@quorate/client/api'
@@ -9,22 +12,25 @@ import { type Answer, LookupCache } from './lookup-cache.ts'
 
 const LOOKUP_TIMEOUT_MS = 35_000
 const PUBLISH_TIMEOUT_MS = 90_000
-/** Limits of the TTL of a record in the cache. */
+/** A record is cached for its own TTL, clamped to this range. */
 const MIN_TTL_MS = 1_000
 const MAX_TTL_MS = 60 * 60_000
-/** Each has up to 10 KiB. */
+/** Maximum number of submitted records that are stored. A record has up to 10 KiB. */
 const MAX_PUT_RECORDS = 1000
 
-/** The DHT and the routers. */
+/** Reads and publishes IPNS records through the DHT and the routers. */
 export type NameRouting = Pick<IpfsConnector, 'getNameRecords' | 'putNameRecord'>
 
 export class IpnsRecords {
   readonly #routing: NameRouting | undefined
   readonly #cache: LookupCache<NameRecord>
-  /** Apart from the cache, so that readers cannot push them out. */
+  /**
+   * The records that callers have submitted. They are kept outside the cache, so that lookups of other names cannot
+   * evict them.
+   */
   readonly #put = new Map<PeerIdString, NameRecord>()
 
-  /** @param routing - undefined on a private node */
+  /** @param routing - undefined if the IPFS node is on a private network */
   constructor(routing: NameRouting | undefined, stopping: AbortSignal) {
     this.#routing = routing
     const lookUp = (key: string, signal: AbortSignal) => this.#lookUp(key, signal)
@@ -71,7 +77,10 @@ export class IpnsRecords {
     })
   }
 
-  /** Includes earlier answers, so that a router cannot take a name back to an old version. */
+  /**
+   * Returns the newest among the found, submitted and cached records. Including the known records stops a router from
+   * rolling a name back to an old value.
+   */
   #newestKnown(key: PeerIdString, found: readonly NameRecord[] = []): NameRecord | undefined {
     return newestOf([...found, this.#put.get(key), this.#cache.peek(key)?.value])
   }

@@ -1,54 +1,63 @@
 /**
- * Remembers the answers and the failures of one kind of lookup, and limits the lookups that run. Anybody can ask a gateway for any name, so new
- * names, known names and the API each have their own limit. A flood of new names therefore stops neither a site that is in use nor a pin.
+ * Caches the results and failures of one kind of name lookup, and limits the concurrent lookups.
+ *
+ * Anybody can ask a gateway for any name. So there are three separate limits: for names that are not in the cache, for
+ * cached names, and for API requests that demand a fresh result. A flood of new names therefore blocks neither a site
+ * that is in use nor a request to pin.
  */
 
 import { BoundedMap, Deadline, errorMessage, untilAborted } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { ResolveOptions } from '@quorate/ports'
 
-/** An IPNS record has up to 10 KiB, so the answers take about 20 MiB at most. */
+/** Maximum number of cached results. An IPNS record has up to 10 KiB, so the cache takes about 20 MiB at most. */
 const MAX_ANSWERS = 1024
 const MAX_FAILURES = 1024
-/** How long a failed lookup is not repeated. */
+/** How long a failure is cached. */
 const FAILURE_MS = 5_000
-/** For each kind of caller. */
+/** Maximum number of concurrent lookups, for each of the three kinds of request. */
 const MAX_RUNNING = 32
 const NEW_NAMES_PER_SECOND = 20
 const NEW_NAMES_AT_ONCE = 200
 
-/** Times are those of `Date.now`. `freshUntilMs <= usableUntilMs`. */
+/** The result of a lookup. Times are on the clock of `Date.now()`, and `freshUntilMs <= usableUntilMs`. */
 export interface Answer<Value> {
   readonly value: Value
   readonly freshUntilMs: number
-  /** Until then, the answer is used if a new lookup is refused or gets no reply. */
+  /** Until this time, the result is still used as a fallback if a new lookup is rate-limited or gets no reply. */
   readonly usableUntilMs: number
 }
 
 export interface LookupCacheInit<Value> {
-  /** @throws {ApiError} `content-not-found` if the name does not exist. Every other error counts as no reply */
+  /**
+   * Performs one lookup. It must throw an `ApiError` with the code `content-not-found` if the name does not exist. Any
+   * other error is treated as a missing reply.
+   */
   readonly lookUp: (name: string, signal: AbortSignal) => Promise<Answer<Value>>
   readonly timeoutMs: number
-  /** Ends the running lookups. */
+  /** Aborts all running lookups. */
   readonly stopping: AbortSignal
 }
 
 export class LookupCache<Value> {
   readonly #init: LookupCacheInit<Value>
-  /** The least recently used entry is first. */
+  /** The cached results, ordered from least to most recently used. */
   readonly #answers = new BoundedMap<string, Answer<Value>>(MAX_ANSWERS)
-  /** Apart from the answers, so that names that do not exist cannot push those out. */
+  /** Failures have their own cache, so that lookups of nonexistent names cannot evict successful results. */
   readonly #failures = new BoundedMap<string, { readonly error: ApiError; readonly untilMs: number }>(MAX_FAILURES)
   readonly #running = new Map<string, Promise<Answer<Value>>>()
   readonly #runningCounts = { new: 0, known: 0, fresh: 0 }
-  /** When the allowance for new names is complete again, by `performance.now`. */
+  /**
+   * The state of the rate limit for new names: the time at which the full burst is available again, on the clock of
+   * `performance.now()`.
+   */
   #allowanceFullMs = 0
 
   constructor(init: LookupCacheInit<Value>) {
     this.#init = init
   }
 
-  /** The last answer, if it is still usable. */
+  /** Returns the cached result if it is still usable, without starting a lookup. */
   peek(name: string): Answer<Value> | undefined {
     const answer = this.#answers.get(name)
     return answer !== undefined && Date.now() < answer.usableUntilMs ? answer : undefined
@@ -59,7 +68,10 @@ export class LookupCache<Value> {
     this.#answers.set(name, answer)
   }
 
-  /** Callers of the same name share one lookup, which continues if they leave. */
+  /**
+   * Returns the cached result if it is fresh, and otherwise looks the name up. Concurrent requests for a name share one
+   * lookup, which continues even if they are all aborted.
+   */
   async get(name: string, { signal, isFresh = false }: ResolveOptions): Promise<Answer<Value>> {
     signal?.throwIfAborted()
     const known = this.#answers.get(name)

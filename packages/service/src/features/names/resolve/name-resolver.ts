@@ -1,4 +1,4 @@
-/** Resolves the names below `/ipns/`: keys by their IPNS records, and domains by DNSLink. Created by `features/names/resolve/resolving-connector.ts`. */
+/** Resolves the names in `/ipns/` paths. A key is resolved through its IPNS record, and a domain through DNSLink. */
 
 import { setMaxListeners } from 'node:events'
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -16,21 +16,21 @@ import { lookUpDnslink } from './dnslink.ts'
 import { IpnsRecords, type NameRouting } from './ipns-records.ts'
 import { type Answer, LookupCache } from './lookup-cache.ts'
 
-/** The longest chain of names, as in Kubo. */
+/** Maximum length of a chain of names that point to each other. Kubo has the same limit. */
 const MAX_NAMES = 32
 const DNS_TIMEOUT_MS = 10_000
-/** A name in the DNS has 253 characters, of which `_dnslink.` takes 9. */
+/** A DNS name has at most 253 characters, and the prefix `_dnslink.` takes 9 of them. */
 const MAX_DOMAIN_CHARACTERS = 244
 
-/** The newest record of a name of the cluster, from memory. */
+/** Returns the newest record of one of the cluster's own names from memory, or undefined for any other key. */
 export type OwnRecords = (key: PeerIdString) => StoredPublication | undefined
 
 export interface NameResolverInit {
-  /** @default none */
+  /** The records of the cluster's own names. By default there are none. */
   readonly own?: OwnRecords
-  /** Undefined on a private node. */
+  /** Access to the DHT and the routers. Undefined if the IPFS node is on a private network. */
   readonly routing: NameRouting | undefined
-  /** Empty: those of the system. */
+  /** The DNS servers for DNSLink. If empty, the system's servers are used. */
   readonly dnsServers: readonly string[]
 }
 
@@ -43,7 +43,7 @@ export class NameResolver implements Names, Disposable {
   constructor({ routing, dnsServers, own = () => undefined }: NameResolverInit) {
     this.#own = own
     const stopping = this.#stopping.signal
-    // Each running lookup listens.
+    // Each running lookup adds a listener to this signal, so turn off Node's warning about many listeners.
     setMaxListeners(0, stopping)
     this.#records = new IpnsRecords(routing, stopping)
     const lookUp = (domain: string, signal: AbortSignal) => lookUpDnslink(domain, dnsServers, signal)
@@ -84,7 +84,7 @@ export class NameResolver implements Names, Disposable {
     throw new ApiError('content-not-found', `the record of ${key} has expired, and no leader has renewed it yet`)
   }
 
-  /** Whether it is a name of the cluster that has a value. */
+  /** Whether this is one of the cluster's own names and has a value. */
   isOwn(name: string): boolean {
     return this.#own(idIn(name) ?? '') !== undefined
   }
@@ -102,7 +102,10 @@ export class NameResolver implements Names, Disposable {
     this.#stopping.abort(new ApiError('shutting-down', 'the peer is shutting down'))
   }
 
-  /** The cluster knows its own names better than the network, and also when their records have expired for lack of a leader. */
+  /**
+   * Returns the record of a key. For the cluster's own names, the replicated record is used instead of the network's.
+   * That applies even if the record has expired because there was no leader to renew it.
+   */
   async #recordOf(key: PeerIdString, options: ResolveOptions): Promise<Answer<NameRecord>> {
     const own = this.#own(key)
     if (own === undefined) return await this.#records.get(key, options)

@@ -1,4 +1,4 @@
-/** Gives a node its resolver of `/ipns/` names. Called by `start-role.ts`. */
+/** Creates a peer's resolver for `/ipns/` names, and connects it to the IPFS node. Called by `agent/start-role.ts`. */
 
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
@@ -7,7 +7,7 @@ import { forwardTo } from '@quorate/ports'
 import type { NameRouting } from './ipns-records.ts'
 import { NameResolver, type OwnRecords } from './name-resolver.ts'
 
-/** Undefined on a private node. */
+/** Returns the access to the DHT and the routers, or undefined if the IPFS node is on a private network. */
 export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {
   return ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private' ? undefined : connector
 }
@@ -16,14 +16,17 @@ export function createNames(config: ServiceConfig, connector: IpfsConnector, own
   return new NameResolver({ routing: nameRoutingOf(config, connector), dnsServers: config.cluster.dnsServers, own })
 }
 
-/** Lets `resolve` of the embedded node take names. Kubo resolves them itself, except for those of the cluster. */
+/**
+ * Wraps an IPFS node so that its `resolve` accepts `/ipns/` paths. For the embedded node, `names` resolves every name.
+ * For Kubo, it resolves only the cluster's own names, and Kubo resolves the rest.
+ */
 export function resolvingNames(connector: IpfsConnector, names: NameResolver): IpfsConnector {
   const resolve: IpfsConnector['resolve'] = async (path, options) => {
     const isResolvedHere =
       path.startsWith('/ipns/') && (connector.embedded !== undefined || names.isOwn(path.split('/')[2] ?? ''))
     if (!isResolvedHere) return await connector.resolve(path, options)
     const below = parseContentPath(path)
-    // A pin must not get the version that a visitor of the gateway saw a minute ago.
+    // Bypass the cache, so that a pin does not get the outdated value that was cached for a gateway request.
     const { root, segments } = await names.resolve(below.root, { ...options, isFresh: true })
     const target = formatContentPath({ namespace: 'ipfs', root, segments: [...segments, ...below.segments] })
     return await connector.resolve(target, options)

@@ -1,4 +1,7 @@
-/** The versions of the cluster's names, on a server. `features/names/versions/operations.ts` waits for the copies between `stage` and `switchTo`. */
+/**
+ * Manages the versions of the cluster's own names on a server. Publishing takes two steps: `stage` pins the new content
+ * as pending, and `switchTo` points the name at it. Between the two, `operations.ts` waits for the content's copies.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import {
@@ -28,13 +31,16 @@ import type { NameOperation } from '../../../state/stored-name.ts'
 import { ownedId } from '../own/labels.ts'
 import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
 
-/** One more replaces the oldest, so that failed deployments cannot block a name. */
+/**
+ * Maximum number of pending versions of a name. Staging another one evicts the oldest, so that failed deployments
+ * cannot block the name.
+ */
 const MAX_PENDING = 16
-/** Content that was not published within this time is unpinned. */
+/** Staged content that has not been published within this time is unpinned. */
 const PENDING_MS = 24 * 60 * 60_000
 
 export interface SigningNames extends Pick<OwnNames, 'get'> {
-  /** The signed change of a name, which is not committed. */
+  /** Returns the signed command that would change a name, without committing it. */
   prepare(which: string, value: string, options: PublishOptions): Promise<NameOperation>
 }
 
@@ -92,7 +98,10 @@ export class LocalVersions implements VersionStore {
     return this.#describe(name)
   }
 
-  /** Finishes what was left: content that was never published or that a name has stopped using, and the versions of removed names. For the leader. */
+  /**
+   * Cleans up on the leader. It unpins staged content that was never published and retired content that no name points
+   * to any more. It also stops tracking the versions of names that were removed.
+   */
   async tidy(call: AbortOptions): Promise<void> {
     const { state } = this.#writer
     for (const id of state.series().keys()) {
@@ -104,12 +113,13 @@ export class LocalVersions implements VersionStore {
     }
   }
 
-  /** @returns undefined if there is nothing to do */
+  /** Returns the series as it should be after the cleanup, or undefined if nothing needs to be done. */
   #tidied(series: Series | undefined): Series | undefined {
     if (series === undefined) return undefined
     const names = this.#writer.state.names()
     if (series.follow === undefined) {
-      // The versions stay pinned, because they have no successor.
+      // If the name is gone, only its pending content is retired. Its versions stay pinned, because no newer version
+      // replaces them.
       const name = names.get(withoutOwner(series.id))
       if ((name === undefined || ownedId(name) !== series.id) && cidsOf(series).length > 0) {
         const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
@@ -142,7 +152,11 @@ export class LocalVersions implements VersionStore {
   }
 }
 
-/** @throws {BadRequestError} */
+/**
+ * Refuses pin options that a version cannot have.
+ *
+ * @throws {BadRequestError}
+ */
 export function checkVersionOptions(options: PinOptions): void {
   checkSeriesOptions(options)
   if (options.expireAtMs !== undefined || options.mode === 'direct')
@@ -151,7 +165,10 @@ export function checkVersionOptions(options: PinOptions): void {
     )
 }
 
-/** The same content as in the newest version makes no new one. */
+/**
+ * Makes the CID the newest version, and retires the versions beyond `keep`. If the newest version already has this CID,
+ * it keeps its number.
+ */
 function withVersion(series: Series, { cid, keep: wanted }: VersionSwitch, by: string): Series {
   const keep = wanted || series.keep
   const [newest] = series.versions

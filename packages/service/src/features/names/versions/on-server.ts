@@ -1,4 +1,4 @@
-/** Creates the versions of names and the follows of a server, with the worker that keeps the follows up to date. */
+/** Creates a server's parts for versions and follows, including the worker that keeps the follows up to date. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'

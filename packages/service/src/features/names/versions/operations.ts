@@ -1,4 +1,6 @@
-/** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
+/**
+ * The API operations on versions and follows. A name is switched to new content only after that content has its copies.
+ */
 
 import { type AbortOptions, Backoff, pauseOrThrow } from '@quorate/base'
 import {
@@ -24,18 +26,27 @@ import { checkVersionOptions } from './local-versions.ts'
 
 const FIRST_PAUSE_MS = 50
 const LONGEST_PAUSE_MS = 1000
-/** A peer may be restarting, or try again, so a failure must last this long. */
+/**
+ * How long the copies must keep failing before the operation gives up. A shorter failure may be a peer that is
+ * restarting or about to retry.
+ */
 const FAILURE_MS = 5000
 
 export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf'> {
   readonly versions: VersionStore
   readonly denyList?: DenyListSource | undefined
   readonly content: Pick<ContentOperations, 'add'>
-  /** @throws {ApiError} if this peer must not change the cluster */
+  /** Throws an `ApiError` if this peer must not change the cluster. */
   readonly refuseFollower: () => void
-  /** For the operators. What they publish to the name of an owner is charged to that owner. */
+  /**
+   * Returns the operations of one owner. It is set only for the operators, so that content which they publish to an
+   * owner's name is charged to that owner.
+   */
   readonly ofOwner?: (owner: string) => VersionsApi
-  /** For an owner: fetches the content and calls `claim` with its size. The blocks are kept until the result is disposed of. */
+  /**
+   * Fetches and measures the content, and calls `claim` with its size. It is set only for an owner. The blocks are
+   * protected from garbage collection until the result is disposed of.
+   */
   readonly measure?: (
     cid: CidString,
     pin: PinOptions,
@@ -44,7 +55,10 @@ export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf
   ) => Promise<Disposable>
 }
 
-/** The follows of the operators, or of an owner. Only a peer that may change the cluster begins or ends one. */
+/**
+ * Restricts the follows to those of one owner, or of the operators if `owner` is undefined. Adding and ending a follow
+ * are refused on a peer that must not change the cluster.
+ */
 export function guardFollows(follows: Follows, refuseFollower: () => void, owner?: string): Follows {
   const prefix = owner ?? ''
   return {
@@ -79,7 +93,7 @@ export function versionOperations(components: VersionOperationsComponents): Vers
         throw new BadRequestError(
           'shard, no-pin, only-hash and format=car cannot be used for a version. Add the content, and publish its CID'
         )
-      // A wrong name is reported before the upload.
+      // Look up the name first, so that a wrong name is reported before the upload is read.
       const { name, key } = await store.list(which, call)
       const view = viewFor(name)
       if (view !== undefined) return yield* view.upload(key, entries, add, call)

@@ -1,4 +1,7 @@
-/** The versions and follows of one owner. A server takes `<owner>/<name>` and `<owner>/ipns/…` for that owner's, and charges it. */
+/**
+ * Restricts versions and follows to those of one owner, by prefixing names and paths with the owner's name. A server
+ * treats `<owner>/<name>` and `<owner>/ipns/…` as belonging to that owner, and charges the content to its quota.
+ */
 
 import { ApiError, type NameVersions, type PinOptions } from '@quorate/client/api'
 import {
@@ -18,7 +21,7 @@ interface OwnerSeriesComponents extends Pick<PeerParts, 'api' | 'denyList' | 're
   readonly series: SeriesParts
 }
 
-/** Fetches content for an owner and measures it, within the owner's quota. */
+/** Returns the function that fetches and measures content for an owner, within the owner's quota. */
 export const measureOf = (peer: ClusterPeer, owner: string): OwnedContent['measure'] =>
   peer.ofOwner(owner).content.owned!.measure
 

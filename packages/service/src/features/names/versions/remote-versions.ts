@@ -1,4 +1,6 @@
-/** The versions of names and the follows on a client, which asks a server, and the server's side of these calls. */
+/**
+ * Versions and follows on a client, which sends every operation to a server, and the server's handlers for these calls.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
@@ -11,9 +13,9 @@ import type { ServerCalls, ServerParts } from '../../feature.ts'
 import { seriesMethods as series } from '../calls.ts'
 import type { NameReceiver } from '../own/followed-names.ts'
 
-/** Longer than the lookup of a name and an election. */
+/** The timeout for a call. It is longer than a name lookup plus a leader election. */
 const TIMEOUT_MS = 120_000
-/** The server fetches the content of an owner's follow before it answers. */
+/** The timeout for adding an owner's follow. It is long, because the server fetches the content before it answers. */
 const FETCH_MS = 3_600_000
 
 const termsOf = (what: string): Terms => ({
@@ -43,7 +45,8 @@ export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver
       async switchTo(which, to, { by, isLimited, ...options } = {}) {
         const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
         const versions = versionsIn(answer)
-        // The gateway of this client must serve the new version when the caller gets the answer.
+        // Wait for the new record, so that this client's gateway serves the new version as soon as the caller gets the
+        // response.
         await received.arrival(parsePeerId(versions.key), answer.revision)
         return versions
       }

@@ -1,4 +1,4 @@
-/** The versions of a name and the pins that follow one: `/versions`, `/follows`. */
+/** The REST routes for the versions of a name and for follows, under `/versions` and `/follows`. */
 
 import { routes } from '@quorate/client/api'
 import {
@@ -14,7 +14,10 @@ import type { ClusterPeer, VersionsApi } from '@quorate/ports'
 import { uploadRoute } from '../../../api/rest/routes/add.ts'
 
 export function versionRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
-  /** The versions as the sender sees them, and the name of the request if the sender may use it. */
+  /**
+   * Returns the operations on versions for the request's sender, and the name in the request. Throws if the sender may
+   * not use that name.
+   */
   async function allowed({
     params,
     sender,

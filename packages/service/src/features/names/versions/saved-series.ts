@@ -1,6 +1,9 @@
 /**
- * The versions of names and the follows in a backup. The pins of a backup come back as claims of the operators or of an owner. Restoring a series
- * afterwards lists them again, and takes over the claims that they did not have before.
+ * Saves versions and follows in a backup, and restores them.
+ *
+ * A restore first brings back all pins as ordinary pins of the operators or of an owner. Restoring a series then turns
+ * those pins into versions again. The ordinary pin is removed afterwards, unless it also existed when the backup was
+ * made.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -25,13 +28,16 @@ export interface SavedSeriesComponents {
   readonly writer: SeriesWriter
 }
 
-/** The holder of the ordinary pins of the owner of a series, or of the operators. */
+/** Returns the claimant for the ordinary pins of whoever the series belongs to: an owner or the operators. */
 function plainClaimantOf({ id }: Series): Claimant {
   const owner = ownerIn(id)
   return owner === undefined ? OPERATORS : ownerClaimant(owner)
 }
 
-/** What the owner of a series has of a CID, or the operators. `bytes`: the size that an owner is charged. */
+/**
+ * Returns the claims on a CID of whoever the series belongs to. For an owner, `bytes` is the size that is charged to
+ * its quota.
+ */
 async function heldWith(
   { state }: SavedSeriesComponents,
   { id }: Series,
@@ -44,7 +50,10 @@ async function heldWith(
   return pin && { ...content, pin }
 }
 
-/** Yields JSON for each series. What waits for its copies is not listed, and comes back as an ordinary pin. */
+/**
+ * Yields one line of JSON for each series. Content that is still waiting for its copies is left out, and is restored as
+ * an ordinary pin.
+ */
 export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<string> {
   for (const series of parts.state.series().values()) {
     if (series.versions.length === 0) continue
@@ -60,10 +69,11 @@ export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<
 }
 
 /**
- * Lists the saved versions that are pinned, as far as the series has room. It removes no version, and can be repeated.
+ * Adds the saved versions to a series, as far as their content is pinned and the series has room for them. It never
+ * removes a version, and is safe to repeat.
  *
- * @param isPartial - only some pins were restored, so only those are listed
- * @returns a sentence for each thing that was left out
+ * @param isPartial - whether only some pins were restored. If so, only the versions of those pins are added
+ * @returns messages for the user about anything that was left out
  */
 export async function restoreSeries(
   parts: SavedSeriesComponents,
@@ -76,7 +86,7 @@ export async function restoreSeries(
   await writer.change(() => undefined, call)
   const owner = ownerIn(saved.id)
   const label = saved.follow ? (owner ?? '') + saved.follow.path : state.names().get(withoutOwner(saved.id))?.label
-  // The restore of the names says why this one is missing.
+  // No message is needed, because the restore of the names has already reported why this name is missing.
   if (label === undefined) return []
   if (ownerIn(label) !== owner)
     return [`${label} has another owner than in the backup, so its versions stay ordinary pins`]
@@ -88,7 +98,7 @@ export async function restoreSeries(
     const claimed = await heldWith(parts, saved, cid)
     const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
     if (claimOf(claimed, claimantOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
-    // Without claims, the pin is that of the series already.
+    // At a feature level without claims, the ordinary pin and the series' pin are one and the same, so it must stay.
     else if (restored !== undefined && consensus.hasClaims())
       await consensus.logUnpinUnchanged(restored, { ...call, claimant: plainClaimantOf(saved) })
   }
@@ -97,7 +107,7 @@ export async function restoreSeries(
   return [`${label} ${reason}, so these stay ordinary pins: ${left.join(', ')}`]
 }
 
-/** The ordinary pin, if a restore has made it from the claim of a series. */
+/** Returns the ordinary pin of a CID if a restore has created it from the claim of a version or a follow. */
 async function restoredClaim(parts: SavedSeriesComponents, saved: Series, cid: CidString): Promise<Pin | undefined> {
   const claim = claimOf(await heldWith(parts, saved, cid), plainClaimantOf(saved))
   return claim !== undefined && isManaged(claim) ? claim : undefined
@@ -121,11 +131,16 @@ async function withVersion(
   const versions = [...current.versions, { ...version, number }].sort((a, b) => b.atMs - a.atMs || b.number - a.number)
   const series = { ...replaced(current, { versions }), lastNumber: Math.max(highest, number), follow: saved.follow }
   const bytes = (await heldWith(parts, saved, cid))?.bytes
-  // An owner's claim without allocations takes those of the pin.
+  // Leave an owner's claim without allocations, so that it takes over those of the existing pin.
   return { series, pin: bytes === undefined ? pin : { ...pin, allocations: [] }, bytes }
 }
 
-/** The series claims no new copies, because the cluster may have fewer peers than that of the backup. @returns undefined if the content is not pinned */
+/**
+ * Builds the series' claim from the restored pin. It asks for no additional copies, because this cluster may have fewer
+ * peers than the one that was backed up.
+ *
+ * @returns undefined if the content is not pinned
+ */
 async function claimFor(
   parts: SavedSeriesComponents,
   saved: Series,
@@ -148,7 +163,11 @@ async function claimFor(
   }
 }
 
-/** @throws {BadRequestError} */
+/**
+ * Parses and validates a line that `saveSeries` has written.
+ *
+ * @throws {BadRequestError}
+ */
 function read(json: string): { saved: Series; pinned: readonly unknown[] } {
   const { version, series, pinned } = (JSON.parse(json) ?? {}) as Record<string, unknown>
   const refuse = (reason: string, cause?: unknown): Error =>

@@ -1,4 +1,7 @@
-/** Changes a series by compare-and-set, on a server. Used by `local-versions.ts` and `names/follow/`. */
+/**
+ * Changes a series on a server, using compare-and-set. A series is the list of versions of one name, or the current and
+ * next content of one follow.
+ */
 
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import {
@@ -21,7 +24,7 @@ import type { OwnerPins } from '../../feature.ts'
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
 
-/** If the series is an owner's, the write also has the measured sizes of `pin`. */
+/** A change to a series. For an owner's series, it also carries the measured size of `pin`. */
 export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
 
 export interface SeriesWriterComponents {
@@ -42,7 +45,10 @@ export const emptySeries = (id: string, keep: number): Series => ({
   retired: []
 })
 
-/** The series with other content. What it had before is retired; the state machine keeps what is still needed. */
+/**
+ * Returns the series with new lists of versions or pending content. CIDs that drop out of both lists are moved to
+ * `retired`. The state machine unpins retired content unless it is still needed.
+ */
 export function replaced(series: Series, next: Partial<Pick<Series, 'versions' | 'pending'>>): Series {
   const { versions = series.versions, pending = series.pending } = next
   const kept = new Set([...versions, ...pending].map(({ cid }) => cid))
@@ -50,7 +56,11 @@ export function replaced(series: Series, next: Partial<Pick<Series, 'versions' |
   return { ...series, versions, pending, retired: [...new Set(before)].filter((cid) => !kept.has(cid)) }
 }
 
-/** @throws {BadRequestError} for options that contradict the removal of old versions */
+/**
+ * Refuses pin options that conflict with the automatic removal of old versions.
+ *
+ * @throws {BadRequestError}
+ */
 export function checkSeriesOptions(options: PinOptions): void {
   if (options.protected === true)
     throw new BadRequestError(
@@ -59,7 +69,11 @@ export function checkSeriesOptions(options: PinOptions): void {
   if (options.pinUpdate !== undefined) throw new BadRequestError('pin-update cannot be used for a version or a follow')
 }
 
-/** @throws {InvalidPinError} if the pin keeps less than `wanted`, or for a shorter time */
+/**
+ * Checks that an existing pin keeps at least as much content as `wanted`, for at least as long.
+ *
+ * @throws {InvalidPinError}
+ */
 export function checkLasting(pin: Pin, wanted: Pick<PinOptions, 'mode' | 'expireAtMs'>): void {
   const advice = `Pin it again first: quorate-ctl pin add ${pin.cid}`
   if (pin.mode === 'direct' && wanted.mode !== 'direct')
@@ -79,12 +93,17 @@ export class SeriesWriter {
     this.state = components.state
   }
 
-  /** Makes the reads that follow current, if there is a quorum. */
+  /** Catches up with the log if there is a quorum, so that the following reads of `state` are current. */
   async refresh(call: AbortOptions): Promise<void> {
     await this.#parts.pins.refresh('default', call)
   }
 
-  /** @param change - reads the state and returns the write, or undefined for none. It is called again if another write came first */
+  /**
+   * Commits a change, and retries if another write gets in first.
+   *
+   * @param change - reads the state and returns the change, or undefined if none is needed. It is called again for each
+   *   retry
+   */
   async change(
     change: () => Promise<SeriesChange | undefined> | SeriesChange | undefined,
     call: ChangeOptions
@@ -96,10 +115,10 @@ export class SeriesWriter {
       if (changed === undefined) return
       const { bytes, sharedBytes, ...write } = changed
       const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes, sharedBytes })
-      // If the content is sharded, its shards get the copies of the new claim.
+      // If the content is sharded, `finish` gives its shards the replication of the new claim.
       if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
-      // Changes can be repeated, so an unknown result is treated like a conflict.
+      // Changes are safe to repeat, so an unknown result is retried like a conflict.
       if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
         throw new Error(`cannot change ${write.series.id}: ${result.message}`)
       if (attempt === MAX_ATTEMPTS) throw new ApiError('name-changed', `${result.message}. Try again`)
@@ -107,7 +126,12 @@ export class SeriesWriter {
     }
   }
 
-  /** The claim for a write. Below feature level 8, a pin that exists takes its place. @throws {InvalidPinError} */
+  /**
+   * Builds the claim that a series makes on a CID. Below feature level 8 there are no separate claims, so an existing
+   * pin is used instead and must be sufficient.
+   *
+   * @throws {InvalidPinError}
+   */
   async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow', owner?: string): Promise<Pin> {
     const pin = await (owner === undefined ? this.#planned(cid, options) : this.#owners().claimFor(owner, cid, options))
     return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
@@ -124,7 +148,11 @@ export class SeriesWriter {
     return this.#parts.owners
   }
 
-  /** @throws {ApiError} `pin-not-found` */
+  /**
+   * Returns the cluster's pin of a CID, or the owner's pin if an owner is given.
+   *
+   * @throws {ApiError} `pin-not-found`
+   */
   async pinOf(cid: CidString, owner?: string): Promise<Pin> {
     const pin = await (owner === undefined ? this.state.get(cid) : this.#owners().pinOf(owner, cid))
     if (pin === undefined) throw new ApiError('pin-not-found', `the pin of ${cid} was removed meanwhile`)

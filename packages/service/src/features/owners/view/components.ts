@@ -1,4 +1,4 @@
-/** What the parts of an owner's view need from the peer. */
+/** The dependencies that all parts of an owner's view share. */
 
 import type { Semaphore } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -9,12 +9,15 @@ import type { Rooms } from '../room.ts'
 
 export interface OwnerViewComponents
   extends Pick<PeerParts, 'pins' | 'members' | 'denyList' | 'copies' | 'refuseFollower'> {
-  /** As the operators see it. */
+  /** The unrestricted operations of the peer, as the operators use them. */
   readonly peer: ClusterPeer
   readonly askCopies: AskCopies
-  /** For the bulk requests of all owners, so that those of the operators do not wait for them. */
+  /**
+   * Limits the concurrent bulk requests of all owners. The operators have separate slots, so their requests never wait
+   * for those of owners.
+   */
   readonly batchSlots: Semaphore
-  /** It refuses denied blocks. */
+  /** The IPFS node, wrapped so that it refuses denied blocks. */
   readonly connector: IpfsConnector
   readonly rooms: Rooms
 }

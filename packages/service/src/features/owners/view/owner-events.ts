@@ -1,6 +1,9 @@
 /**
- * The events of one owner: the changes of its pins, and the status of this peer's copy of each changed pin until it is made. The tracker's own events
- * are not used, because it has none for content that another holder has pinned before. Used by `event-hub.ts`.
+ * Streams the events of one owner: the changes of its pins, and the status of this peer's copy of each changed pin
+ * until that copy is complete.
+ *
+ * The status is polled instead of taken from the tracker's events, because the tracker emits no event for content that
+ * another claimant has already pinned.
  */
 
 import { Backoff, BoundedMap, each, Wakeup } from '@quorate/base'
@@ -10,10 +13,13 @@ import { eventOf, SILENCE_MS, sent } from '../../../api/events/sent-event.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { withHolders } from './view-status.ts'
 
-/** Apart from those of the operators. One owner cannot take them all. */
+/**
+ * Maximum number of event streams of all owners together. The operators' streams are counted separately, and
+ * `MAX_READERS_OF_ONE` stops a single owner from using them all.
+ */
 const MAX_READERS = 256
 const MAX_READERS_OF_ONE = 16
-/** The copies that one reader waits for. */
+/** Maximum number of incomplete copies whose status is polled for one stream. */
 const MAX_WATCHED = 256
 const CONCURRENT_COPIES = 16
 const LONGEST_POLL_MS = 5_000
@@ -21,7 +27,7 @@ const OF_OPERATORS: readonly EventType[] = ['member', 'leader', 'alert', 'stats'
 
 export class OwnerEvents {
   readonly #parts: OwnerViewComponents
-  /** The owner of each running stream. */
+  /** The name of the owner of each open stream. An owner appears once for each of its streams. */
   readonly #readers: string[] = []
 
   constructor(components: OwnerViewComponents) {
@@ -29,7 +35,7 @@ export class OwnerEvents {
   }
 
   async *follow(owner: string, query: EventsQuery, signal: AbortSignal): AsyncGenerator<readonly SentEvent[]> {
-    // The reader would wait for them forever.
+    // Refuse event types that owners never receive, because the caller would wait for them forever.
     const refused = OF_OPERATORS.find((type) => query.types?.has(type))
     if (refused !== undefined)
       throw new ApiError('forbidden', `events of the type ${refused} are for the operators, not for the owner ${owner}`)
@@ -67,7 +73,8 @@ export class OwnerEvents {
       return [sent({ type: 'state', pins, leader: undefined, members: [], alerts: [] }, undefined)]
     }
     const copies = new CopyWatch(peer.ofOwner(owner).pins, peer.id)
-    // The first batch comes when the changes are followed, so that the reader misses none after the state.
+    // The first batch signals that the subscription is active. Send the state only after it, so that no later change is
+    // missed.
     let batch = await changes.next(SILENCE_MS, signal)
     yield await state()
     while (batch !== undefined && !signal.aborted) {
@@ -88,7 +95,7 @@ export class OwnerEvents {
   }
 }
 
-/** Reads batches with a time limit. */
+/** Reads batches from an async iterable, with a timeout for each read. */
 class Arrivals<T> {
   readonly #source: AsyncIterator<readonly T[]>
   readonly #wakeup = new Wakeup()
@@ -99,7 +106,12 @@ class Arrivals<T> {
     this.#source = source[Symbol.asyncIterator]()
   }
 
-  /** @returns an empty batch at the time limit, and undefined at the end. @param signal - also ends the source */
+  /**
+   * Waits for the next batch.
+   *
+   * @param signal - must be the signal that also ends the iterable
+   * @returns an empty batch after a timeout, and undefined when the iterable has ended
+   */
   async next(limitMs: number, signal: AbortSignal): Promise<readonly T[] | undefined> {
     if (this.#reading === undefined) {
       const arrive = (): void => {
@@ -116,17 +128,17 @@ class Arrivals<T> {
     return step.done === true ? undefined : step.value
   }
 
-  /** Lets the source clean up. Its signal must have aborted, because a read may be running. */
+  /** Closes the iterable. Abort its signal first, because a read may still be in progress. */
   close(): void {
     this.#source.return?.().catch(() => undefined)
   }
 }
 
-/** Asks for the status of changed pins, less and less often, until their copies are made. */
+/** Polls the status of changed pins, with increasing pauses, until this peer's copies are complete. */
 class CopyWatch {
   readonly #pins: Pick<PinsApi, 'status'>
   readonly #peer: string
-  /** The status and the error that the reader knows. */
+  /** For each watched CID, the status and error that were last sent to the caller. */
   readonly #known = new BoundedMap<CidString, string>(MAX_WATCHED)
   readonly #backoff = new Backoff(50, LONGEST_POLL_MS)
   #dueMs = 0

@@ -1,4 +1,7 @@
-/** The peer as one owner sees it. It is built from what is allowed, so a part that is added to the peer is closed to owners. */
+/**
+ * Builds an owner's view: the peer's operations, restricted to what one owner may see and do. The view lists what is
+ * allowed, so any operation that is later added to the peer is closed to owners by default.
+ */
 
 import { ApiError } from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
@@ -7,7 +10,7 @@ import type { OwnerViewComponents } from './components.ts'
 import { ownerContent } from './view-content.ts'
 import { ownerPins, ownerSizes, ownerTrash, pinOfOwner } from './view-pins.ts'
 
-/** An object with these members. Each other method throws. */
+/** Returns an object with the `allowed` members. Calling any other method on it throws a `forbidden` error. */
 export function only<T extends object>(owner: string, allowed: Partial<T> = {}): T {
   const refuse = (): never => {
     throw new ApiError('forbidden', `this request is for the operators of the cluster, not for the owner ${owner}`)
@@ -15,7 +18,11 @@ export function only<T extends object>(owner: string, allowed: Partial<T> = {}):
   return new Proxy(allowed as T, { get: (own, key) => (key in own ? Reflect.get(own, key) : refuse) })
 }
 
-/** @param ofFeatures - the operations that other features open to this owner */
+/**
+ * Creates the view for one owner.
+ *
+ * @param ofFeatures - the operations that other features offer to this owner
+ */
 export function ownerView(parts: OwnerViewComponents, owner: string, ofFeatures: Partial<ClusterPeer>): ClusterPeer {
   const { peer } = parts
   const view: ClusterPeer = only<ClusterPeer>(owner, {

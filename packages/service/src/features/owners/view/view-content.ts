@@ -1,4 +1,7 @@
-/** Uploads, fetches and downloads of one owner. Content is counted while it arrives (`room.ts`), and measured before its claim (`measure.ts`). */
+/**
+ * Handles the uploads, fetches and downloads of one owner. Content is counted against the quota while it arrives
+ * (`room.ts`), and is measured exactly before it is claimed (`measure.ts`).
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import {
@@ -33,17 +36,32 @@ import { resolveCounting } from '../resolve-counting.ts'
 import { NoRoomError, type Room } from '../room.ts'
 import type { OwnerViewComponents } from './components.ts'
 
-/** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
+/**
+ * How long content that was uploaded without a pin is kept and counted against the quota. This is documented in
+ * `docs/reference/owners.md`.
+ */
 const UNPINNED_MS = 3_600_000
-/** The roots of an upload are claimed in groups, each after the copies of the last. So other pins get between them in the queues of the holders. */
+/**
+ * The roots of an upload are claimed in groups of this size, and each group waits for the copies of the previous one.
+ * Other pins can thus get their turn in the holders' queues.
+ */
 const ROOTS_AT_ONCE = 32
-/** An upload remembers the lengths of this many blocks without links. Further ones are read again. */
+/**
+ * Maximum number of leaf blocks whose length an upload remembers. Further leaves are read again when the DAG is
+ * measured.
+ */
 const MAX_KNOWN_LEAVES = MAX_LISTED_BLOCKS
-/** The memory for a block while it is in those lists, and for each further one. */
+/**
+ * Estimated bytes of memory for each block of an upload. `listed` applies to the first `MAX_LISTED_BLOCKS` blocks, and
+ * `further` to the rest.
+ */
 const BLOCK_MEMORY = { listed: 300, further: 48 } as const
-/** A link with a hash has at least this many bytes, so a DAG within the quota cannot have more blocks than such links fit into it. */
+/**
+ * Minimum size of a link with a hash. Every block except a root needs a link, so a DAG that fits a quota has at most
+ * about `quota / LINK_BYTES` blocks.
+ */
 const LINK_BYTES = 24
-/** Roots have no link. */
+/** Number of blocks that are exempt from the limit above, because roots need no link. */
 const MAX_FREE_BLOCKS = 10_000
 const MANY_BLOCKS = 512
 const SMALL_BLOCK_BYTES = 16 * 1024
@@ -54,7 +72,7 @@ export function ownerContent(
 ): Pick<ContentApi, 'add' | 'cat'> & { readonly owned: OwnedContent } {
   const { peer, connector, rooms, refuseFollower } = parts
   return {
-    // A node keeps each block that it fetches, and no quota would count it.
+    // Do not fetch missing blocks from the network. The IPFS node would store them, and no quota would count them.
     cat: (path, call) => peer.content.cat(path, { elsewhere: async () => undefined, ...call }),
 
     async *add(entries, options, { warn, ...call } = {}) {
@@ -64,7 +82,7 @@ export function ownerContent(
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
       const handler = new OwnerUpload(parts, room, options, { ...call, warn })
-      // The cluster has all blocks of an upload, so its origins have no use.
+      // Drop the origins, because the upload itself gives the cluster all blocks.
       yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, handler })
     },
 
@@ -125,7 +143,11 @@ export function ownerContent(
   }
 }
 
-/** @throws {ApiError} before the upload is read */
+/**
+ * Refuses the upload options that only operators may use. It is called before the upload is read.
+ *
+ * @throws {ApiError} `forbidden`
+ */
 function refuseOptions({ shard, local, userAllocations, protected: isProtected }: AddOptions): void {
   const asked = { shard, local, 'user-allocations': userAllocations.length > 0, protected: isProtected }
   const [name] = Object.entries(asked).find(([, isSet]) => isSet === true) ?? []
@@ -138,7 +160,7 @@ interface MeasuredRoot {
   readonly bytes: number
 }
 
-/** After any other error, the claim may have been committed. */
+/** Error codes that prove that a claim was not committed. After any other error, it may have been committed. */
 const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
 
 class MissingBlockError extends InvalidPinError {}
@@ -151,13 +173,16 @@ class OwnerUpload implements UploadHandler {
   readonly #warn: AddCall['warn']
   readonly #call: AbortOptions
   readonly #blocks = new MultihashSet()
-  /** Lengths by `packCid`. */
+  /** The lengths of leaf blocks, keyed by `packCid`. */
   readonly #leaves = new Map<string, number>()
-  /** Of all roots so far. */
+  /** Total size of all roots that have been measured so far. */
   #measuredBytes = 0
   #measuredBlocks = 0
   readonly #arrived: ArrivedBlocks
-  /** False until a claim is sent, and again if the only one was refused. */
+  /**
+   * Whether a claim for this upload may have been committed. It becomes true when a claim is sent, and false again if
+   * the only claim was definitely refused.
+   */
   #mayBeClaimed = false
 
   constructor(
@@ -193,7 +218,8 @@ class OwnerUpload implements UploadHandler {
     const linkBytes = LINK_BYTES * (this.#blocks.size - MAX_FREE_BLOCKS)
     if (owner.quotaBytes > 0 && linkBytes > Math.max(owner.quotaBytes, owner.bytes))
       throw new NoRoomError(owner, linkBytes, 0)
-    // Few bytes may make many blocks, and each of them takes time and memory on its way.
+    // Reserve extra memory for an upload of many small blocks. Few bytes can produce many blocks, and each block costs
+    // time and memory.
     if (this.#blocks.size === MANY_BLOCKS && this.#room.bytes < MANY_BLOCKS * SMALL_BLOCK_BYTES)
       await reserveMemory('smallBlocks', this.#call.signal)
     const waiting = holdMemory(
@@ -217,7 +243,10 @@ class OwnerUpload implements UploadHandler {
     return shortfall
   }
 
-  /** The links of a single block may lead to content that is elsewhere. Its pin is then pending, like a pin by CID. */
+  /**
+   * Keeps a single uploaded block. If the block should be pinned but links to content that is not on this peer, its pin
+   * becomes pending, like a pin by CID.
+   */
   async keepBlock(cid: CidString): Promise<void> {
     if (!this.#isUnpinned) {
       try {
@@ -240,7 +269,11 @@ class OwnerUpload implements UploadHandler {
     )
   }
 
-  /** The roots may be content that the owner has already, so only the log knows whether they fit. More than the whole quota never does. */
+  /**
+   * Measures one root. The owner may already have pinned it, so only the state machine can tell whether it fits the
+   * remaining quota. It is refused here only if the upload is larger than both the whole quota and the owner's current
+   * usage.
+   */
   async #measure(root: PinRoot): Promise<MeasuredRoot> {
     const bytes = await measureDag(root, {
       ...this.#call,
@@ -279,7 +312,11 @@ class OwnerUpload implements UploadHandler {
     return (await Promise.all(waits)).reduce(worse, undefined)
   }
 
-  /** @param isSingle - whether a refusal means that no root of this commit has a claim */
+  /**
+   * Runs a commit, and tracks whether the upload may have a claim afterwards.
+   *
+   * @param isSingle - whether the commit has only one claim, so that a refusal proves that nothing was claimed
+   */
   async #commit<T>(bytes: number, isSingle: boolean, claim: () => Promise<T>): Promise<T> {
     const before = this.#mayBeClaimed
     this.#mayBeClaimed = true
@@ -307,7 +344,12 @@ class OwnerUpload implements UploadHandler {
   }
 }
 
-/** An owner's pin has no allocations if another holder wants the content on every peer. @param placed - the peers to ask for copies then */
+/**
+ * Decides which peers to wait for when an owner's pin has no allocations. That happens if another claimant wants the
+ * content on every peer.
+ *
+ * @param placed - the peers to wait for in that case. If it is empty, the pin is treated as a pin on every peer
+ */
 function withHolders(pin: Pin, placed: readonly PeerIdString[] = []): Pin {
   if (pin.allocations.length > 0 || isEverywhere(pin)) return pin
   if (placed.length > 0) return { ...pin, allocations: placed }

@@ -1,4 +1,7 @@
-/** The pins of one owner, their sizes and its trash. It reads only the owner's claims, so a CID of another holder looks like an unknown one. */
+/**
+ * The operations on one owner's pins, their sizes and its trash. They read only that owner's claims, so a CID that only
+ * another claimant has pinned appears to be unknown.
+ */
 
 import { type AbortOptions, Backoff, threadTurns } from '@quorate/base'
 import {
@@ -35,14 +38,20 @@ import { resolveCounting } from '../resolve-counting.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
 
-/** How long a single pin waits for its measurement, so that content that is at hand is pinned or refused at once. */
+/**
+ * How long a request for a single pin waits for the content to be measured. Content that is quickly available is then
+ * pinned or refused within the same request.
+ */
 const SETTLE_MS = 2_000
-/** A search ends after this time, and the next one continues. */
+/** Time limit for one page of a search. The next request continues where it stopped. */
 const SCAN_MS = 100
-/** Of the pins that a request names, each of which may have 64 KiB of metadata. */
+/** Number of pins that are read concurrently when a request lists CIDs. Each pin may have 64 KiB of metadata. */
 const READ_AT_ONCE = 16
 
-/** The pin of a CID with the copies that the owner has asked for, whatever other claimants want. */
+/**
+ * Returns the owner's pin of a CID. It shows the number of copies that this owner has asked for, regardless of other
+ * claimants.
+ */
 export async function pinOfOwner(
   { peer, members }: Pick<OwnerViewComponents, 'peer' | 'members'>,
   owner: string,
@@ -60,7 +69,7 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
     denyList: parts.denyList,
     refuseFollower,
     batchSlots,
-    // The remedies are for the operators.
+    // Add no advice to errors, because only operators could follow it.
     advised: (error) => error,
     status: new OwnerStatus(parts, owner),
     pins: {
@@ -90,7 +99,12 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
   })
 }
 
-/** @throws {ApiError} `over-quota` also if the measurement shows that in time. A new claim is then removed */
+/**
+ * Makes one claim, and waits briefly for its measurement.
+ *
+ * @throws {ApiError} `over-quota`, also if the measurement finishes during the wait and exceeds the quota. A newly made
+ *   claim is then removed again
+ */
 async function pinOne(
   { peer: { ownerClaims } }: OwnerViewComponents,
   owner: string,
@@ -107,13 +121,13 @@ async function pinOne(
   const endMs = performance.now() + SETTLE_MS
   const backoff = new Backoff(5, 200)
   while (owned.state === 'pending' && performance.now() < endMs && (await backoff.wait(call.signal))) {
-    // The claim is committed, so a failed read must not fail the request.
+    // The claim is already committed, so a failed read must not fail the request.
     const found = await ownerClaims.get(owner, cid, call).catch(() => undefined)
     if (found === undefined) break
     owned = found
   }
   if (owned.state !== 'failed' || !owned.error.startsWith(errorCodes['over-quota'].message)) return owned
-  // If this fails, the pin stays as a failed one, which the owner can see and remove.
+  // If the release fails, the pin remains as a failed pin, which the owner can see and remove.
   if (isNew) await ownerClaims.release(owner, cid, call).catch(() => undefined)
   throw new ApiError('over-quota', owned.error)
 }
@@ -155,7 +169,7 @@ async function claimsOf(
     if (!clusterClock.hasPassed(keptUntilMs))
       claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
   const kept = await pins.claims(cid, call)
-  // The pin of the cluster has the allocations of other holders.
+  // Hide the allocations and the protection, because they come from the cluster's pin and would reveal other claimants.
   for (const claim of kept.claims.filter(({ holder, id }) => holder === 'owner-superseded' && id === owner))
     claims.push({ ...claim, pin: { ...claim.pin, allocations: [], protected: undefined } })
   const pointing = (await names.list(call)).filter(({ published }) => pointsInto(published?.value, cid))
@@ -166,7 +180,10 @@ const memories = new WeakMap<OwnedPin, number>()
 const memoryOf = (owned: OwnedPin): number =>
   memories.get(owned) ?? memories.set(owned, approximateBytes(owned.pin)).get(owned)!
 
-/** The sizes that count for the quota. That of a pending or failed pin is unknown. */
+/**
+ * Reports the sizes of an owner's pins as they are counted for its quota. The size of a pending or failed pin is
+ * unknown.
+ */
 export function ownerSizes({ peer: { ownerClaims }, pins, members }: OwnerViewComponents, owner: string): SizesApi {
   const sized = (owned: OwnedPin): SizedPin => ({
     pin: shownPin(owned, members),
@@ -192,7 +209,7 @@ export function ownerSizes({ peer: { ownerClaims }, pins, members }: OwnerViewCo
       for await (const page of threadTurns.pace(ownerClaims.pages(owner, call))) {
         const measured = [...largest, ...page.filter(({ state }) => state === 'pinned')]
         largest = measured.sort((a, b) => b.bytes - a.bytes || (a.pin.cid < b.pin.cid ? -1 : 1)).slice(0, limit)
-        // As objects, and as the text of the answer.
+        // Reserve three times the size, because the pins are in memory both as objects and as the text of the response.
         const bytes = 3 * largest.reduce((sum, owned) => sum + memoryOf(owned), 0)
         await holdMemory(Math.max(0, bytes - heldBytes), call?.signal)
         heldBytes = Math.max(heldBytes, bytes)

@@ -1,6 +1,7 @@
 /**
- * The status of an owner's pins. A peer reports on the cluster's pin, which has merged the claims of all holders. So only the state of each copy is
- * taken from the peers, and the names, times and texts are the owner's own or the same for everybody.
+ * Reports the status of an owner's pins. Peers report on the cluster's pin, in which the claims of all claimants are
+ * merged. To reveal nothing about other claimants, only the status of each copy is taken from the peers. Names and
+ * times come from the owner's own pin, and the messages are fixed texts.
  */
 
 import { hash } from 'node:crypto'
@@ -33,7 +34,10 @@ const queued: Shown = ['pin_queued', '', 'starts when its turn comes']
 const pending: Shown = ['pin_queued', '', 'the cluster fetches the content and measures it']
 const remote: Shown = ['remote', '', nextOfSettled('remote')]
 const silent: Shown = ['cluster_error', 'the peer or its IPFS node does not answer', 'is known again when it answers']
-/** A peer with another status has not got the owner's pin yet. */
+/**
+ * What the owner is shown for each status that a peer reports. Any other status means that the peer has not started on
+ * the pin, and is shown as queued.
+ */
 const shownAs: Partial<Record<TrackerStatus, Shown>> = {
   pinned: ['pinned', '', ''],
   pinning: ['pinning', '', 'fetches the content'],
@@ -43,7 +47,10 @@ const shownAs: Partial<Record<TrackerStatus, Shown>> = {
 }
 const recoverable: ReadonlySet<TrackerStatus> = new Set(['pin_error', 'unexpectedly_unpinned'])
 
-/** Gives allocations to a pin that has none because another holder wants it everywhere. Every peer picks the same ones. */
+/**
+ * Fills in allocations for an owner's pin that has none because another claimant wants the content on every peer. The
+ * choice is deterministic, so every peer shows the same holders.
+ */
 export function withHolders(pin: Pin, members: Members): Pin {
   if (isEverywhere(pin) || pin.allocations.length > 0) return pin
   const rankOf = ({ id, status, draining, storing }: Member): string =>
@@ -53,11 +60,11 @@ export function withHolders(pin: Pin, members: Members): Pin {
   return { ...pin, allocations: ranked.slice(0, pin.replicationFactorMax).map(({ id }) => id) }
 }
 
-/** The pin that an owner is shown. */
+/** Returns the pin as it is shown to its owner. */
 export const shownPin = ({ pin, state }: OwnedPin, members: Members): Pin =>
   state === 'pinned' ? withHolders(pin, members) : pin
 
-/** Has the methods of `ClusterStatus` that the API needs. */
+/** Implements the methods of `ClusterStatus` that the API needs, for one owner. */
 export class OwnerStatus {
   readonly #parts: OwnerViewComponents
   readonly #owner: string
@@ -105,7 +112,7 @@ export class OwnerStatus {
     return { pins, copies, peerMap: Object.fromEntries(peers) }
   }
 
-  /** A failed pin becomes pending again. */
+  /** Retries a pin. A pin whose fetch has failed becomes pending again. */
   async recover(cid: CidString, scope: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
     const { peer, refuseFollower } = this.#parts
     const owned = await peer.ownerClaims.get(this.#owner, cid, call)
@@ -129,7 +136,11 @@ export class OwnerStatus {
     }
   }
 
-  /** @param silentPeers - are not asked. A peer that does not answer is added */
+  /**
+   * Asks the peers for the status of their copies of these pins.
+   *
+   * @param silentPeers - peers that are not asked. A peer that fails to answer is added to this set
+   */
   async describe(
     owned: readonly OwnedPin[],
     local: boolean,
@@ -153,7 +164,8 @@ export class OwnerStatus {
       const ofCopy = (status: TrackerStatus, at: number) => (status === 'sharded' ? ofShards(cids[at]!) : status)
       const statuses = answer && (await Promise.all(answer.statuses.map(ofCopy))).values()
       const shown = (row: (typeof rows)[number]): Shown => {
-        // A pin that is not in the pinset has no holders, so the peer that was asked shows its state.
+        // A pending or failed pin has no holders yet. In a local query, this peer shows the pin's state instead of
+        // `remote`.
         if (!holds(row) && (row.state === 'pinned' || !local)) return remote
         if (row.state === 'failed') return ['pin_error', row.error, 'nothing; "recover" tries again']
         if (row.state === 'pending') return pending
@@ -173,7 +185,10 @@ export class OwnerStatus {
     })
   }
 
-  /** The operators have added the same content in shards. Its status is `sharded` only while each shard has a copy. */
+  /**
+   * Returns the status of content that the operators have also added in shards. It counts as pinned only if the cluster
+   * reports `sharded`, which means that every shard has a copy.
+   */
   async #ofShards(cid: CidString, call: AbortOptions): Promise<TrackerStatus> {
     const { peerMap } = await this.#parts.peer.pins.status(cid, { local: false }, call)
     return Object.values(peerMap).some(({ status }) => status === 'sharded') ? 'pinned' : 'pin_queued'
@@ -186,7 +201,7 @@ export class OwnerStatus {
   }
 }
 
-/** With only the copies that have one of the statuses; nothing if there is none. */
+/** Reduces `info` to the copies whose status is in the filter. Returns an empty array if no copy matches. */
 function filtered(info: GlobalPinInfo, filter: ReadonlySet<TrackerStatus>): GlobalPinInfo[] {
   const copies = Object.entries(info.peerMap).filter(([, { status }]) => filter.has(status))
   return copies.length === 0 ? [] : [{ ...info, peerMap: Object.fromEntries(copies) }]

@@ -1,4 +1,7 @@
-/** The one `DenyList` of a peer. It lasts as long as the process, so the endpoints can watch it before the peer has a cluster. */
+/**
+ * Provides the peer's current `DenyList`, which combines the cluster's denials with the rules of the local denylist
+ * files. It exists for the whole process, so the HTTP endpoints can watch it before the peer has joined a cluster.
+ */
 
 import { DenyList, type RuleTable, releaseTables } from '@quorate/ipfs/dag'
 import type { CurrentDenyList, Denials, DeniedBlock } from '@quorate/ports'
@@ -18,7 +21,11 @@ export class CurrentList implements CurrentDenyList {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Takes the blocks from the replicated list. The last ones stay denied afterwards. @returns stops it */
+  /**
+   * Keeps the list in sync with the cluster's replicated denials.
+   *
+   * @returns a function that stops the updates. The blocks that were denied at that moment stay denied
+   */
   follow(denials: Pick<Denials, 'blocks' | 'watch'>): () => void {
     const read = (): void => {
       const blocks = denials.blocks()
@@ -30,7 +37,7 @@ export class CurrentList implements CurrentDenyList {
     return denials.watch(read)
   }
 
-  /** Replaces the rules of the denylist files. */
+  /** Replaces the rules that come from the denylist files. */
   setRules(tables: readonly RuleTable[]): void {
     if (tables.length === 0 && this.#tables.length === 0) return
     releaseTables(this.#tables, tables)

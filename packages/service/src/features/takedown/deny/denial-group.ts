@@ -1,11 +1,17 @@
-/** Keeps the denials of one content together. `denial-groups.ts` of the client package says how the list records that. */
+/**
+ * Treats the denials of a CID and of its variants as one *group*, so that they are added and removed together. Each
+ * variant's entry links to another entry of the group through its `path`. `denial-groups.ts` in the client package
+ * describes this format.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, type Denial, groupDenials, variantOf } from '@quorate/client/api'
 import type { DenialRequest, Denials } from '@quorate/ports'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 
-/** The entries of these CIDs and of their variants. That of the first CID comes first. */
+/**
+ * Returns the denials of these CIDs and of their variants. The denial of the first CID, if there is one, comes first.
+ */
 export async function groupOf(
   denials: Pick<Denials, 'list'>,
   cids: readonly CidString[],
@@ -18,17 +24,19 @@ export async function groupOf(
   return found.sort((a, b) => rank(a) - rank(b))
 }
 
-/** Each block once, and without that of `own`. */
+/**
+ * Returns the CIDs without duplicates and without `own`. Two CIDs count as the same if they have the same multihash.
+ */
 export function othersOf(own: CidString, cids: readonly CidString[]): CidString[] {
   const hashes = cids.map(hashOfCid)
   return cids.filter((_cid, at) => hashes[at] !== hashOfCid(own) && hashes.indexOf(hashes[at]!) === at)
 }
 
 /**
- * Denies a CID and its variants, also those that the list has already. Each is a write of its own. The group is connected after each of them, so a
- * repetition completes it.
+ * Denies a CID together with its variants: the `computed` ones, and any that are already in the list. Each denial is a
+ * separate write. The entries stay linked after every write, so an interrupted call can be completed by repeating it.
  *
- * @param request - an empty reason keeps the present one, and the CID must be denied then
+ * @param request - if its reason is empty, the existing reason is kept, and the CID must already be denied
  */
 export async function denyGroup(
   denials: Pick<Denials, 'list' | 'add'>,
@@ -42,9 +50,10 @@ export async function denyGroup(
   const cid = own?.cid ?? request.cid
   const link = `/ipfs/${cid}`
   const { reason, by } = request.reason === '' ? (own ?? request) : request
-  // Another spelling of its own CID would look like the path of a variant.
+  // Normalize a path that is just another spelling of this CID, because it would look like the link of a variant.
   const path = variantOf(request) === undefined ? request.path : link
-  // A new path replaces the one by which the entry may belong to its group, so the others then name this entry.
+  // These entries are already linked to this one and need no new link. With a new path, none counts as linked: the old
+  // path may have been the only connection to the group, so all variants are then pointed at this entry.
   const attached = path === '' ? (groupDenials(before).find((group) => group.includes(own!)) ?? []) : []
   const write = async (cid: CidString, path: string): Promise<Denial> => {
     const entry = entryOf(cid)

@@ -1,4 +1,7 @@
-/** Commits the commands that change the list of denied content (`state/stored-denial.ts`), and turns their results into the errors of the API. */
+/**
+ * Commits the commands that change the list of denied content (`state/stored-denial.ts`), and turns refusals into API
+ * errors.
+ */
 
 import { ApiError } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
@@ -13,12 +16,20 @@ export interface DenialLog {
   readonly consensus: Pick<RaftConsensus, 'commit'>
 }
 
-/** @throws {ApiError} `not-ready` while a member does not know denials, because it would apply the log differently */
+/**
+ * Checks that the feature level supports denials. A server of an older release would apply these commands differently.
+ *
+ * @throws {ApiError} `not-ready`
+ */
 export function requireDenials(raft: DenialLog['raft']): void {
   if (raft.status().level < FEATURE_LEVELS.denials) throw new FeatureOffError(DENIALS_ARE_OFF)
 }
 
-/** Resolves once this peer has applied the command. @throws {ApiError} */
+/**
+ * Commits a command, and resolves once this peer has applied it.
+ *
+ * @throws {ApiError} if the command is refused
+ */
 export async function commitDenial(
   { raft, consensus }: DenialLog,
   operation: DenialOperation | EraseOperation,

@@ -1,16 +1,21 @@
 /**
- * Keeps a copy of the denied CIDs on the disk of a client. A restarted client that reaches no server serves its content with that copy, as a server
- * without a leader does with its state. Without the copy, it serves nothing until a server answers.
+ * Saves the denied CIDs on a client's disk. If a restarted client cannot reach a server, it uses this copy to keep
+ * serving content, just as a server without a leader uses its local state. Without the copy, the client serves nothing
+ * until a server answers.
  */
 
 import { errorMessage, Lock, type Logger, pause, Tasks } from '@quorate/base'
 import { readDeniedFile, writeDeniedFile } from '../../../node/data-folder/client-file.ts'
 import type { DenialReceiver } from './followed-denials.ts'
 
-/** How long a restarted client waits for the list of a server. */
+/** How long a restarted client waits for a server's list before it uses the saved copy. */
 const STALE_AFTER_MS = 2_000
 
-/** @returns stops it, after the last change is written */
+/**
+ * Saves the list whenever it changes, and loads the saved copy if no server sends the list in time.
+ *
+ * @returns a function that stops this, and resolves once the last change has been written
+ */
 export function keepDenials(
   denials: DenialReceiver,
   { folder, clusterId }: { readonly folder: string; readonly clusterId: string },

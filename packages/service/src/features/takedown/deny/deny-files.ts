@@ -1,6 +1,9 @@
 /**
- * Reads the files of `cluster.denylist_files`, and again when they change. It polls, because notifications miss network file systems, replaced links
- * and folders that are created later. A copy of the last good version of each file applies while the file is missing or is no denylist, also after a restart.
+ * Reads the files in `cluster.denylist_files`, and reloads them when they change. It polls for changes, because file
+ * notifications do not work for network file systems, replaced symbolic links, or folders that are created later.
+ *
+ * A copy of the last valid version of each file is kept on disk. Its rules apply while the file is missing or invalid,
+ * even after a restart.
  */
 
 import { hash } from 'node:crypto'
@@ -13,9 +16,15 @@ import { decodeWithLineFeeds, isInvalidText } from '@quorate/client/api'
 import { extendsTable, type LineProblem, parseDenylist, type RuleTable } from '@quorate/ipfs/dag'
 
 const POLL_MS = 500
-/** A file may be half written, so its earlier rules apply too until it has not changed for this time. */
+/**
+ * A changed file may be only half written. So its previous rules apply in addition to the new ones until the file has
+ * been unchanged for this long.
+ */
 const SETTLE_MS = 1000
-/** A download empties its file long before it fails, so a version without rules replaces the copy only after this time. */
+/**
+ * How long a file must stay without rules before its saved copy is deleted. A download may truncate the file long
+ * before it fails.
+ */
 const EMPTY_SETTLE_MS = 10 * 60_000
 const RETRY_COPY_MS = 60_000
 
@@ -28,14 +37,20 @@ export class DenyFiles implements AsyncDisposable {
   #files: readonly DenyFile[] = []
   #isPolling = false
 
-  /** @param onRules - gets the rules of all files, in their order @param folder - for the copies */
+  /**
+   * @param onRules - receives the rules of all files, in the order of the files
+   * @param folder - where the copies are stored
+   */
   constructor(onRules: (tables: readonly RuleTable[]) => void, folder: string, logger: Logger) {
     this.#folder = folder
     this.#onRules = onRules
     this.#logger = logger
   }
 
-  /** Reads these files, and drops the rules of all others. Resolves when they apply. What is wrong with a file is in its status. */
+  /**
+   * Loads these files, and drops the rules of all other files. Resolves when the new rules apply. Problems with a file
+   * are reported in its status instead of being thrown.
+   */
   async set(paths: readonly string[]): Promise<void> {
     const { signal } = this.#tasks
     await this.#lock.run(async () => {
@@ -55,7 +70,7 @@ export class DenyFiles implements AsyncDisposable {
     this.#tasks.run(() => this.#poll(signal))
   }
 
-  /** One for each file. */
+  /** Returns one status for each file. */
   statuses(): WorkerStatus[] {
     return this.#files.map((file) => file.status())
   }
@@ -64,7 +79,10 @@ export class DenyFiles implements AsyncDisposable {
     return this.#tasks.stop()
   }
 
-  /** The files that cannot be used as they are, so that earlier rules apply in their place, or none. */
+  /**
+   * Returns the paths of the files that are missing or invalid. For such a file, its last valid rules apply, if there
+   * are any.
+   */
   unusable(): string[] {
     return this.#files.filter(({ isUnusable }) => isUnusable).map(({ path }) => path)
   }
@@ -84,21 +102,27 @@ export class DenyFiles implements AsyncDisposable {
 
 class DenyFile {
   readonly path: string
-  /** Where its last good version is kept. */
+  /** The path of the copy of the file's last valid version. */
   readonly copy: string
   isUnusable = false
-  /** The rules as they were read last. Until the file has settled, those of the version before it come first. */
+  /**
+   * The rules that apply. The last table is the version that was read last. Until the file has stopped changing, it is
+   * preceded by the table of the previous version.
+   */
   tables: readonly RuleTable[] = []
   readonly #logger: Logger
   readonly #activity: Activity
-  /** Identifies the version that was read last. */
+  /** Identifies the version that was read last, by the file's inode, size and timestamps. */
   #stamp = ''
   #settlesAtMs = 0
-  /** When the version that was read last is due to be copied. */
+  /** When the version that was read last should be saved as the copy. */
   #copiesAtMs = Number.POSITIVE_INFINITY
-  /** A large file that changes all the time is read for at most half of the time. */
+  /**
+   * The file is not read again before this time. The pause is as long as the last read took, so a large file that keeps
+   * changing is being read at most half of the time.
+   */
   #restsUntilMs = 0
-  /** What is wrong with the file, as it was logged. */
+  /** The file's problems that have already been logged. */
   #problems: readonly string[] = []
   #detail = ''
 
@@ -113,14 +137,19 @@ class DenyFile {
     return { ...this.#activity.status(), detail: this.#detail }
   }
 
-  /** @param isForced - read it even if it seems unchanged, and drop the earlier rules at once. @returns whether `tables` has changed */
+  /**
+   * Reads the file if it has changed.
+   *
+   * @param isForced - read the file even if it seems unchanged, and drop its previous rules at once
+   * @returns whether `tables` has changed
+   */
   async refresh(isForced: boolean, signal: AbortSignal): Promise<boolean> {
     const before = this.tables
     try {
       const stamp = await stampOf(this.path)
       const nowMs = performance.now()
       if (isForced || (stamp !== this.#stamp && nowMs >= this.#restsUntilMs)) {
-        // A failure that is not in the content may pass without a change of the file.
+        // Clear the stamp first, so that a failed read is retried. An I/O error may go away without the file changing.
         this.#stamp = ''
         await this.#read(stamp, isForced, signal)
       } else if (stamp === this.#stamp && before.length > 1 && nowMs >= this.#settlesAtMs) this.tables = before.slice(1)
@@ -143,7 +172,7 @@ class DenyFile {
       this.#restsUntilMs = 2 * performance.now() - startMs
     })
     const earlier = problemCount > table.count ? await this.#earlierRules(signal) : undefined
-    // Such a version is probably an error message. It may add rules, but does not remove any.
+    // A file with mostly invalid lines is probably a downloaded error page. It may add rules, but must not remove any.
     this.isUnusable = earlier === undefined ? problemCount > 0 && table.count === 0 : !extendsTable(table, earlier)
     if (this.isUnusable) {
       this.tables = [...(earlier === undefined ? [] : [earlier]), table]
@@ -163,7 +192,10 @@ class DenyFile {
     this.#report(problems.map(({ line, reason }) => `${this.path}, line ${line}: ${reason}`))
   }
 
-  /** The rules of the last good version, which then apply. They come from the copy if the peer has restarted, or the file was empty in between. */
+  /**
+   * Returns the rules of the last valid version, and makes sure that they apply. They are loaded from the copy if they
+   * are not in memory, because the peer has restarted or the file was empty in between.
+   */
   async #earlierRules(signal: AbortSignal): Promise<RuleTable | undefined> {
     if (!this.tables[0]?.count && (await exists(this.copy).catch(() => false))) {
       const saved = await parseDenylist(textOf(this.copy), { signal }).catch(() => undefined)
@@ -180,7 +212,7 @@ class DenyFile {
       await mkdir(dirname(this.copy), { recursive: true, mode: 0o700 })
       await copyFile(this.path, temporary)
       await chmod(temporary, 0o600)
-      // Nobody has checked a newer version yet.
+      // The file has changed since it was validated, so this copy must not replace the good one.
       if (this.#stamp !== (await stampOf(this.path))) return
       await syncFile(temporary)
       await rename(temporary, this.copy)
@@ -203,7 +235,7 @@ class DenyFile {
 
 async function stampOf(path: string): Promise<string> {
   const found = await stat(path, { bigint: true })
-  // The reading of a pipe may never end.
+  // Accept only regular files, because reading a pipe may never finish.
   if (!found.isFile())
     throw new Error(found.isDirectory() ? 'it is a folder: name each file in it' : 'it is not a file')
   return `${found.dev} ${found.ino} ${found.size} ${found.mtimeNs} ${found.ctimeNs}`
@@ -214,7 +246,8 @@ async function* textOf(path: string): AsyncGenerator<string> {
     yield* decodeWithLineFeeds(createReadStream(path), () => undefined)
   } catch (error) {
     if (!isInvalidText(error)) throw error
-    // The parser reports this line, and the lines before it apply.
+    // Mark the invalid text with a replacement character. The parser then reports this line, and the lines before it
+    // still apply.
     yield '\ufffd'
   }
 }

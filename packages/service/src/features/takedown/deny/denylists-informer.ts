@@ -1,4 +1,6 @@
-/** Reports how many denylist files of this peer cannot be used. The servers raise an alert from the metric. */
+/**
+ * Reports as a metric how many of this peer's denylist files are unusable. The servers raise an alert from that metric.
+ */
 
 import type { Informer } from '@quorate/ports'
 import type { AlertsComponents, Problem } from '../../../cluster/monitor/alerts.ts'
@@ -7,14 +9,14 @@ import type { PeerParts } from '../../feature.ts'
 
 const DENYLISTS_METRIC = 'unusable_denylists'
 
-/** A peer without such files sends no metric. */
+/** Creates the informer. A peer that has no denylist files sends no metric. */
 export const createDenylistsInformer = (files: PeerParts['denyFiles'], ttlMs: number): Informer => ({
   name: DENYLISTS_METRIC,
   ttlMs,
   measure: async () => (files.statuses().length === 0 ? [] : [measured(DENYLISTS_METRIC, files.unusable().length)])
 })
 
-/** The members that are up and report files which they cannot use. */
+/** Returns a problem for each member that is up and reports unusable denylist files. */
 export const denylistProblems = ({
   members,
   monitor,

@@ -1,4 +1,7 @@
-/** Brings the denied blocks to a client, in the stream of `follow-stream.ts`: all of them when the stream begins, and then the changes. The reasons stay on the servers. */
+/**
+ * Replicates the denied CIDs to a client, in the stream of `follow-stream.ts`. The server sends the whole list when the
+ * stream begins, and afterwards only changes. The reasons for the denials are not part of the stream.
+ */
 
 import type { CidString } from '@quorate/client/api'
 import type { DeniedBlock } from '@quorate/ports'
@@ -7,15 +10,15 @@ import type { FeedReceiver } from '../../../client-role/follower.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, type StoredDenials } from '../../../state/stored-denial.ts'
 
-/** Each has about 90 bytes. */
+/** Maximum number of changes in one row. Each takes about 90 bytes. */
 const BLOCKS_PER_ROW = 700
 
 type DenialNews = NonNullable<FollowRow['denials']>
 
-/** The server's side, for one stream. */
+/** Sends the denials to one client. The server creates a sender for each stream. */
 export class DenialSender implements Feed {
   readonly #denials: Pick<PinsetState['denials'], 'all' | 'watch'>
-  /** What the client has once `#unsent` is empty. */
+  /** The list that the client will have after all changes in `#unsent` have been sent. */
   #told: StoredDenials | undefined
   #unsent: DenialNews['changes'] = []
 
@@ -46,7 +49,10 @@ export class DenialSender implements Feed {
   }
 }
 
-/** The client's side. It changes when all rows of a change have arrived. */
+/**
+ * Keeps the denied CIDs that a client has received. A change that spans several rows takes effect only when its last
+ * row has arrived.
+ */
 export class DenialReceiver implements FeedReceiver {
   #byHash: ReadonlyMap<string, DeniedBlock> | undefined
   #blocks: readonly DeniedBlock[] = []
@@ -76,13 +82,16 @@ export class DenialReceiver implements FeedReceiver {
     return this.#isReceived
   }
 
-  /** Takes the list of the last run, unless a server was faster. None counts as erased, because the denial may have ended since. */
+  /**
+   * Uses the list that the previous run has saved, unless a server has already sent one. No entry is marked as erased,
+   * because its denial may have been lifted since.
+   */
   assume(cids: readonly CidString[]): void {
     if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
   }
 
   receive(row: Partial<FollowRow>, isFirst: boolean): void {
-    // A server of an older release sends no list, and its cluster has none.
+    // A server of an older release sends no list. Its cluster cannot have denials, so the list is empty.
     const news = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
     if (news === undefined) return
     const next = news.isFirst ? new Map<string, DeniedBlock>() : (this.#arriving ?? new Map(this.#byHash))
@@ -99,7 +108,8 @@ export class DenialReceiver implements FeedReceiver {
     const before = this.#byHash
     const isSame = ([hash, { cid, erasedIndex }]: [string, DeniedBlock]): boolean =>
       before?.get(hash)?.cid === cid && before.get(hash)?.erasedIndex === erasedIndex
-    // Each new stream sends the whole list, and a change makes the peer drop its caches.
+    // Do not notify the listeners if nothing has changed. Every new stream resends the whole list, and a notification
+    // makes the peer drop its caches.
     if (before?.size === next.size && next.entries().every(isSame)) return
     this.#byHash = next
     this.#blocks = [...next.values()]

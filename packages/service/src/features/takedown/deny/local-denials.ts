@@ -1,4 +1,4 @@
-/** The list of denied content on a server. Clients ask through `features/takedown/deny/remote-denials.ts`. */
+/** Reads and changes the list of denied content on a server. Clients reach it through `remote-denials.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
@@ -11,7 +11,7 @@ import { commitDenial, requireDenials } from './denial-log.ts'
 const PAGE_DENIALS = 256
 
 export interface LocalDenialsComponents extends Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins'> {
-  /** Resolves once this server answers from its state. */
+  /** Resolves once this server is ready to answer requests from its state. */
   readonly answers: Promise<void>
 }
 
@@ -67,7 +67,8 @@ export class LocalDenials implements Denials {
     requireDenials(this.#parts.raft)
     await this.#parts.pins.refresh('default', call.signal && { signal: call.signal })
     const before = this.#get(cid)
-    // A client may repeat a removal that another server has committed. Its session then has the result.
+    // A client's request is committed even if the denial is gone. It may be a retry of a removal that another server
+    // has committed, and the client's session then returns the original result.
     if (before === undefined && call.stamp === undefined)
       throw new ApiError('denial-not-found', `${cid} is not in the list of denied content`)
     await commitDenial(this.#parts, { kind: 'deny-remove', cid }, call)

@@ -1,4 +1,4 @@
-/** The operations of the API on the list of denied content. */
+/** The API operations on the list of denied content. */
 
 import { errorCode } from '@quorate/base'
 import { ApiError, variantOf } from '@quorate/client/api'
@@ -9,18 +9,24 @@ import { withSignsOfLife } from '../steps.ts'
 import { denyGroup, groupOf, othersOf } from './denial-group.ts'
 import { computeVariants } from './variants.ts'
 
-/** A denial has one answer at its end, and reverse proxies usually wait 60 seconds for that. */
+/**
+ * Default time limit for computing the variants of a denied CID. The request sends nothing until it is done, and
+ * reverse proxies usually time out after 60 seconds.
+ */
 const DENY_HASH_TIMEOUT_MS = 45_000
-/** An erasure destroys the content, so it cannot be repeated with more time. */
+/**
+ * Default time limit for computing the variants before an erasure. It is long, because the erasure destroys the content
+ * and the computation cannot be repeated afterwards.
+ */
 const ERASE_HASH_TIMEOUT_MS = 10 * 60_000
 
 export interface DenialOperationsComponents {
   readonly denials: Denials
-  /** It must follow paths through denied blocks. */
+  /** The unwrapped IPFS node, because paths must be resolved through denied blocks too. */
   readonly connector: Pick<IpfsConnector, 'resolve'>
-  /** Reads from the members that answer now, and stores nothing. */
+  /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
   readonly readBlocks: ReadBlocks
-  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  /** Throws an `ApiError` with the code `read-only` if this peer must not change the cluster. */
   readonly refuseFollower: () => void
 }
 
@@ -38,7 +44,7 @@ export function denialOperations({
     async variants(cid, { hashTimeoutMs = ERASE_HASH_TIMEOUT_MS, signal = new AbortController().signal } = {}) {
       refuseFollower()
       const listed = await groupOf(denials, [cid], { signal })
-      // An erasure has computed them before it removed the content.
+      // If the content was erased, its variants were computed and listed before it was removed.
       const isKnown = listed.length > 1 && listed.some(({ erased }) => erased)
       const { cids, error } = isKnown ? { cids: [] } : await computeVariants(readBlocks, cid, hashTimeoutMs, signal)
       const group = cids.length === 0 ? listed : await groupOf(denials, [cid, ...cids], { signal })
@@ -50,7 +56,7 @@ export function denialOperations({
     },
     async add(request, { hashTimeoutMs = DENY_HASH_TIMEOUT_MS, confirm, ...call } = {}) {
       refuseFollower()
-      // The CID itself is refused at once, because reading the content may take long.
+      // Deny the CID itself first, because reading the content to compute its variants may take a long time.
       const denial = await denyGroup(denials, request, [], call)
       const { cids, error } = await api.variants(request.cid, { ...call, hashTimeoutMs })
       if (cids.length === denial.variants?.length) return { ...denial, ...(error && { variantsError: error }) }
@@ -60,7 +66,8 @@ export function denialOperations({
       try {
         return await denyGroup(denials, request, cids, call)
       } catch (cause) {
-        // The list is full.
+        // `bad-request` means that the list is full. The CID itself is denied, so report only that its variants are
+        // not.
         if (errorCode(cause) !== 'bad-request') throw cause
         return { ...denial, variantsError: (cause as Error).message }
       }
@@ -72,7 +79,8 @@ export function denialOperations({
         cid,
         group.map((entry) => entry.cid)
       )
-      // The asked CID comes last, and the entry that the others name just before it, so that a repetition finds the rest.
+      // Remove the requested CID last, and the entry that the others link to just before it. If the removal is
+      // interrupted, repeating it then still finds the remaining entries.
       const rank = (other: string): number => Number(group.some((entry) => variantOf(entry) === other))
       for (const other of variants.toSorted((a, b) => rank(a) - rank(b))) await denials.remove(other, call)
       return { ...(await denials.remove(cid, call)), variants }
@@ -81,12 +89,14 @@ export function denialOperations({
       refuseFollower()
       const all = (await Array.fromAsync(denials.list(call))).flat()
       const listed = all.findLast((denial) => denial.path === path && !variantOf(denial))
-      // The list comes first, because the folders on the way may be gone. A name may lead to other content by now.
+      // Prefer the CID stored in the list, because the folders along the path may be gone. When adding, an `/ipns/`
+      // path is resolved again, because the name may point to other content by now.
       if (listed !== undefined && (purpose === 'remove' || !path.startsWith('/ipns/'))) return listed.cid
       try {
         return await resolvePath(connector, path, call)
       } catch (error) {
-        // After an erasure the name may lead nowhere, and the command is repeated to see the present state.
+        // After an erasure, the name may not resolve any more. Fall back to the stored CID, because operators repeat
+        // the command to see its progress.
         if (listed?.erased !== true || call.signal?.aborted === true) throw error
         return listed.cid
       }

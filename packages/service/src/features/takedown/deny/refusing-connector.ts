@@ -1,4 +1,7 @@
-/** The IPFS node as callers of the APIs may use it. The tracker, repairs and backups have the node itself, because members keep denied blocks. */
+/**
+ * Wraps the IPFS node for requests from the APIs, so that it refuses denied blocks. The tracker, repairs and backups
+ * use the unwrapped node, because members continue to store denied blocks.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
@@ -15,7 +18,10 @@ import { forwardTo } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 
-/** It neither gives nor takes a denied block, and resolves no path through one. A path may end at one, so that its pin can be found and removed. */
+/**
+ * Returns a connector that neither reads nor stores a denied block, and does not resolve a path through one. A path may
+ * end at a denied block, so that its pin can still be found and removed.
+ */
 export function refusingConnector(connector: IpfsConnector, source: DenyListSource): IpfsConnector {
   const readFrom =
     (node: Pick<IpfsConnector, 'getBlock'>): IpfsConnector['getBlock'] =>
@@ -42,7 +48,7 @@ export function refusingConnector(connector: IpfsConnector, source: DenyListSour
       if (isDenied(list.get(), cid)) denied = cid
       return inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal }))
     }
-    // The node reports all other faults in its own words.
+    // Ignore all other errors here, because the IPFS node reports them itself when it resolves the path.
     const end = await resolvePath(path, read, signal).catch(() => undefined)
     if (denied !== undefined && !denied.equals(end)) throw new DeniedBlockError(denied)
   }

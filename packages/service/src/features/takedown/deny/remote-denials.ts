@@ -1,4 +1,7 @@
-/** The list of denied content on a client, and the server's side of it. Reads and writes have the guarantees of `remote-pins.ts`. */
+/**
+ * The list of denied content on a client, and the server's handlers for its calls. As in `remote-pins.ts`, a read never
+ * returns an older state than the client has seen, and a write is applied only once.
+ */
 
 import { checkDenial } from '@quorate/client/api'
 import type { Denials } from '@quorate/ports'

@@ -1,4 +1,7 @@
-/** The list of denied content in a backup, on a server. `saved-denials.ts` of the client package has the format. Called by `local-state.ts`. */
+/**
+ * Saves the list of denied content in a backup, and restores it, on a server. The format is defined in
+ * `saved-denials.ts` of the client package.
+ */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import {
@@ -20,7 +23,11 @@ export interface SavedDenialsComponents extends DenialLog {
   readonly state: Pick<PinsetState, 'denials'>
 }
 
-/** Without what only admins may see, because the role `read` gets these lines. The path of a variant is only another denied CID. */
+/**
+ * Returns the denials as lines of JSON. The reason, the author and the path are left out, because only admins may see
+ * them and the role `read` can get these lines. The path of a variant is kept, because it only names another denied
+ * CID.
+ */
 export function saveDenials({ state }: SavedDenialsComponents): string[] {
   const all = state.denials.all
     .values()
@@ -28,7 +35,11 @@ export function saveDenials({ state }: SavedDenialsComponents): string[] {
   return linesOfDenials(all).map((line) => JSON.stringify(line))
 }
 
-/** @throws {BadRequestError} */
+/**
+ * Parses and validates one saved line of denials.
+ *
+ * @throws {BadRequestError}
+ */
 export function readSavedDenials(line: unknown): readonly Denial[] {
   try {
     return denialsOfLine(line).map(({ erased, ...saved }) => {
@@ -42,10 +53,13 @@ export function readSavedDenials(line: unknown): readonly Denial[] {
 }
 
 /**
- * Adds the denials that are missing. An erased block makes the peers remove the pins that contain it, and nobody has confirmed that for this cluster.
- * So it comes back as erased only if the line lists it in `absent`, as a block that no member has (`features/backups/absent-blocks.ts`).
+ * Restores the denials that are missing.
  *
- * @returns sentences for the user
+ * Marking a block as erased makes the peers remove every pin that contains it, and nobody has confirmed that for this
+ * cluster. So a denial is restored as erased only if the line lists its CID in `absent`, which means that no member has
+ * the block (`features/backups/absent-blocks.ts`).
+ *
+ * @returns messages for the user
  */
 export async function restoreDenials(
   parts: SavedDenialsComponents,

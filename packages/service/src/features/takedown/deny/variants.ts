@@ -1,4 +1,7 @@
-/** Computes the *variants* of a CID: the CIDs that the same file or folder gets from each of the ways in which Quorate adds content (decision 0075). */
+/**
+ * Computes the variants of a CID: the other CIDs that the same file or folder gets with each of the import settings
+ * that Quorate uses (decision 0075).
+ */
 
 import { Deadline, errorMessage, Lock, orUndefined, threadTurns } from '@quorate/base'
 import { addDefaultsOf, type CidString, defaultAddOptions, formatDuration, type Variants } from '@quorate/client/api'
@@ -9,14 +12,19 @@ import { CID } from 'multiformats/cid'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 
 const SETTINGS = [
-  // `add`, the APIs and upload URLs.
+  // The settings of `add`, the APIs and upload URLs.
   defaultAddOptions,
-  // `publish`, the web page and `--cid-version 1`.
+  // The settings of `publish`, the web page and `--cid-version 1`.
   { ...defaultAddOptions, cidVersion: 1, rawLeaves: true } as const,
   addDefaultsOf('unixfs-v1-2025')
 ]
 
-/** A few blocks can describe a file without end, so the work has a time limit. @returns with `error` if the content could not be read whole */
+/**
+ * Reads the content and hashes it again with each of the settings. This has a time limit, because a few blocks can
+ * describe a practically endless file.
+ *
+ * @returns the variants, or an `error` if the content could not be read completely
+ */
 export async function computeVariants(
   readBlocks: ReadBlocks,
   text: CidString,
@@ -27,10 +35,12 @@ export async function computeVariants(
   if (isEmptyBlock(root)) return { cids: [], error: 'it is empty, and unrelated content has the other CIDs' }
   using deadline = new Deadline(timeoutMs, outer)
   const { signal } = deadline
-  // A peer allows only a few reads for takedowns at a time, and other takedowns need them too.
+  // Read one block at a time. A peer allows only a few concurrent reads for takedowns, and other takedowns need them
+  // too.
   const lock = new Lock()
   const read = async (cid: CID): Promise<Uint8Array> => {
-    // Blocks may arrive without any waiting, and then neither the deadline nor other work would get a turn.
+    // Yield to the event loop. If all blocks are available at once, neither the deadline nor other work would otherwise
+    // get to run.
     await threadTurns.next()
     signal.throwIfAborted()
     const bytes = inlineBytes(cid) ?? (await lock.run(() => Array.fromAsync(readBlocks([cid], signal))))[0]?.bytes
@@ -58,7 +68,10 @@ export async function computeVariants(
   }
 }
 
-/** A denial is about a block under any codec, so the bytes decide whether it is a node of UnixFS or the content itself. */
+/**
+ * Returns the CID with the codec that matches the block's bytes: dag-pb for a UnixFS node, and raw otherwise. The given
+ * codec is ignored, because a denial applies to a block under any codec.
+ */
 function withOwnCodec({ multihash }: CID, bytes: Uint8Array): CID {
   const node = CID.createV1(DAG_PB, multihash)
   const isNode = orUndefined(() => new PbNode(bytes).data !== undefined && statOf(node, bytes))

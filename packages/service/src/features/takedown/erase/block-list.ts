@@ -1,4 +1,7 @@
-/** The blocks below an erased one: those that the log has, and those that a peer finds by reading them. */
+/**
+ * Lists the descendants of a block that is being erased. The list starts with the blocks recorded in the replicated
+ * state, and a peer extends it by following the links of the blocks that it can read.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { orUndefined } from '@quorate/base'
@@ -19,17 +22,20 @@ import type { ErasureLog, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { listLimits } from '../../../state/erase-ops.ts'
 
-/** 500 GB in blocks of the default size. Their CIDs take about 150 MB of memory. */
+/**
+ * Maximum number of blocks in a list. That is about 500 GB in blocks of the default size, and their CIDs take about 150
+ * MB of memory.
+ */
 export const MAX_LISTED_BLOCKS = 2_000_000
 const READS_AT_ONCE = 256
 
 export class BlockList {
   readonly cid: CidString
-  /** 0 if the block is not erased. */
+  /** The log index of the block's latest erasure, or 0 if it has not been erased. */
   erasedIndex = 0
-  /** Whether all blocks with links have been read at one time. */
+  /** Whether the list is known to be complete, because one pass was able to read every block that has links. */
   isComplete = false
-  /** As `packCid` makes them. The log has the first `#storedCount`. */
+  /** The CIDs, encoded with `packCid`. The first `#storedCount` of them are already in the replicated state. */
   readonly #blocks: string[] = []
   #storedCount = 0
 
@@ -41,7 +47,8 @@ export class BlockList {
     const list = new BlockList(cid)
     let isFirst = true
     for await (const { erasedIndex, isComplete, blocks } of log.listed(cid, call)) {
-      // A client may begin again at another server. The first page is the one that all blocks are known for.
+      // On a client, the stream may restart at another server. Use the status from the first page, because only for
+      // that status are all blocks certain to follow.
       if (isFirst) Object.assign(list, { erasedIndex, isComplete })
       isFirst = false
       for (const bytes of blocks) list.#blocks.push(Buffer.from(bytes).toString('latin1'))
@@ -58,7 +65,12 @@ export class BlockList {
     return this.#blocks.length > this.#storedCount
   }
 
-  /** Adds the links of all blocks that can be read. It begins at every listed block, because the ones above may be wiped. @throws {BadRequestError} */
+  /**
+   * Reads the listed blocks and adds the blocks that they link to. It reads every listed block instead of walking down
+   * from the root, because their parents may already have been wiped.
+   *
+   * @throws {BadRequestError} if the list grows beyond `MAX_LISTED_BLOCKS`
+   */
   async extend(read: ReadBlocks, signal: AbortSignal): Promise<void> {
     const root = parseCid(this.cid)
     const seen = new NodeSet()
@@ -68,7 +80,7 @@ export class BlockList {
       if (!seen.add(cid)) return
       const inline = inlineBytes(cid)
       if (inline !== undefined) for (const link of readableLinks(cid, inline)) add(link)
-      // A longer one has no hash that a node knows.
+      // Skip a longer CID, because it cannot use a hash function that an IPFS node supports.
       else if (cid.bytes.length <= listLimits.cidBytes) this.#blocks.push(packCid(cid))
       if (this.count > MAX_LISTED_BLOCKS)
         throw new BadRequestError(`${this.cid} has more than ${MAX_LISTED_BLOCKS} blocks. Erase its parts first`)
@@ -77,7 +89,7 @@ export class BlockList {
     for (let [at, cids] = [0, [root]]; cids.length > 0; ) {
       for await (const { cid, bytes } of read(cids, signal)) {
         isWhole &&= bytes !== undefined
-        // A raw CID may stand for a block with links.
+        // A block that is named by a raw CID may really be a node with links, so try the codecs that have links.
         const codecs = cid.code === RAW ? [DAG_PB, DAG_CBOR] : [cid.code]
         for (const code of bytes === undefined ? [] : codecs)
           for (const link of readableLinks(CID.createV1(code, cid.multihash), bytes!)) add(link)
@@ -90,7 +102,7 @@ export class BlockList {
     this.isComplete ||= isWhole
   }
 
-  /** Commits what `extend` has added. */
+  /** Commits the blocks that `extend` has added. */
   async store(log: Pick<ErasureLog, 'addBlocks'>, call: AbortOptions): Promise<void> {
     while (this.hasUnstored) {
       const chunk = this.#blocks.slice(this.#storedCount, this.#storedCount + listLimits.blocks)
@@ -103,7 +115,7 @@ export class BlockList {
     }
   }
 
-  /** With that of the erased block, a page at a time. */
+  /** Yields the multihashes of the erased block and of all listed blocks, in pages. */
   *multihashes(): Generator<readonly Uint8Array[]> {
     yield [parseCid(this.cid).multihash.bytes]
     for (let at = 0; at < this.count; at += listLimits.blocks)
@@ -111,5 +123,8 @@ export class BlockList {
   }
 }
 
-/** No pin needs what is below a block that does not match its codec. */
+/**
+ * Returns the links of a block, or none if the block cannot be decoded with its codec. No pin can depend on the
+ * children of such a block.
+ */
 const readableLinks = (cid: CID, bytes: Uint8Array): readonly CID[] => orUndefined(() => linksOf(cid, bytes)) ?? []

@@ -1,4 +1,8 @@
-/** `TakedownApi.erase`, on the peer that is asked: finds the claims, commits the erasure, and asks the members whether their worker has finished (`erasing.ts`). */
+/**
+ * Implements `TakedownApi.erase` on the peer that receives the request. It finds the pins that contain the block, and
+ * commits the erasure, which removes their claims. It then polls the members until their workers (`erasing.ts`) have
+ * wiped the blocks.
+ */
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import {
@@ -33,10 +37,10 @@ import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
 import { BlockList } from './block-list.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
-/** Each is a search through all pins. */
+/** Maximum number of variants in a request. Each variant needs a search through all pins. */
 const MAX_GIVEN_VARIANTS = 64
 const ASK_MS = 10_000
-/** A member that only stores could say for ever that it works. */
+/** How long to wait for a storing member. It is not trusted, and could report forever that it is still working. */
 const STORING_WAIT_MS = 10_000
 
 export interface EraseComponents extends UnsearchedComponents {
@@ -44,14 +48,14 @@ export interface EraseComponents extends UnsearchedComponents {
   readonly variantsOf: DenialsApi['variants']
   readonly erasures: ErasureLog
   readonly search: TakedownApi['search']
-  /** Reads from the members that answer now, and stores nothing. */
+  /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
   readonly readBlocks: ReadBlocks
   readonly erasing: { progress(cid: CidString, index: number, signal: AbortSignal): Promise<Progress> }
 }
 
 const NO_NEWS: ErasureReport = { removed: [], erasedAt: [], outstanding: [], done: false }
 
-/** One block that is to be erased, and the roots that contain it. */
+/** A block that is to be erased, with its descendants and the pins that contain it. */
 interface Target {
   readonly list: BlockList
   readonly found: ReadonlyMap<CidString, PinClaims>
@@ -80,20 +84,22 @@ export async function* erase(
   const { cids, error } = given === undefined ? yield* withSignsOfLife(compute, NO_NEWS, signal) : { cids: given }
   const listed = await groupOf(parts.denials, [cid, ...cids], call)
   const variants = othersOf(cid, [...cids, ...listed.map((entry) => entry.cid)]).filter(hasBlock)
-  // Nothing changes before all of them are known to be free of protected pins.
+  // Prepare the CID and all variants before changing anything, so that a protected pin stops the whole erasure.
   const targets: Target[] = []
   for (const one of [cid, ...variants]) targets.push(yield* prepare(parts, one, allowUnsearched, signal))
 
   await confirm?.()
   const found = new Map(targets.flatMap((target) => [...target.found]))
   const roots = [...found.keys()]
-  // The path is noted afterwards, because the present one may be what connects the variants.
+  // `denyGroup` stores the new path afterwards. The existing path must not be replaced yet, because it may be what
+  // links the variants together.
   await erasures.begin({ ...request, path: '' }, roots.slice(0, MAX_CIDS), call)
-  // The list must have the variants before the content is gone, or a repetition could not find them.
+  // Deny the variants before the content is removed. Afterwards, a repeated request could not compute them any more.
   await denyGroup(parts.denials, request, variants, call)
   for (const { list } of targets) await list.store(erasures, call)
   const indexes = new Map<CidString, number>()
-  // The first command ends all claims, so that no peer keeps a shared block for a pin that is about to go.
+  // Remove the claims of all variants with the first erasure, so that no peer keeps a shared block for a pin that is
+  // about to be removed.
   for (const [at, { list }] of targets.entries())
     indexes.set(list.cid, await endClaims(erasures, list, at === 0 ? roots : [], false, call))
   const removed = [...found.values()].filter(({ claims, names }) => claims.length + names.length > 0)
@@ -104,7 +110,11 @@ export async function* erase(
 
 const hasBlock = (cid: CidString): boolean => inlineBytes(parseCid(cid)) === undefined
 
-/** Changes nothing. @throws {ApiError} `pin-protected` */
+/**
+ * Finds the pins that contain a block, and lists the block's descendants. It changes nothing.
+ *
+ * @throws {ApiError} `pin-protected` if a protected pin contains the block, or may contain it
+ */
 async function* prepare(
   parts: EraseComponents,
   cid: CidString,
@@ -120,20 +130,24 @@ async function* prepare(
     for (const root of report.found) found.set(root.cid, root)
     if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
   }
-  // No peer that is up may have the block of such a pin.
+  // Also look for pins of the block itself. The search misses them if no reachable peer has the block.
   for (const spelling of spellingsOf(cid).filter((other) => !found.has(other)))
     found.set(spelling, await parts.pins.claims(spelling, call))
   const protectedRoot = found.values().find(({ claims }) => claims.some(({ pin }) => pin.protected === true))
   if (protectedRoot !== undefined) throw new ApiError('pin-protected', protectedMessage(protectedRoot.cid))
   const list = await BlockList.read(parts.erasures, cid, call)
-  // For a block that is erased already, the command only shows the present state.
+  // Skip this check if the block is already erased, because the command then only shows the progress.
   if (!allowUnsearched && list.erasedIndex === 0)
     yield* withSignsOfLife((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
   return { list, found }
 }
 
-/** @returns the `erasedIndex` afterwards */
+/**
+ * Commits the erasure of a block, and removes all claims on the given roots.
+ *
+ * @returns the block's new `erasedIndex`
+ */
 export async function endClaims(
   log: Pick<ErasureLog, 'end'>,
   { cid, isComplete }: BlockList,
@@ -147,7 +161,9 @@ export async function endClaims(
   }
 }
 
-/** The CIDs under which files with this block are usually pinned. */
+/**
+ * Returns the CIDs under which this block is likely to be pinned: with its own codec, as dag-pb, as raw, and as CIDv0.
+ */
 function spellingsOf(text: CidString): CidString[] {
   const { multihash, code } = parseCid(text)
   const cids: CID[] = [code, DAG_PB, RAW].map((codec) => CID.createV1(codec, multihash))
@@ -155,13 +171,17 @@ function spellingsOf(text: CidString): CidString[] {
   return [...new Set(cids.map(String))]
 }
 
-/** @param committed - the `erasedIndex` of each CID */
+/**
+ * Polls the members and yields their progress, until each has finished or failed.
+ *
+ * @param committed - the `erasedIndex` of each CID after this request's commit
+ */
 async function* awaitPeers(
   parts: EraseComponents,
   committed: ReadonlyMap<CidString, number>,
   signal: AbortSignal
 ): AsyncGenerator<ErasureReport> {
-  // A peer that finds further pins erases again, and then all must.
+  // Use the latest index. A peer that finds further pins commits the erasure again, and all peers must then repeat it.
   const indexOf = (cid: CidString): number => {
     const hash = hashOfCid(cid)
     const listed = parts.denials.blocks().find((block) => hashOfCid(block.cid) === hash)

@@ -1,8 +1,9 @@
 /**
- * The worker `erasing`, which every peer has: it removes erased content from the disks of this peer (decision 0069).
+ * The worker `erasing`, which runs on every peer and wipes erased content from that peer's disks (decision 0069).
  *
- * Each erased block has a log index, which grows whenever it is erased again. A file in the data folder has the index that this peer has completed. So a
- * peer that was down, or was killed in the middle, continues by itself. It may then have pins with the block that no other peer knew of.
+ * Each erased block has an `erasedIndex`: the log index of its latest erasure. A file in the data folder records, for
+ * each block, the index that this peer has completed. A peer that was down or was killed during an erasure therefore
+ * resumes by itself. It may then find pins with the block that no other peer knew about, and has them removed too.
  */
 
 import { join } from 'node:path'
@@ -43,21 +44,26 @@ import { endClaims, type Progress } from './erase.ts'
 const NOTE_FILE = 'erased.json'
 const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.string(), z.number()) })
 
-/** The pause after a failure doubles from the first to the longest. */
+/** The pause after a failure starts at this value, and doubles up to `RETRY_LONGEST_MS`. */
 const RETRY_FIRST_MS = 1000
 const RETRY_LONGEST_MS = 5 * 60_000
-/** How long one attempt waits for the tracker, and for uploads and reads that have a listed block. */
+/**
+ * How long an attempt waits for the tracker to unpin, or for uploads and reads to release a block that must be wiped.
+ */
 const WAIT_MS = 30_000
 const ANSWER_MS = 1000
 const POLL_MS = 25
-/** The blocks of a refused upload may still be on their way. It also limits how often a sender can make all peers wipe. */
+/**
+ * The pause before the blocks of a refused upload are wiped, because some may still be arriving. It also limits how
+ * often an uploader can make all peers wipe.
+ */
 const REFUSAL_PAUSE_MS = 2000
-/** So many are kept with the bytes of their block. */
+/** Maximum number of refused uploads for which the bytes of the denied block are kept in memory. */
 const MAX_REFUSALS = 64
 const ALLOWED = 'it was allowed again meanwhile'
 const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc", and may leave traces of them'
 
-/** The IPFS node has no way to wipe blocks, so another attempt would not help. */
+/** Thrown if the IPFS node does not support wiping blocks. The attempt is not retried. */
 class CannotWipeError extends Error {}
 
 export interface ErasingComponents {
@@ -68,28 +74,37 @@ export interface ErasingComponents {
   readonly lookUp: KeptLookUp
   readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
   readonly search: LocalSearch
-  /** Such a member cannot change the log, so it wipes only what the others have listed and released. */
+  /**
+   * Whether this is a storing member. Such a member cannot write to the log, so it only wipes the blocks that other
+   * peers have listed and unpinned.
+   */
   readonly onlyStores: () => boolean
   readonly logger: Logger
 }
 
 interface Failure {
-  /** The `erasedIndex` when the attempt began. */
+  /** The block's `erasedIndex` when the failed attempt began. */
   readonly index: number
   readonly why: string
   readonly count: number
-  /** By `performance.now()`. */
+  /** When to retry, on the clock of `performance.now()`. */
   retryAtMs: number
 }
 
 export class Erasing extends LoopWorker {
   readonly #parts: ErasingComponents
   readonly #init: { readonly folder: string; readonly clusterId: string }
-  /** All four by `hashOfCid`. */
+  /**
+   * For each block, the `erasedIndex` that this peer has completed. This map and the next three collections are keyed
+   * by `hashOfCid`.
+   */
   #completed = new Map<string, number>()
   readonly #failures = new Map<string, Failure>()
   readonly #refusals = new Map<string, RefusedUpload>()
-  /** The erased blocks whose pins in Kubo were reported. Kubo would pin them again for a mirror, so this happens once. */
+  /**
+   * With Kubo, the erased blocks whose pins this peer has already reported. Each is reported only once, because Kubo
+   * would keep pinning the content again for a mirror.
+   */
   readonly #reported = new Set<string>()
   #erased: { readonly of: readonly DeniedBlock[]; readonly byHash: ReadonlyMap<string, DeniedBlock> } | undefined
   readonly #news = new Wakeup()
@@ -100,7 +115,10 @@ export class Erasing extends LoopWorker {
     this.#init = init
   }
 
-  /** Answers when the erasure of this index has ended here, or after a second. */
+  /**
+   * Reports this peer's progress with an erasure. It resolves as soon as the erasure with this log index has succeeded
+   * or failed here, or with `working` after about a second.
+   */
   async progress(cid: CidString, index: number, signal: AbortSignal): Promise<Progress> {
     const hash = hashOfCid(cid)
     for (const endMs = performance.now() + ANSWER_MS; performance.now() < endMs; await pause(POLL_MS, signal)) {
@@ -109,23 +127,26 @@ export class Erasing extends LoopWorker {
       const failure = this.#failures.get(hash)
       if (erasedIndex >= index && this.#completed.get(hash) === erasedIndex) return { state: 'erased', why: '' }
       if (failure !== undefined && failure.index >= index) return { state: 'failed', why: failure.why }
-      // Somebody waits, and may have removed the cause.
+      // Retry at once, because an operator has repeated the erasure and may have fixed the cause of the failure.
       if (failure !== undefined && erasedIndex >= index) failure.retryAtMs = 0
       this.#news.wake()
     }
-    // This peer may only be behind.
+    // Catch up before reporting that the denial was lifted, because this peer may not have received the erasure yet.
     if (!this.#erasedBlocks().has(hash)) await this.#parts.pins.allFollowed({ signal })
     return this.#erasedBlocks().has(hash) ? { state: 'working', why: '' } : { state: 'failed', why: ALLOWED }
   }
 
-  /** If the block is erased, the blocks that came with it are wiped. */
+  /**
+   * Called when an upload was refused because of a denied block. If that block is erased, the blocks below it that
+   * arrived with the upload are wiped too.
+   */
   refused({ cid, bytes, shards = [] }: RefusedUpload): void {
     const hash = hashOfCid(cid)
     if (!this.#erasedBlocks().has(hash)) return
     const [before, { size }] = [this.#refusals.get(hash), this.#refusals]
     this.#refusals.set(hash, {
       cid,
-      // Without the bytes, the blocks that the log has listed are still wiped.
+      // Even without the bytes, the blocks that are already listed in the replicated state are wiped.
       bytes: before?.bytes ?? (size < MAX_REFUSALS ? bytes : undefined),
       shards: [...new Set([...(before?.shards ?? []), ...shards])].slice(0, MAX_CIDS)
     })
@@ -134,16 +155,17 @@ export class Erasing extends LoopWorker {
 
   override status(): WorkerStatus {
     const status = this.activity.status()
-    // No operator can mend that.
+    // Report `off` instead of `failing`, because an operator cannot fix this.
     if (this.#parts.connector.embedded === undefined) return { ...status, state: 'off', detail: 'Kubo cannot erase' }
     return this.#failures.size === 0 ? status : { ...status, state: 'failing' }
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
-    // A damaged note only causes more work.
+    // A damaged file can be ignored, because that only makes this peer repeat its erasures.
     const note = await readChecked(join(this.#init.folder, NOTE_FILE), noteSchema).catch(() => undefined)
     if (note?.clusterId === this.#init.clusterId) this.#completed = new Map(Object.entries(note.completed))
-    // A block may also have been allowed again while this peer was down.
+    // Retry the pins that failed because of an erased block, since its denial may have been lifted while this peer was
+    // down.
     this.#retryErasedPins()
     let known = this.#erasedBlocks()
     const unwatch = this.#parts.denials.watch(() => {
@@ -186,7 +208,7 @@ export class Erasing extends LoopWorker {
     return this.#erased.byHash
   }
 
-  /** One wipe serves all, because each reads every pin. */
+  /** Makes one attempt at all due erasures. They share a single wipe, because each wipe has to read every pin. */
   async #attempt(due: readonly DeniedBlock[], signal: AbortSignal): Promise<void> {
     const lists = new Map<DeniedBlock, BlockList>()
     let affected = due
@@ -206,7 +228,7 @@ export class Erasing extends LoopWorker {
       }
       affected = [...lists.keys()]
       if (lists.size === 0) return
-      // The lists may be newer than what the tracker had followed.
+      // Wait again, because more claims may have been removed while the lists were prepared.
       await this.#awaitTracker(signal)
       const kept = await this.#wipe([...lists.values()], signal)
       const completed = new Map(this.#completed.entries().filter(([hash]) => this.#erasedBlocks().has(hash)))
@@ -249,7 +271,9 @@ export class Erasing extends LoopWorker {
     if (before?.why !== why) this.#parts.logger.warn({ cid, reason: why }, 'cannot erase content, will try again')
   }
 
-  /** Reports the pins and the blocks that only this peer knows of. */
+  /**
+   * Returns the list of blocks to wipe. Before that, it commits any descendants and pins that only this peer has found.
+   */
   async #prepare(cid: CidString, signal: AbortSignal): Promise<BlockList> {
     const { connector, erasures, search, tracker, onlyStores } = this.#parts
     const call = { signal }
@@ -259,7 +283,8 @@ export class Erasing extends LoopWorker {
     const wasComplete = list.isComplete
     if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
     const roots = new Set<CidString>()
-    // Without the block no pin here is whole, and a mirror would only make its failing pin again.
+    // Search only if this peer has the block. Otherwise no pin here can be complete, and removing a failing pin would
+    // only make its mirror create it again.
     if (await this.#has(parseCid(cid), signal))
       for await (const { found } of search(cid, call)) for (const root of found) roots.add(root)
     if (roots.size > 0 || list.hasUnstored || list.isComplete !== wasComplete) {
@@ -268,14 +293,15 @@ export class Erasing extends LoopWorker {
     }
     if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
     else if (roots.size > 0) {
-      // A mirror may claim a root again before the tracker has dropped it. That pin must begin again, so that it fails.
+      // Unpin directly, because a mirror may claim a root again before the tracker has dropped it. The pin must be
+      // started from scratch, so that it fails on the erased block.
       for (const root of roots) await connector.unpin(root, call)
       tracker.compare()
     }
     return list
   }
 
-  /** Resolves when the IPFS node has no pin whose last claim has ended before the call. */
+  /** Waits until the IPFS node has dropped every pin whose last claim was removed before this call. */
   async #awaitTracker(signal: AbortSignal): Promise<void> {
     const { connector, pins, tracker, lookUp } = this.#parts
     const call = { signal }
@@ -289,7 +315,11 @@ export class Erasing extends LoopWorker {
       for (const { cid } of page) await this.#until(async () => !(await isLeft(cid)), `${cid} is not unpinned`, call)
   }
 
-  /** @returns a pin that needs each of some kept blocks, by `hashOfCid` */
+  /**
+   * Wipes the blocks of the lists, except those that a pin still needs.
+   *
+   * @returns for some of the blocks that were kept, a pin that needs the block, keyed by `hashOfCid`
+   */
   async #wipe(lists: readonly BlockList[], signal: AbortSignal): Promise<ReadonlyMap<string, CidString | undefined>> {
     const { embedded } = this.#parts.connector
     if (embedded?.wipe === undefined) throw new CannotWipeError(KUBO)

@@ -1,4 +1,7 @@
-/** Commits erasures on a server (`state/erase-ops.ts`), and finds the claims that they end. Clients ask through `features/takedown/erase/remote-erasures.ts`. */
+/**
+ * Commits erasures on a server (`state/erase-ops.ts`), and works out which claims each erasure removes. Clients reach
+ * it through `remote-erasures.ts`.
+ */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Pin } from '@quorate/client/api'
@@ -13,7 +16,10 @@ import { hashOfCid, newDenial } from '../../../state/stored-denial.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
 import { commitDenial, requireDenials } from '../deny/denial-log.ts'
 
-/** Half of what an entry of the log may have. A root and its shards should end in one command, because each shard leads to the next. */
+/**
+ * Size limit for the claims in one command, which is half the limit of a log entry. It is large so that a root and its
+ * shards are usually removed in the same command, because each shard links to the next.
+ */
 const COMMAND_CHARACTERS = 512 * 1024
 
 type LocalErasuresComponents = Pick<PeerParts, 'connector'> &
@@ -46,7 +52,7 @@ export class LocalErasures implements ErasureLog {
     { shards, ...how }: ErasureEnd,
     call: AbortOptions
   ): Promise<number> {
-    // The shards of an import have claims of the operators until then.
+    // Settle the shards first. Until then, imported shards are claimed by the operators instead of by their roots.
     if (roots.length > 0) await this.#parts.shards.settle(call)
     for (const endings of await this.#endingsOf(roots, shards, call))
       await commitDenial(this.#parts, { kind: 'erase', erased, endings, ...how }, call)
@@ -65,7 +71,12 @@ export class LocalErasures implements ErasureLog {
     }
   }
 
-  /** @returns at least one list, each for one command. @throws {ApiError} `pin-protected` */
+  /**
+   * Lists the claims that must be removed for the roots that were found.
+   *
+   * @returns the removals, split into one list for each command. There is always at least one list
+   * @throws {ApiError} `pin-protected`
+   */
   async #endingsOf(
     found: readonly CidString[],
     uploaded: readonly CidString[],
@@ -82,7 +93,8 @@ export class LocalErasures implements ErasureLog {
         endings.push({ cid, claimant: ownerClaimant(owner) })
       endings.push({ cid })
     }
-    // No pin names the owners that have only these.
+    // Scan for owners that have only a pending pin, a trash entry or leftover content, because the cluster's pin does
+    // not name them.
     for (const part of roots.size === 0 ? [] : (['request', 'removed', 'left'] as const))
       for await (const page of state.owners.having(part, call))
         for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, claimant: ownerClaimant(owner) })
@@ -93,10 +105,10 @@ export class LocalErasures implements ErasureLog {
   }
 
   /**
-   * Adds the sharded roots that have one of `roots` as a shard.
+   * Handles sharded content. If one of `roots` is a shard, the sharded root that it belongs to is added to `roots`.
    *
-   * @param uploaded - the shards of an upload that has failed
-   * @returns the endings for the other shards, which have the blocks below the erased one
+   * @param uploaded - the shards of an upload that was refused
+   * @returns the removals for the remaining shards of those roots, which may contain descendants of the erased block
    */
   async #withSharded(
     roots: Set<CidString>,
@@ -105,9 +117,9 @@ export class LocalErasures implements ErasureLog {
   ): Promise<ClaimRemoval[]> {
     const { state, shards } = this.#parts
     const endings = uploaded.map((cid): ClaimRemoval => ({ cid, claimant: UPLOAD }))
-    /** The roots, also those that are gone, whose shards in the trash go. */
+    /** The sharded roots whose shards must be purged from the trash, including roots that are not pinned any more. */
     const marks = new Set<string | undefined>()
-    // The loop also gets the roots that it adds.
+    // Roots that are added to the set during this loop are visited too.
     for (const cid of roots) {
       const [claimed, { entry }] = [await state.claims(cid), await state.withEntry(cid)]
       for (const { type, metadata } of [claimed?.pin ?? [], entry?.pin ?? []].flat())
@@ -122,7 +134,8 @@ export class LocalErasures implements ErasureLog {
     for await (const page of state.trashPages(call))
       for (const { pin, removedAtMs } of page) {
         if (pin.type === 'meta-pin') lists.push([pin.cid, await this.#shardsOf(pin, { ...call, removedAtMs })])
-        // No root lists the shards that a later upload of the same content has replaced.
+        // Find shards by their `SHARD_OF` mark, because no root lists a shard that a later upload of the same content
+        // has replaced.
         const mark = isPart(pin) ? pin.metadata[SHARD_OF] : undefined
         if (mark !== undefined && marks.has(mark)) endings.push({ cid: pin.cid, claimant: UPLOAD })
       }
@@ -132,12 +145,14 @@ export class LocalErasures implements ErasureLog {
       if (pin?.type === 'meta-pin') lists.push([root, await this.#shardsOf(pin, call)])
     }
     const others = lists.filter(([root]) => !roots.has(root))
-    // Only a list of IPFS Cluster can be unreadable, and its shards have no mark.
+    // If the shard list of another root is unreadable, that root might need any shard without a mark, so those shards
+    // stay. Only lists made by IPFS Cluster can be unreadable, and their shards have no mark.
     const isInDoubt = others.some(([, list]) => list === undefined)
     for (const [root, list = []] of lists.filter(([root]) => roots.has(root)))
       for (const { cid, metadata } of list)
         if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, claimant: rootClaimant(root) })
-    // The leader moves a shard that another removed root has to the trash, as after any removal.
+    // Leave out a shard that another root in the trash also lists. The leader moves it to the trash, as after any other
+    // removal.
     const needed = new Set(others.flatMap(([, list = []]) => list.map(({ cid }) => cid)))
     return endings.filter(({ cid }) => !needed.has(cid))
   }

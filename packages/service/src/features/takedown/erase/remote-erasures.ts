@@ -1,4 +1,7 @@
-/** The log of erasures on a client, and the server's side of it. Each call may be repeated at another server, which changes no result. */
+/**
+ * Lets a client commit and read erasures through a server, and provides the server's handlers for these calls. Retrying
+ * a call at another server does not change its result.
+ */
 
 import type { ErasureLog } from '@quorate/ports'
 import type { ClientChecks } from '../../../client-role/client-checks.ts'
@@ -7,7 +10,7 @@ import type { Terms } from '../../../client-role/server-link.ts'
 import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import { erasureMethods as methods } from '../calls.ts'
 
-/** A server may read a long trash first. */
+/** The timeout is long, because a server may have to read a large trash before it answers. */
 const TERMS: Terms = { timeoutMs: 120_000, ifOff: DENIALS_ARE_OFF }
 const WHAT = 'erase content'
 

@@ -1,8 +1,9 @@
 /**
- * Stops an erasure if a protected pin may contain the block, and its copies were not searched. Used by `erase.ts`.
+ * Refuses an erasure if a protected pin might contain the block but none of its copies was searched.
  *
- * The allocations of a pin do not say who has its content: a pin may have been moved from a peer that is down to one that cannot fetch it. So a pin counts
- * as searched only if a member that has completed the search confirms a whole copy.
+ * A pin's allocations do not prove who has its content: the pin may have been moved from a peer that is down to a peer
+ * that cannot fetch it. So a pin counts as searched only if a member that completed the search confirms that it has a
+ * complete copy.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -16,7 +17,12 @@ import type { PeerParts } from '../../feature.ts'
 
 export type UnsearchedComponents = Pick<PeerParts, 'id' | 'members' | 'pins' | 'rpc' | 'connector'>
 
-/** @param unasked - the members whose search is missing or incomplete. @throws {ApiError} `pin-protected` */
+/**
+ * Checks that every protected pin that might contain the block has been searched.
+ *
+ * @param unasked - the members that were not searched, or not completely
+ * @throws {ApiError} `pin-protected`
+ */
 export async function refuseUnsearched(
   parts: UnsearchedComponents,
   block: CidString,
@@ -27,10 +33,11 @@ export async function refuseUnsearched(
   const isUnasked = (id: PeerIdString): boolean => unasked.some(({ peer }) => peer === id)
   const holders = parts.members.list().filter(({ holdsPins }) => holdsPins)
   const searched = new Set(holders.map(({ id }) => id).filter((id) => !isUnasked(id)))
-  // A member that only stores is never searched, so it raises a doubt only about the pins that it holds.
+  // Storing members are never searched. So an unsearched storing member puts only the pins that it holds in doubt,
+  // while any other unsearched member puts all pins in doubt.
   const isStoring = (id: PeerIdString): boolean => holders.some((one) => one.id === id && one.storing !== undefined)
   const mayBeThere = (pin: Pin): boolean => unasked.some(({ peer }) => !isStoring(peer) || concerns(pin, peer))
-  // A direct pin contains only its root.
+  // A direct pin contains only its root block.
   const mayContain = ({ mode, cid }: Pin): boolean => mode !== 'direct' || hashOfCid(cid) === hashOfCid(block)
 
   const withoutCopy = async (pins: readonly Pin[]): Promise<readonly Pin[]> => {
@@ -67,7 +74,8 @@ export async function refuseUnsearched(
   for await (const page of pagesOf(parts.pins.list(call), isChecked))
     for (const { cid } of await withoutCopy(page)) refuse(cid)
   if (sharded.size === 0) return
-  // The content of a sharded root is in its shards, which are not protected themselves.
+  // The content of a protected sharded root is in its shards, which are not marked as protected themselves. So check
+  // the shards too.
   for await (const page of pagesOf(parts.pins.list(call), (pin) => isPart(pin) && mayContain(pin) && mayBeThere(pin))) {
     for (const { cid } of await withoutCopy(page)) {
       const { claims } = await parts.pins.claims(cid, call)
@@ -76,7 +84,7 @@ export async function refuseUnsearched(
   }
 }
 
-/** Whether the IPFS node of a member has each pin completely. */
+/** Returns, for each pin, whether the member's IPFS node has a complete copy. */
 async function pinnedAt(
   { id, rpc, connector }: UnsearchedComponents,
   peer: PeerIdString,

@@ -1,6 +1,7 @@
 /**
- * The search for the pins that contain a block, on a server: it asks each member (`local-search.ts`), and adds who needs the roots. Clients ask a
- * server for it (`features/takedown/search/remote-search.ts`).
+ * Searches the whole cluster for the pins that contain a block. A server asks each member to search its own blocks
+ * (`local-search.ts`), and then adds the claims on each root that was found. Clients ask a server to do this
+ * (`remote-search.ts`).
  */
 
 import { type AbortOptions, each, errorCode, errorMessage } from '@quorate/base'
@@ -21,7 +22,10 @@ import { stepsOf } from '../steps.ts'
 import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
 import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
 
-/** A peer that searches reports twice a second. */
+/**
+ * A member's search counts as failed after this long without a report. A member that is searching reports twice a
+ * second.
+ */
 const SILENCE_MS = 20_000
 const CONCURRENT_MEMBERS = 64
 const MAX_SEARCHES = 16
@@ -42,7 +46,7 @@ export class ClusterSearch implements ServerSearch {
     this.#parts = components
   }
 
-  /** Registers the RPC methods that clients call. */
+  /** Registers the handlers for the search calls of clients. */
   answerClients(here: LocalSearch): void {
     const { rpc } = this.#parts
     const everywhere = this.everywhere.bind(this)
@@ -51,7 +55,7 @@ export class ClusterSearch implements ServerSearch {
       searchMethods.everywhere,
       async function* ({ cid }, { signal }) {
         for await (const report of everywhere(cid, here, { signal })) {
-          // The claims of one root may nearly fill a message.
+          // Send one root in each row, because the claims of a single root may nearly fill a message.
           for (const found of report.found.length === 0 ? [[]] : report.found.map((root) => [root]))
             yield JSON.stringify(searchReportCodec.encode({ ...report, found }))
         }
@@ -103,7 +107,7 @@ export class ClusterSearch implements ServerSearch {
         await ask(member, signal).catch((error: unknown) => note(member.id, reasonOf(error)))
         signal.throwIfAborted()
       })
-      // Another peer may have found a pin that is newer than this server's state.
+      // Catch up again, because a member may have found a pin that this server has not applied yet.
       await pins.refresh('default', { signal })
       const fault = await found.complete({ signal })
       if (fault !== undefined) note(self, fault)
@@ -127,14 +131,16 @@ export class ClusterSearch implements ServerSearch {
   }
 
   #searchAt({ id, status, storing }: Member, cid: CidString, signal: AbortSignal): AsyncIterable<SearchProgress> {
-    // An erasure would remove any pin that it names.
+    // Do not trust a storing member's results, because an erasure would remove any pin that it names.
     if (storing !== undefined) throw new Error('it only stores, and its answer cannot be checked')
     if (status !== 'alive') throw new Error('it is down')
     return this.#parts.rpc.stream(id, searchMethods.here, { cid }, { signal, timeoutMs: SILENCE_MS })
   }
 }
 
-/** An earlier release refuses a method that it does not know. */
+/**
+ * Describes why a member could not be searched. An older release refuses the call, because it does not know the method.
+ */
 const reasonOf = (error: unknown): string =>
   errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method'
     ? 'it is starting, or its release cannot search'

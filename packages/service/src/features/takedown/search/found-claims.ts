@@ -1,4 +1,7 @@
-/** Says who needs the roots that a search has found. Unlike `pin why`, it also names what keeps no content. Used by `cluster-search.ts`. */
+/**
+ * Lists the claims on the roots that a search has found. Unlike `pin why`, it also lists records that do not keep any
+ * content, such as failed pins and trash entries whose content has expired.
+ */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import { type CidString, defaultPinOptions, type Pin, type PinClaim, type PinClaims } from '@quorate/client/api'
@@ -25,7 +28,10 @@ interface Unlisted {
   readonly owner?: string
 }
 
-/** The entries of all trashes, the pins of owners that are pending or have failed, and what owners have left behind. */
+/**
+ * Yields the roots that are outside the pinset but may still be stored: the entries of every trash, the pending and
+ * failed pins of owners, and content that owners have stopped claiming.
+ */
 export async function* unlistedPins(
   state: FoundClaimsComponents['state'],
   call: AbortOptions
@@ -43,13 +49,13 @@ const pinOfLeftover = ({ cid, left }: OwnedContent): Pin =>
   preparePin(cid, { ...defaultPinOptions, mode: left!.mode }, undefined, EVERYWHERE, 0)
 
 export class FoundClaims {
-  /** The roots that the peers have reported. */
+  /** The roots that the members have reported. */
   readonly roots = new Set<CidString>()
   readonly #parts: FoundClaimsComponents
   readonly #key: string
-  /** The roots of the shards among them. */
+  /** The sharded roots that have a shard among the reported roots. */
   readonly #sharded = new Set<CidString>()
-  /** By root, the owners that have removed it or asked for it. */
+  /** For each root, the owners that have it in their trash, as a pending or failed pin, or as leftover content. */
   readonly #owners = new Map<CidString, Set<string>>()
 
   constructor(components: FoundClaimsComponents, block: CidString) {
@@ -57,7 +63,11 @@ export class FoundClaims {
     this.#key = blockKey(parseCid(block))
   }
 
-  /** Call it when `roots` has all reports. @returns why a sharded root may be missing */
+  /**
+   * Adds the sharded roots and the owners that belong to the reported roots. Call it once all members have reported.
+   *
+   * @returns the reason why a sharded root may have been missed, or undefined if none was
+   */
   async complete(call: AbortOptions): Promise<string | undefined> {
     if (this.roots.size === 0) return undefined
     const fault = await this.#addShardedRoots(call)
@@ -71,7 +81,11 @@ export class FoundClaims {
     return fault
   }
 
-  /** Resolves to nothing if only an IPFS node has pinned the root, or the cluster needs only its first block. */
+  /**
+   * Returns the claims on one root, as an array with one element. The array is empty if the cluster has no record of
+   * the root, which happens if only an IPFS node has pinned it. It is also empty if all claims are direct and so do not
+   * include the block.
+   */
   async describe(cid: CidString, call: AbortOptions): Promise<PinClaims[]> {
     const { state } = this.#parts
     const why = await whyKept(cid, this.#parts, call)
@@ -122,7 +136,7 @@ export class FoundClaims {
   }
 }
 
-/** It has no expiry, because it keeps nothing. */
+/** Presents a trash entry as a claim. The claim has no expiry time, because it does not keep any content. */
 function claimOfEntry(holder: string, id: string, entry: TrashEntry): PinClaim {
   const { protected: _protected, ...pin } = entry.pin
   return { holder, id, pin: { ...pin, expireAtMs: undefined } }

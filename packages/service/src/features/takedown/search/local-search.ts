@@ -1,4 +1,7 @@
-/** Finds the roots that contain a block, in the blocks of this peer. It answers `cluster-search.ts` of any server. */
+/**
+ * Searches this peer's own blocks for the roots that contain a given block. Any server can request this search
+ * (`cluster-search.ts`).
+ */
 
 import { type AbortOptions, Semaphore } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
@@ -10,7 +13,7 @@ import type { PeerParts } from '../../feature.ts'
 import { searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 
-/** The roots that a search has found are in memory. */
+/** Maximum number of roots that one search may find, because they are all kept in memory. */
 export const MAX_FOUND = 250_000
 export const TOO_MANY_FOUND = `more than ${MAX_FOUND} pins contain the block, and the others are not listed`
 const CONCURRENT_SEARCHES = 2
@@ -21,11 +24,11 @@ const PAGE_MS = 500
 export interface LocalSearchComponents
   extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker'> {
   readonly serverSearch: Pick<ServerSearch, 'unlisted'>
-  /** For temporary files. */
+  /** The folder for temporary files. */
   readonly folder: string
 }
 
-/** Also registers the RPC method that the servers call. */
+/** Creates the search for this peer, and registers the handler through which servers request it. */
 export function createLocalSearch(parts: LocalSearchComponents): LocalSearch {
   const slots = new Semaphore(CONCURRENT_SEARCHES)
   const search: LocalSearch = async function* (cid, call = {}) {
@@ -49,10 +52,10 @@ export function createLocalSearch(parts: LocalSearchComponents): LocalSearch {
 }
 
 class Progress {
-  /** Found, and not reported yet. */
+  /** The roots that have been found but not reported yet. */
   readonly fresh: CidString[] = []
   searched = 0
-  /** An estimate until the end. `searched <= total` */
+  /** The number of roots to search, which is an estimate until the search ends. `searched <= total` always holds. */
   total: number
   readonly #found = new Set<CidString>()
 
@@ -83,19 +86,24 @@ async function searchAll(
   await using search = (await connector.embedded?.openSearch?.(block)) ?? connector.kubo?.openSearch?.(block, folder)
   if (search === undefined) throw new Error('its IPFS node cannot search')
   for await (const page of inPages(ownPins.list(call))) {
-    // The embedded node may have the blocks of a pin whose holders are down. Kubo needs a request to tell, so only the root is compared.
+    // The embedded node searches every pin in full, because it may have blocks of a pin whose holders are down. With
+    // Kubo that would cost a request for each pin, so for pins that this peer does not hold, only the root is compared.
     const roots = page.map(
       (pin): PinRoot => ({ cid: pin.cid, mode: connector.embedded || concerns(pin, id) ? pin.mode : 'direct' })
     )
     progress.add(await search.among(roots, call), page.filter((pin) => concerns(pin, id)).length)
   }
-  // Such as the only copy of a pin that is moving to another peer. The search remembers the others, and does not walk them again.
+  // Also search the pins that only the IPFS node has, such as the only copy of a pin that is moving to another peer.
+  // The search remembers the roots from above, and does not walk them again.
   for await (const roots of inPages(connector.pinLs(call))) progress.add(await search.among(roots, call), 0)
   for await (const roots of serverSearch.unlisted(call)) progress.add(await search.among(roots, call), roots.length)
   progress.total = progress.searched
 }
 
-/** The pages are short while the caller needs long for them, so that large pins show progress too. */
+/**
+ * Groups items into pages. The page size doubles while pages are processed quickly, and drops back to 1 after a slow
+ * page, so that progress is reported regularly even for large pins.
+ */
 async function* inPages<T>(items: AsyncIterable<T>): AsyncGenerator<T[]> {
   const page: T[] = []
   let length = 1

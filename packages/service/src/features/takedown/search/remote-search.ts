@@ -1,17 +1,17 @@
-/** The parts of the search for a block that a client leaves to a server (`features/takedown/search/cluster-search.ts`). */
+/** The parts of the search for a block that a client delegates to a server (`cluster-search.ts`). */
 
 import { ApiError, searchReportCodec } from '@quorate/client/api'
 import type { ServerSearch } from '@quorate/ports'
 import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
 import { searchMethods } from '../calls.ts'
 
-/** A server may read the pins of many owners before it has something to say. */
+/** The timeout is long, because a server may have to read the pins of many owners before it sends the first row. */
 const TERMS: Terms = { timeoutMs: 120_000, ifOff: 'the servers run a release that cannot search for a block' }
 const WHAT = 'search for a block'
 
 export function remoteSearch(link: ServerLink): ServerSearch {
   return {
-    /** A member that only stores may not read them. */
+    /** Yields nothing on a storing member, which is not allowed to read these roots. */
     async *unlisted(call) {
       try {
         yield* link.stream(WHAT, searchMethods.unlisted, null, call, TERMS)
@@ -19,7 +19,9 @@ export function remoteSearch(link: ServerLink): ServerSearch {
         if (!(error instanceof ApiError && error.code === 'forbidden')) throw error
       }
     },
-    /** If the server fails, the next one begins again. */
+    /**
+     * If the server fails, the next server starts the search again, and roots that were already reported are left out.
+     */
     async *everywhere(cid, _here, call = {}) {
       const seen = new Set<string>()
       for await (const json of link.stream(WHAT, searchMethods.everywhere, { cid }, call, TERMS)) {
