@@ -1,6 +1,5 @@
 /** Chooses the metrics that a peer measures, and connects them to the metrics exchange. Called by `peer.ts`. */
 
-import { createPredecessorsInformer } from '../../cluster/members/predecessors.ts'
 import { MetricsExchange } from '../../cluster/monitor/exchange.ts'
 import { createCollectionInformer } from '../../cluster/monitor/informers/collection.ts'
 import { createDiskInformer } from '../../cluster/monitor/informers/disk.ts'
@@ -8,6 +7,7 @@ import { createFailedDisksInformer } from '../../cluster/monitor/informers/faile
 import { createPingInformer } from '../../cluster/monitor/informers/ping.ts'
 import { createPinqueueInformer } from '../../cluster/monitor/informers/pinqueue.ts'
 import { createPinProblemsInformer } from '../../cluster/monitor/informers/pins.ts'
+import { createPredecessorsInformer } from '../../cluster/monitor/informers/predecessors.ts'
 import { createPublicReachInformer } from '../../cluster/monitor/informers/public-reach.ts'
 import { createServicesInformer } from '../../cluster/monitor/informers/services.ts'
 import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'

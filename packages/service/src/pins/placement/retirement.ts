@@ -3,7 +3,7 @@
  * (decision 0078). The member is removed only if all of these conditions are known to be true:
  *
  * - Another member with the same name and role, the *successor*, reports that it replaces the lost member
- *   (`cluster/members/predecessors.ts`). The successor is running, is not a storing member, and is not being drained.
+ *   (`cluster/monitor/informers/predecessors.ts`). The successor is running, is not a storing member, and is not being drained.
  *   If it is a server, it is a voter.
  * - For the whole grace period, this leader has seen that report and no sign of the lost member. A new leader restarts
  *   the grace period.
@@ -13,7 +13,7 @@
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
-import { namesakesOf } from '../../cluster/members/predecessors.ts'
+import { namesakesOf } from '../../cluster/monitor/informers/predecessors.ts'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { confirmAllCopies, type RetryUntilConfirmed } from './all-copies.ts'
 import { type HandOverComponents, stayingPeers } from './hand-over.ts'

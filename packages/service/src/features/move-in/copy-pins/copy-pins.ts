@@ -72,12 +72,12 @@ class CopyRun implements Disposable {
 
   async run(): Promise<CopyOutcome> {
     const { dryRun, confirm, print } = this.#init
-    const owner = await this.#cluster.memberWith(await this.#source.ipfsId?.(this.#call))
-    const total = await this.#plan(owner?.peername)
+    const member = await this.#cluster.memberWith(await this.#source.ipfsId?.(this.#call))
+    const total = await this.#plan(member?.peername)
     if (!dryRun && this.#work.length > 0) {
       if (!(await confirm())) return 'declined'
       using waiting = new Spool<Named>()
-      await this.#copy(owner?.id, waiting)
+      await this.#copy(member?.id, waiting)
       await this.#awaitContent(waiting)
     }
     const { length } = this.#problems
@@ -97,10 +97,10 @@ class CopyRun implements Disposable {
   /**
    * Lists the pins of the source, compares them with the cluster, and prints the plan.
    *
-   * @param owner - if the source is the IPFS node of a member, the name of that member
+   * @param member - if the source is the IPFS node of a member, the name of that member
    * @returns the number of pins in the source
    */
-  async #plan(owner: string | undefined): Promise<number> {
+  async #plan(member: string | undefined): Promise<number> {
     const source = this.#source
     using all = new Spool<SourcePin>()
     this.#progress = () => `listing: ${all.length} pins`
@@ -113,7 +113,7 @@ class CopyRun implements Disposable {
       if (holding.kind !== 'complete') this.#work.push(pin)
     })
     const row = (count: number, text: string): string => `${String(count).padStart(9)} ${text}`
-    const copies = source.archive !== undefined && owner === undefined
+    const copies = source.archive !== undefined && member === undefined
     const lines = [
       `Plan for the ${all.length} pins of ${source.title}`,
       row(counts.absent, `are new, and will be pinned${copies ? ' after their content is copied' : ''}`),
@@ -123,9 +123,9 @@ class CopyRun implements Disposable {
       ...this.#gaps
         .map((gap) => `The list is incomplete: ${gap}.`)
         .filter(() => !this.#init.dryRun && this.#work.length > 0),
-      ...(owner === undefined
+      ...(member === undefined
         ? []
-        : [`This is the IPFS node of the member ${owner}, which keeps a copy of each new pin.`]),
+        : [`This is the IPFS node of the member ${member}, which keeps a copy of each new pin.`]),
       ...source.notes()
     ]
     for (const line of lines) await this.#init.print(line)
@@ -135,12 +135,12 @@ class CopyRun implements Disposable {
   /**
    * Pins the missing CIDs in the cluster, and uploads their content if the source provides it.
    *
-   * @param owner - if the source is the IPFS node of a member, the ID of that member. New pins must be allocated to it,
+   * @param member - if the source is the IPFS node of a member, the ID of that member. New pins must be allocated to it,
    *   or it could delete content of which there is no other copy yet
    * @param waiting - receives the pins that may still lack copies
    */
-  async #copy(owner: string | undefined, waiting: Spool<Named>): Promise<void> {
-    const archive = owner === undefined ? this.#source.archive : undefined
+  async #copy(member: string | undefined, waiting: Spool<Named>): Promise<void> {
+    const archive = member === undefined ? this.#source.archive : undefined
     let copiedBytes = 0
     const onBytes = (bytes: number): void => {
       copiedBytes += bytes
@@ -159,7 +159,7 @@ class CopyRun implements Disposable {
       // Content is uploaded only if the cluster has no copy. Peers fetch further copies from each other.
       if (archive !== undefined && (isNew || holding.copies === 0)) {
         if (await this.#cluster.copy(pin, archive, { isNew, onBytes })) return
-      } else if (isNew) await this.#cluster.pin(pin, owner)
+      } else if (isNew) await this.#cluster.pin(pin, member)
       waiting.push({ cid: pin.cid, name: pin.name, mode: pin.mode })
     }
     const inTurn = async (pin: SourcePin): Promise<void> => {

@@ -14,8 +14,8 @@ import { pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer, Member, Members } from '@quorate/ports'
 import * as z from 'zod'
-import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
-import { measured } from '../monitor/informers/measured.ts'
+import { readChecked, writeChecked } from '../../../node/data-folder/group-file.ts'
+import { measured } from './measured.ts'
 
 /**
  * The metric that lists the replaced members as comma-separated peer IDs. Only a peer that has replaced a member
