@@ -1,4 +1,7 @@
-/** Finds the changes in a configuration that was read again. Called by `agent/node/reload.ts` for `quorate-ctl reload`. */
+/**
+ * Compares the running configuration with a newly loaded one, so that `quorate-ctl reload` knows which keys have
+ * changed.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceConfig } from './schema.ts'
@@ -13,7 +16,9 @@ const notSettings: ReadonlySet<string> = new Set([
   'replacingKubo'
 ])
 
-/** The keys with different values, as they are written in `service.json`, such as `cluster.retry_join`. */
+/**
+ * Returns the keys whose values differ. They are spelled as in the configuration file, such as `cluster.retry_join`.
+ */
 export function changedKeys(before: ServiceConfig, after: ServiceConfig): readonly string[] {
   const own = Object.keys({ ...before, ...after })
     .filter((key) => !notSettings.has(key))
@@ -21,7 +26,10 @@ export function changedKeys(before: ServiceConfig, after: ServiceConfig): readon
   return [...new Set([...own, ...changedConsulKeys(before, after), ...changedConsulKeys(after, before)])]
 }
 
-/** Consul's keys that stand for options are read once, so a change does not show in the other values. */
+/**
+ * Returns the keys from Consul's files that are set in `one` and have a different value in `other`. These keys stand
+ * for command-line options, which are read only at startup, so a change does not show in the rest of the configuration.
+ */
 function changedConsulKeys(one: ServiceConfig, other: ServiceConfig): readonly string[] {
   return [...(one.consulKeys?.settings ?? [])]
     .filter(([option, { value }]) => !isDeepStrictEqual(value, other.consulKeys?.settings.get(option)?.value))
@@ -38,6 +46,9 @@ function differences(path: string, before: unknown, after: unknown): readonly st
   return [...keys].flatMap((key) => differences(`${path}.${key}`, before[key], after[key]))
 }
 
-/** Like `jsonKey` of `field.ts`, for keys that need no special name. */
+/**
+ * Converts a property name to its key in the file, like `jsonKey` in `field.ts`. It does not know about fields that
+ * declare a key of their own.
+ */
 const fileKey = (name: string): string =>
   name.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)

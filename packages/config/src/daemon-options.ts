@@ -3,52 +3,76 @@
 import type { ConfigFlag } from './load.ts'
 
 export interface RunDaemonOptions {
-  /** The configuration folder, absolute. */
+  /** The absolute path of the configuration folder. */
   readonly folder: string
-  /** Further configuration files, and folders of them, in the order in which they are merged. */
+  /** Additional configuration files, and folders of such files, in the order in which they are merged. */
   readonly configFiles: readonly string[]
-  /** Options that set a key of the configuration. */
+  /** Command-line options that override a key of the configuration. */
   readonly flags: readonly ConfigFlag[]
-  /** Creates the configuration and the identity if there are none. */
+  /** Whether to create the configuration and the identity if they do not exist. */
   readonly createFolder: boolean
-  /** SIGHUP reloads the configuration, as that of `consul agent`. Otherwise it stops the daemon, as in IPFS Cluster. */
+  /**
+   * Whether SIGHUP reloads the configuration, as in `consul agent`. Otherwise SIGHUP stops the daemon, as in IPFS
+   * Cluster.
+   */
   readonly reloadOnHangup: boolean
-  /** The IP address or the network interface on which the cluster network listens; undefined: as configured. */
+  /**
+   * The IP address or the network interface on which the cluster network listens. If undefined, the configuration
+   * decides.
+   */
   readonly bind: string | undefined
-  /** The IP address or host name that other nodes are told; undefined: as configured. */
+  /** The IP address or host name that this node announces to other nodes. If undefined, the configuration decides. */
   readonly advertise: string | undefined
-  /** The IP addresses on which the HTTP APIs and DNS listen, separated by spaces; undefined: as configured. */
+  /**
+   * The IP addresses on which the HTTP APIs and DNS listen, separated by spaces. If undefined, the configuration
+   * decides.
+   */
   readonly clientAddress: string | undefined
-  /** Refuse to start if it is unclear which of several private addresses to tell other nodes. */
+  /**
+   * Whether to refuse to start if the machine has several private addresses and the operator has not said which one to
+   * announce.
+   */
   readonly needsOneAddress: boolean
-  /** Addresses of members to join through, in the order in which they are tried; each ends in `/p2p/<peer ID>`. Empty: no join. */
+  /**
+   * Addresses of members through which to join a cluster, in the order in which they are tried. Each ends in
+   * `/p2p/<peer ID>`. The list is empty if no join was requested.
+   */
   readonly bootstrap: readonly string[]
-  /** Start a new cluster of this peer alone, even if the peerstore contains other peers. */
+  /** Whether to start a new cluster that consists only of this peer, even if the peerstore lists other peers. */
   readonly bootstrapSingle: boolean
-  /** A server that starts no cluster by itself, but waits until it can join one. */
+  /** Whether to run as a server that does not start a cluster by itself, but waits until it can join one. */
   readonly server: boolean
-  /** Run as a client, even if `role` is `server`. */
+  /** Whether to run as a client, even if `role` is `server`. */
   readonly client: boolean
-  /** Leave the cluster when the daemon stops, even if `leave_on_shutdown` is false. */
+  /** Whether to leave the cluster when the daemon stops, even if `leave_on_shutdown` is false. */
   readonly leave: boolean
-  /** Serve metrics, even if `enable_stats` is false. */
+  /** Whether to serve metrics, even if `enable_stats` is false. */
   readonly stats: boolean
-  /** Valid log levels in the format of `createLogging`: `info,raft:debug`. */
+  /** The log levels, already validated, in the format that `createLogging` takes. An example is `info,raft:debug`. */
   readonly loglevel: string
-  /** Write the log as JSON, whatever the environment says. */
+  /** Whether to write the log as JSON, regardless of the environment variables. */
   readonly logJson?: boolean
-  /** Use a temporary folder instead of `folder`, and a random secret unless one is configured. */
+  /**
+   * Whether to run in development mode, with a temporary folder instead of `folder`. The secret is random unless one is
+   * configured.
+   */
   readonly dev?: boolean
-  /** Join the nodes of the peerstore, even after this node has left their cluster. */
+  /** Whether to join the nodes in the peerstore even though this node has left their cluster. */
   readonly rejoin?: boolean
-  /** A file that contains the process ID while the node runs. */
+  /** The path of a file that contains the process ID while the node runs. */
   readonly pidFile?: string
-  /** The port of the cluster network, and of the nodes to join whose address has none; undefined: as configured. */
+  /**
+   * The port of the cluster network. It is also the default port for the addresses of nodes to join. If undefined, the
+   * configuration decides.
+   */
   readonly clusterPort?: number
-  /** The same for the wide-area pool. -1: this server takes no part in it. */
+  /** Like `clusterPort`, but for the wide-area pool. With -1, this server does not take part in that pool. */
   readonly wideAreaPort?: number
-  /** For messages: options as the user typed them, or their key and file, by their long name. */
+  /**
+   * How messages should refer to each option, indexed by the option's long name. The value is the option as the user
+   * typed it, or the key and the file that set it.
+   */
   readonly names?: Readonly<Record<string, string>>
-  /** Warnings about the options, for the log. */
+  /** Warnings about the options, which the daemon writes to its log. */
   readonly warnings?: readonly string[]
 }

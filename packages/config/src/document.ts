@@ -1,17 +1,17 @@
 /**
- * Creates the content of the `service.json` of a new peer. It contains the default of every key that has an effect in this version, except for
- * keys that are rarely set, which IPFS Cluster leaves out as well.
+ * Creates the content of `service.json` for a new peer. It contains the default of every key that has an effect. Keys
+ * that are rarely set are left out, as in IPFS Cluster.
  */
 
 import { fallbackOf, type JsonObject, type JsonValue, jsonKey, type Shape } from './field.ts'
 import { type SectionSpec, sections } from './schema.ts'
 
-/** The IPFS node of a new peer: the embedded one, or a Kubo daemon whose RPC API has this address. */
+/** Which IPFS node a new peer uses: the embedded node, or a Kubo daemon whose RPC API is at `nodeMultiaddress`. */
 export type IpfsChoice =
   | { readonly kind: 'embedded' }
   | { readonly kind: 'ipfshttp'; readonly nodeMultiaddress: string }
 
-/** A document with all defaults. The secret is empty; the caller must set it. */
+/** Returns the content of `service.json` with all defaults. The cluster secret is empty, so the caller must set it. */
 export function defaultDocument(ipfs: IpfsChoice): JsonObject {
   const document: JsonObject = {}
   for (const [name, section] of Object.entries<SectionSpec>(sections)) {

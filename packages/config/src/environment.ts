@@ -1,10 +1,13 @@
 /**
- * Overrides of `service.json` by the environment, with IPFS Cluster's names: `CLUSTER_` + the prefix of the section + the key in capitals
- * without underscores, so that `cluster.dial_peer_timeout` is `CLUSTER_DIALPEERTIMEOUT` and `connection_manager.high_water` is
- * `CLUSTER_CONNECTIONMANAGER_HIGHWATER`. Applied each time the configuration is loaded, and by `init`, which writes the current values into the file.
+ * Overrides the keys of `service.json` with environment variables. This happens each time the configuration is loaded,
+ * and also in `init`, which writes the resulting values into the file.
  *
- * An empty variable counts as set. Variables do not add sections that are missing in the file; the exceptions are `CLUSTER_BACKUP_TARGET` and `kubo-variable.ts`.
- * Each variable without an effect gets a warning.
+ * The variables have the same names as in IPFS Cluster: the prefix of the section, followed by the key in capitals
+ * without underscores. For example, `cluster.dial_peer_timeout` is `CLUSTER_DIALPEERTIMEOUT`, and
+ * `cluster.connection_manager.high_water` is `CLUSTER_CONNECTIONMANAGER_HIGHWATER`.
+ *
+ * A variable with an empty value is still applied. A variable does not add a section that the file lacks, except for
+ * `CLUSTER_BACKUP_TARGET` and the variable in `kubo-variable.ts`. Each variable that has no effect produces a warning.
  */
 
 import { environmentKey, isObject, type JsonObject, jsonKey, type Shape } from './field.ts'
@@ -13,10 +16,16 @@ import { ignoredPlaces, objectAt, type SectionSpec, type ServiceConfig, sections
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** Variables with the prefix `CLUSTER_` that other code reads: the identity, and the credentials of `quorate-ctl`. */
+/**
+ * Variables with the prefix `CLUSTER_` that are read elsewhere, and must not be reported as unknown. They set the
+ * peer's identity and the credentials of `quorate-ctl`.
+ */
 const otherVariables: ReadonlySet<string> = new Set(['CLUSTER_ID', 'CLUSTER_PRIVATEKEY', 'CLUSTER_CREDENTIALS'])
 
-/** The parts of IPFS Cluster that Quorate does not have, by the prefix of their variables. */
+/**
+ * The variable prefixes of IPFS Cluster components that Quorate does not have, each with the reason to give in the
+ * warning.
+ */
 const foreignParts: readonly (readonly [prefix: string, reason: string])[] = [
   [
     'CLUSTER_CRDT_TRUSTEDPEERS',
@@ -29,10 +38,13 @@ const foreignParts: readonly (readonly [prefix: string, reason: string])[] = [
   )
 ]
 
-/** The value of a variable. A file of variables with Windows line breaks leaves a carriage return at the end of each value. */
+/**
+ * Returns the value of a variable without trailing line breaks. An environment file with Windows line endings leaves a
+ * carriage return at the end of each value.
+ */
 export const textOf = (env: Environment, name: string): string | undefined => env[name]?.replace(/[\r\n]+$/, '')
 
-/** A variable, and the key that it overrides. */
+/** An environment variable, and the configuration key that it overrides. */
 interface Variable {
   readonly name: string
   /** The key, as a path inside its section. */
@@ -42,7 +54,7 @@ interface Variable {
   readonly isInert: boolean
 }
 
-/** All variables of a section. */
+/** Lists the environment variables that can override the keys of a section. */
 export function variablesOf({ prefix, shape }: Pick<SectionSpec, 'prefix' | 'shape'>): readonly Variable[] {
   return variablesIn(shape, prefix, [])
 }
@@ -59,10 +71,11 @@ function variablesIn(shape: Shape, prefix: string, above: readonly string[]): re
 }
 
 /**
- * Applies the environment to a document. This changes the document.
+ * Writes the values of the environment variables into `document`, which is modified in place.
  *
- * @param optionOf - the option of the command line that has set a variable of `env`, by the name of the variable
- * @returns the variable or option that overrode each key, and a warning for each one without an effect
+ * @param optionOf - for each entry of `env` that really comes from a command-line option, the name of that option.
+ *   Messages then name the option instead of the variable
+ * @returns the variable or option that overrode each key, and messages about the variables that have no effect
  */
 export function applyEnvironment(
   document: JsonObject,
@@ -102,7 +115,9 @@ function unknownVariable(name: string, known: Iterable<string>): string {
   return `the environment variable ${name} is not one that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
 }
 
-/** Sets a value and creates missing parent objects. Returns false if a parent is not an object; `parse.ts` reports that. */
+/**
+ * Sets a value and creates missing parent objects. Returns false if a parent is not an object; `parse.ts` reports that.
+ */
 function setAt(target: JsonObject, keys: readonly string[], value: JsonObject[string]): boolean {
   let here = target
   for (const key of keys.slice(0, -1)) {

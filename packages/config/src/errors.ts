@@ -1,15 +1,15 @@
 /**
- * Errors in the configuration folder, its files (`service.json`, `identity.json`, `peerstore`) and the environment. The command line prints
- * `message` and exits with code 1. Retrying does not help.
+ * Errors about the configuration folder, its files (`service.json`, `identity.json`, `peerstore`) and the environment
+ * variables. Retrying does not help, so the command line prints the message and exits with code 1.
  */
 
 import { errorMessage } from '@quorate/base'
 
 /** One invalid or missing value in the configuration. */
 export interface ConfigProblem {
-  /** The key in the file (`cluster.dial_peer_timeout`), or an environment variable. */
+  /** The key in the file, such as `cluster.dial_peer_timeout`, or the name of an environment variable. */
   readonly path: string
-  /** The invalid value as JSON, without secrets. */
+  /** The invalid value as JSON, with secrets removed. Undefined if the message should show no value. */
   readonly value: string | undefined
   /** The allowed values, or how to solve the problem. */
   readonly reason: string
@@ -24,8 +24,8 @@ export class ConfigError extends Error {
   readonly warnings: readonly string[]
 
   /**
-   * @param where the file or address that was read
-   * @param warnings printed after the problems, because an unknown key may have caused one of them
+   * @param where - the file or URL from which the configuration was read
+   * @param warnings - printed after the problems, because a misspelt key may be the cause of a problem
    */
   constructor(where: string, problems: readonly ConfigProblem[], warnings: readonly string[] = []) {
     const besides = warnings.length === 0 ? [] : ['and besides:', ...warnings.map((warning) => `  ${warning}`)]
@@ -82,7 +82,10 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full'
 }
 
-/** Says in plain words why a file or folder cannot be used. The text has no path, because the caller names it. */
+/**
+ * Explains a file system error in plain words. For the common error codes the text omits the path, because the caller
+ * adds it.
+ */
 export const fileFault = (error: unknown): string =>
   REASONS[String((error as NodeJS.ErrnoException | undefined)?.code)] ?? errorMessage(error)
 

@@ -1,8 +1,9 @@
 /**
- * Creates the {@link Field}s of `service.json` by type: durations, numbers, texts, lists, addresses, sizes, maps. Called by the tables in
- * `sections/`.
+ * Factories for the {@link Field}s of `service.json`, one for each type of value: durations, numbers, texts, lists,
+ * addresses, sizes and maps. The tables in `sections/` are built from them.
  *
- * In the environment a list is separated by commas and a map is `k:v,k2:v2`; booleans and integers are read as Go's `strconv` does.
+ * In an environment variable, the items of a list are separated by commas, and a map is written `k:v,k2:v2`. Booleans
+ * and integers are parsed as Go's `strconv` parses them.
  */
 
 import { isAbsolute, join } from 'node:path'
@@ -20,7 +21,10 @@ import type { Field, FieldContext, FieldOptions, JsonObject, JsonValue } from '.
 
 const isEmptyText = (value: JsonValue) => value === ''
 
-/** By default, the text of a variable is the value, and only null stands for the default. */
+/**
+ * Creates a field. Unless `type` overrides this, the text of an environment variable is used unchanged, and null is the
+ * only value that selects the default.
+ */
 export function field<Value>(
   fallback: Field<Value>['fallback'],
   meaning: string,
@@ -30,17 +34,25 @@ export function field<Value>(
   return { kind: 'field', fallback, meaning, fromText: (text) => text, isAbsent: () => false, ...type }
 }
 
-/** A text that is refused if `faultIn` gives a reason. */
+/**
+ * Returns a schema for strings that rejects a string if `faultIn` returns a reason. That reason becomes the message.
+ */
 const textWithout = (faultIn: (text: string) => string | undefined) =>
   z.string().superRefine((value, context) => {
     const message = faultIn(value)
     if (message !== undefined) context.addIssue({ code: 'custom', message })
   })
 
-/** The timers of Node fire at once if they are longer than 2^31 ms. Some callers add seconds. */
+/**
+ * The default cap on durations, 24 days. A Node.js timer fires immediately if its delay exceeds 2^31 ms (about 24.8
+ * days), and some callers add a few seconds to the configured value.
+ */
 const LONGEST_MS = 24 * 24 * 3_600_000
 
-/** A Go duration, in milliseconds. An empty text is the default. More than 24 days count as 24 days. */
+/**
+ * A duration in Go's syntax, such as `1m30s`, converted to milliseconds. An empty text selects the default. A value
+ * above `longestMs` (24 days by default) is reduced to that limit. Zero is allowed only with the option `zero`.
+ */
 export function duration(
   fallback: string,
   meaning: string,
@@ -56,7 +68,7 @@ export function duration(
     let reason: string | undefined
     try {
       const value = parseDuration(text)
-      // `AbortSignal.timeout` throws for a fraction.
+      // The value is rounded up, because `AbortSignal.timeout` throws for a fractional number of milliseconds.
       if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(Math.ceil(value), longestMs)
     } catch (error) {
       reason = errorMessage(error)
@@ -129,7 +141,10 @@ export function text(
   return field(fallback, meaning, { options, schema: z.string(), allowed: 'a text', isAbsent })
 }
 
-/** An IP address or a host name that other machines can reach; empty for none. */
+/**
+ * An IP address or a host name that other machines can reach, so not a wildcard address. An empty text means that no
+ * host is set.
+ */
 export function host(meaning: string, options: FieldOptions = {}): Field<string> {
   const isReachable = (name: string): boolean => name === '' || (isHost(name) && name !== '0.0.0.0' && name !== '::')
   return {
@@ -150,7 +165,10 @@ export function choice<const Word extends string>(
   return field(fallback, meaning, { options, schema: z.enum(words), allowed, isAbsent: isEmptyText })
 }
 
-/** A file or folder. A relative path is relative to the configuration folder. Undefined if empty. */
+/**
+ * The optional path of a file or folder. A relative path is resolved against the configuration folder. The value is
+ * undefined if neither the key nor its default names a path.
+ */
 export function path(fallback: string, meaning: string, options: FieldOptions = {}): Field<string | undefined> {
   return field(fallback, meaning, {
     options,
@@ -161,7 +179,7 @@ export function path(fallback: string, meaning: string, options: FieldOptions = 
   })
 }
 
-/** Like {@link path}, but never undefined: an empty value means the default. */
+/** Like {@link path}, but for a key with a non-empty default, so that the value is never undefined. */
 export function requiredPath(fallback: string, meaning: string, options: FieldOptions = {}): Field<string> {
   return { ...text(fallback, meaning, { ...options, emptyIsDefault: true }), allowed: 'a path', finish: inFolder }
 }
@@ -219,7 +237,10 @@ export function peerIdsOrAll(
   }
 }
 
-/** Peer IDs. Unlike IPFS Cluster, this rejects invalid IDs, because a missing first member could cost the quorum. */
+/**
+ * A list of peer IDs. Unlike IPFS Cluster, this rejects an invalid ID instead of skipping it. If one of a cluster's
+ * initial members were skipped, the cluster could be left without a quorum.
+ */
 export function peerIds(fallback: string[], meaning: string, options: FieldOptions = {}): Field<readonly string[]> {
   return {
     ...texts(fallback, meaning, options),
@@ -230,7 +251,7 @@ export function peerIds(fallback: string[], meaning: string, options: FieldOptio
 
 const addressText = textWithout(multiaddrFault)
 
-/** Why a text is not a multiaddress; undefined if it is one. */
+/** Returns the reason why a text is not a multiaddress, or undefined if it is valid. */
 export function multiaddrFault(value: string): string | undefined {
   // The library would parse the path after /unix/ as protocols, but any path is valid there.
   if (/^\/unix\/./.test(value)) return undefined
@@ -242,7 +263,7 @@ export function address(fallback: string, meaning: string, options: FieldOptions
   return field(fallback, meaning, { options, schema: addressText, allowed: 'a multiaddress', isAbsent: isEmptyText })
 }
 
-/** A list of multiaddresses. The file may contain a single one as a string. */
+/** A list of multiaddresses. A single address may be written as a string instead of a list. */
 export function addresses(
   fallback: string[],
   meaning: string,
@@ -257,10 +278,13 @@ export function addresses(
   })
 }
 
-/** Nodes to join, as `join-address.ts` reads them. The file may contain a single one as a string. */
+/**
+ * A list of nodes to join, in the forms that `join-address.ts` accepts. A single address may be written as a string
+ * instead of a list.
+ */
 export const joinAddresses = (meaning: string): Field<readonly string[]> => joinList(meaning, () => ONLY_LOCAL)
 
-/** The same, and the entries of `join-lookup.ts`. */
+/** Like {@link joinAddresses}, but also accepts the `provider=` and `exec=` entries of `join-lookup.ts`. */
 export const joinAddressesOrLookups = (meaning: string): Field<readonly string[]> => ({
   ...joinList(meaning, lookupFault),
   allowed: 'a list of host names, IP addresses, multiaddresses, `provider=aws …` or `exec=COMMAND`'
@@ -301,7 +325,7 @@ export function textMap(
   })
 }
 
-/** User names and passwords. Undefined: no authentication. An empty object is invalid. */
+/** A map from user names to passwords. The value is undefined if authentication is off. An empty map is invalid. */
 export function credentials(meaning: string): Field<Readonly<Record<string, string>> | undefined> {
   return field(null, meaning, {
     options: { secret: true },
@@ -315,7 +339,7 @@ export function credentials(meaning: string): Field<Readonly<Record<string, stri
   })
 }
 
-/** Roles by user name. */
+/** A map from user names to access roles. */
 export function roles(meaning: string): Field<Readonly<Record<string, AccessRole>>> {
   return field({}, meaning, {
     options: { omit: true },
@@ -325,7 +349,10 @@ export function roles(meaning: string): Field<Readonly<Record<string, AccessRole
   })
 }
 
-/** Lists of texts by name, for additional HTTP response headers. Cannot be set by an environment variable. */
+/**
+ * A map from names to lists of texts, used for additional HTTP response headers. It cannot be set by an environment
+ * variable.
+ */
 export function textListMap(meaning: string): Field<Readonly<Record<string, readonly string[]>>> {
   return field({}, meaning, {
     options: { fileOnly: true },
@@ -343,13 +370,16 @@ const bytesBy = (parse: (value: string | number) => number | undefined) =>
     return z.NEVER
   })
 
-/** A size in bytes, written as Kubo writes `StorageMax`. */
+/** A size in bytes, in the syntax of Kubo's `StorageMax`, such as `10GB`. */
 export function size(fallback: string, meaning: string, options: FieldOptions = {}): Field<number> {
   const allowed = 'a size such as "10GB" or "512MiB", or a number of bytes, at least 1'
   return field(fallback, meaning, { options, schema: bytesBy(parseSize), allowed, isAbsent: isEmptyText })
 }
 
-/** Bytes a second. With fewer than 100 kB, a pin would wait longer for one block than `pin_timeout` allows. */
+/**
+ * A bandwidth limit in bytes per second, where 0 means no limit. The minimum is 100 kB per second, because at a lower
+ * rate a pin would wait longer for a single block than `pin_timeout` allows.
+ */
 export function rate(meaning: string, options: FieldOptions = {}): Field<number> {
   const schema = bytesBy((value) => {
     const bytes = String(value) === '0' ? 0 : parseSize(String(value).replace(/\/s$/, ''))
@@ -359,7 +389,7 @@ export function rate(meaning: string, options: FieldOptions = {}): Field<number>
   return field('0', meaning, { options, schema, allowed, isAbsent: isEmptyText })
 }
 
-/** A key of 32 bytes in hexadecimal. Undefined if empty. */
+/** A secret key of 32 bytes, written in hexadecimal. The value is undefined if the text is empty. */
 export function hexKey(meaning: string, options: FieldOptions = {}): Field<Uint8Array | undefined> {
   return field('', meaning, {
     options: { ...options, secret: true },

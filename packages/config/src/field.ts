@@ -1,10 +1,12 @@
 /**
- * Defines one key of `service.json`: its type, its default and its documentation. The tables in `sections/` consist of these fields. They
- * determine the types (`Values`), the checks (`parse.ts`), the environment variables (`environment.ts`), the file that `init` writes
- * (`document.ts`) and `docs/reference/configuration.md`.
+ * A field describes one key of `service.json`: its type, its default and its documentation. The tables in `sections/`
+ * consist of fields. Everything else is derived from those tables: the TypeScript types (`Values`), the validation
+ * (`parse.ts`), the environment variables (`environment.ts`), the file that `init` writes (`document.ts`) and
+ * `docs/reference/configuration.md`.
  *
- * A table has the name `dialPeerTimeoutMs`. The key in the file (`dial_peer_timeout`) and the environment variable
- * (`CLUSTER_DIALPEERTIMEOUT`) are those of IPFS Cluster, and are derived from that name by {@link jsonKey} and {@link environmentKey}.
+ * In a table, a field has a property name such as `dialPeerTimeoutMs`. {@link jsonKey} derives the key in the file from
+ * that name (`dial_peer_timeout`), and {@link environmentKey} derives the environment variable
+ * (`CLUSTER_DIALPEERTIMEOUT`). Both match the names in IPFS Cluster.
  */
 
 import type { z } from 'zod'
@@ -15,9 +17,9 @@ export type JsonObject = { [key: string]: JsonValue }
 export const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** The context in which a value is read. */
+/** What a field needs to know, besides the value itself, to produce its final value. */
 export interface FieldContext {
-  /** The configuration folder, absolute: relative paths in the file are relative to it. */
+  /** The absolute path of the configuration folder. Relative paths in the file are resolved against it. */
   readonly folder: string
 }
 
@@ -25,7 +27,10 @@ export interface Field<Value> {
   readonly kind: 'field'
   /** Checks the JSON value and converts it. */
   readonly schema: z.ZodType<Value>
-  /** Converts the text of an environment variable to the JSON value. Returns invalid text unchanged, so that the schema rejects it. */
+  /**
+   * Converts the text of an environment variable to the JSON value. Returns invalid text unchanged, so that the schema
+   * rejects it.
+   */
   readonly fromText: (text: string) => JsonValue
   /** The default, as JSON. It is used if the key is absent or null, or if `isAbsent` returns true. */
   readonly fallback: JsonValue | (() => JsonValue)
@@ -35,7 +40,7 @@ export interface Field<Value> {
   readonly meaning: string
   /** Whether a JSON value other than null means the default. */
   readonly isAbsent: (value: JsonValue) => boolean
-  /** Applied last. Resolves relative paths against the configuration folder. */
+  /** Adjusts the value after it has been validated, for example to resolve a relative path. */
   finish?(value: Value, context: FieldContext): Value
   readonly options: FieldOptions
 }
@@ -44,30 +49,33 @@ export interface Field<Value> {
 export interface FieldOptions {
   /** The key in the file, if {@link jsonKey} cannot derive it from the name. */
   readonly key?: string
-  /** Never shown in a message. @default false */
+  /** Whether the value must never be shown in a message. @default false */
   readonly secret?: boolean
-  /** A key of IPFS Cluster that is accepted, but has no effect. @default false */
+  /** Whether the key is accepted for compatibility but has no effect. @default false */
   readonly inert?: boolean
-  /** Not written by `init`, because the default is rarely changed. @default false */
+  /** Whether `init` leaves the key out of the file, because its default is rarely changed. @default false */
   readonly omit?: boolean
-  /** The default as described in `docs/reference/configuration.md`. @default its JSON */
+  /**
+   * How `docs/reference/configuration.md` describes the default value. Without this, the page shows the default as
+   * JSON.
+   */
   readonly fallbackText?: string
-  /** Has no variable in the environment. @default false */
+  /** Whether the key can be set only in a file, and has no environment variable. @default false */
   readonly fileOnly?: boolean
 }
 
-/** Keys in a nested object, such as `connection_manager`. */
+/** A group of keys that form a nested object in the file, such as `connection_manager`. */
 export interface Group<Members extends Shape> {
   readonly kind: 'group'
   readonly members: Members
 }
 
-/** The keys of a section, in the order in which they are written. */
+/** The fields of a section by property name, in the order in which they are written to the file. */
 export interface Shape {
   readonly [name: string]: Field<unknown> | Group<Shape>
 }
 
-/** The type of the values of a section. */
+/** The type of the object that results from parsing a section with the shape `S`. */
 export type Values<S extends Shape> = {
   readonly [Name in keyof S]: S[Name] extends Field<infer Value>
     ? Value
@@ -87,13 +95,19 @@ export function group<Members extends Shape>(members: Members): Group<Members> {
   return { kind: 'group', members }
 }
 
-/** `dialPeerTimeoutMs` is `dial_peer_timeout` in the file: snake case, without the unit at the end of a duration's name. */
+/**
+ * Returns the key under which a field appears in the file. It is the property name in snake case, without the `Ms` of a
+ * duration: `dialPeerTimeoutMs` becomes `dial_peer_timeout`.
+ */
 export function jsonKey(name: string, entry: Field<unknown> | Group<Shape>): string {
   if (entry.kind === 'field' && entry.options.key !== undefined) return entry.options.key
   return name.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 }
 
-/** `dial_peer_timeout` is `DIALPEERTIMEOUT` in the environment, after the prefix of its section. As in IPFS Cluster, words are not separated. */
+/**
+ * Returns the part of an environment variable's name that follows the prefix of the section. As in IPFS Cluster, the
+ * words are not separated: `dial_peer_timeout` becomes `DIALPEERTIMEOUT`.
+ */
 export function environmentKey(key: string): string {
   return key.replaceAll('_', '').toUpperCase()
 }

@@ -8,11 +8,16 @@ import { ConfigFolderError } from './errors.ts'
 
 export interface Identity {
   readonly peerId: PeerId
-  /** Must not be logged. */
+  /** The private key, which must never be logged. */
   readonly privateKey: PrivateKey
 }
 
-/** @throws {ConfigFolderError} if the key is invalid or does not match the ID */
+/**
+ * Decodes a peer ID and its base64 private key, and checks that they belong together.
+ *
+ * @param where - names the file or section in error messages
+ * @throws {ConfigFolderError} `BAD_IDENTITY` if the key or the ID is invalid, or if they do not match
+ */
 export function decodeIdentity(id: string, key: string, where: string): Identity {
   const refuse = (why: string) => new ConfigFolderError('BAD_IDENTITY', `cannot use the identity in ${where}: ${why}`)
   const privateKey = orUndefined(() => privateKeyFromProtobuf(Uint8Array.from(Buffer.from(key, 'base64'))))

@@ -1,9 +1,10 @@
 /**
- * Lets `CLUSTER_IPFSHTTP_NODEMULTIADDRESS` choose Kubo although `service.json` names the embedded IPFS node. Deployments of IPFS Cluster name their
- * Kubo only by this variable. Called by `load.ts` and when a folder is created.
+ * Makes a peer use Kubo if `CLUSTER_IPFSHTTP_NODEMULTIADDRESS` is set, even though `service.json` configures the
+ * embedded IPFS node. This is needed because deployments of IPFS Cluster name their Kubo only in that variable.
  *
- * A folder that holds content keeps its node, because the other node does not have that content. The embedded node holds content if it has
- * blocks. Kubo counts as holding content once the daemon has used it, which the file `kubo-address` records.
+ * A peer never switches away from an IPFS node that stores content, because the other node would lack that content. The
+ * embedded node stores content if the folder contains blocks. Kubo is assumed to store content once the daemon has used
+ * it, which is recorded in the file `kubo-address`.
  */
 
 import { readdir, stat } from 'node:fs/promises'
@@ -18,21 +19,29 @@ export const KUBO_VARIABLE = 'CLUSTER_IPFSHTTP_NODEMULTIADDRESS'
 
 export const kuboAddressFile = (folder: string): string => join(folder, 'kubo-address')
 
-/** A note of `migrate leave-kubo`. It overrides the search for blocks: the embedded node holds the content only if the note is `LEFT_KUBO`. */
+/**
+ * The path of the marker file that `migrate leave-kubo` writes. If the file exists, it replaces the check for blocks:
+ * the embedded node is regarded as having the content only if the file contains `LEFT_KUBO`.
+ */
 export const leavingKuboFile = (folder: string): string => join(folder, 'ipfs', 'from-kubo')
 export const LEFT_KUBO = 'complete\n'
 
-/** What a folder says about the IPFS node that it has used. */
+/** What the files in a configuration folder reveal about the IPFS node that the peer has used so far. */
 export interface UsedNode {
   readonly hasBlocks: boolean
-  /** The address of the Kubo that the variable has chosen at an earlier start. */
+  /** The address of the Kubo that the variable selected at an earlier start, if it ever did. */
   readonly kubo: string | undefined
 }
 
-/** Undefined if the variable is missing or empty. */
+/** Returns the address of Kubo from the environment variable, or undefined if the variable is unset or empty. */
 export const kuboOf = (env: Environment): string | undefined => textOf(env, KUBO_VARIABLE) || undefined
 
-/** @throws {ConfigFolderError} `FOLDER_UNUSABLE`, because a folder that cannot be read must not count as empty */
+/**
+ * Finds out which IPFS node the peer has used so far. It checks for blocks only if Kubo is a candidate.
+ *
+ * @throws {ConfigFolderError} `FOLDER_UNUSABLE` if a file cannot be read, because an unreadable folder must not be
+ *   mistaken for an empty one
+ */
 export async function readUsedNode(folder: string, env: Environment): Promise<UsedNode> {
   const kubo = (await unlessMissing(kuboAddressFile(folder), readTextFile))?.trim() || undefined
   if ((kubo ?? kuboOf(env)) === undefined) return { kubo, hasBlocks: false }
@@ -42,12 +51,12 @@ export async function readUsedNode(folder: string, env: Environment): Promise<Us
 
 async function hasBlocks(ipfs: string): Promise<boolean> {
   const namesIn = async (name: string) => (await unlessMissing(join(ipfs, name), (path) => readdir(path))) ?? []
-  // The node has had other disks.
+  // `store.id` shows that the node has been configured with other disks, so its blocks may be outside this folder.
   if ((await namesIn('.')).includes('store.id')) return true
   for (const name of await namesIn('packs')) {
     if ((await unlessMissing(join(ipfs, 'packs', name), (path) => stat(path)))?.size) return true
   }
-  // Release 0.1.0 has a file for each block.
+  // Release 0.1.0 stores each block as a file in `blocks/`.
   return (await namesIn('blocks')).length > 0
 }
 
@@ -61,14 +70,17 @@ async function unlessMissing<T>(path: string, read: (path: string) => Promise<T>
 }
 
 export interface KuboChoice {
-  /** The variables that remain to be applied. */
+  /** The environment variables to apply afterwards. `KUBO_VARIABLE` is removed from them if it must be ignored. */
   readonly env: Environment
   readonly warnings: readonly string[]
   /** The address of Kubo, if it has replaced the embedded node. */
   readonly kubo?: string
 }
 
-/** Replaces the section `embedded` of a document by `ipfshttp`, if the variable or the folder asks for it. This changes the document. */
+/**
+ * Replaces the section `embedded` with `ipfshttp` if the variable is set or the peer has used Kubo before, unless the
+ * embedded node stores content. `document` is modified in place.
+ */
 export function chooseKubo(document: JsonObject, folder: string, env: Environment, used: UsedNode): KuboChoice {
   const embedded = objectAt(document, sections.embedded.path)
   const given = kuboOf(env)

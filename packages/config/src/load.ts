@@ -1,8 +1,9 @@
 /**
- * Reads `service.json` from the folder, or from the URL in its key `source`, applies the environment variables, and checks the result.
- * Called by the daemon when it starts, and by `init` before it writes a configuration.
+ * Loads the configuration of a peer. It reads `service.json` from the configuration folder, or from the URL in that
+ * file's key `source`. It then merges any additional files, applies the environment variables, and validates the
+ * result.
  *
- * The configuration of an IPFS Cluster peer in raft mode works unchanged. One in crdt mode is rejected.
+ * The configuration of an IPFS Cluster peer in raft mode works unchanged. A configuration in crdt mode is rejected.
  */
 
 import { existsSync } from 'node:fs'
@@ -32,7 +33,7 @@ import {
 import { takeRegistrations } from './services/registrations.ts'
 
 export const configFileName = 'service.json'
-/** The home of the user that the Debian package creates. */
+/** The home directory of the system user that the Debian package creates. */
 const PACKAGE_HOME = '/var/lib/quorate'
 
 const crdtAdvice =
@@ -40,9 +41,10 @@ const crdtAdvice =
   'folder while that peer is running. It shows its plan first'
 
 /**
- * Called by commands before they write into a folder, because its name may be mistyped.
+ * Checks that a folder contains a configuration. Commands call this before they write into the folder, because the user
+ * may have mistyped its name.
  *
- * @throws {ConfigFolderError} `NO_CONFIG` when there is no configuration in it
+ * @throws {ConfigFolderError} `NO_CONFIG` if the folder has no `service.json`
  */
 export async function requireConfig(folder: string): Promise<void> {
   const file = join(resolve(folder), configFileName)
@@ -63,9 +65,9 @@ const noConfig = (folder: string, options?: ErrorOptions): ConfigFolderError =>
     options
   )
 
-/** An option of the command line that sets a key. It overrides the environment variable of the key. */
+/** A command-line option that sets a configuration key. It works by overriding the environment variable of that key. */
 export interface ConfigFlag {
-  /** As the user wrote it, such as `--node`. */
+  /** The option as the user wrote it, such as `--node`. */
   readonly name: string
   readonly variable: string
   readonly value: string
@@ -73,32 +75,41 @@ export interface ConfigFlag {
 
 export interface LoadOptions {
   readonly signal?: AbortSignal
-  /** Further files, and folders of such files. They are merged into `service.json` in this order. */
+  /** Additional configuration files, and folders of such files. They are merged into `service.json` in this order. */
   readonly files?: readonly string[]
   readonly flags?: readonly ConfigFlag[]
   /** Whether the node listens for other datacenters even if the configuration does not mention any. @default false */
   readonly inWideArea?: boolean
 }
 
-/** What the daemon must know about the further files. It is not part of the package's exports. */
+/**
+ * Callbacks through which the daemon learns what the additional configuration files contain. They are separate from
+ * `LoadOptions`, which is part of the public interface.
+ */
 interface FileObservers {
-  /** Called if one of the further files sets the address on which the embedded IPFS node listens. */
+  /** Called if an additional file sets the address on which the embedded IPFS node listens. */
   readonly onIpfsAddress?: () => void
-  /** Called with the keys of Consul in the further files. Those that stand for options have no effect on the result. */
+  /**
+   * Receives Consul's keys from the additional files. The keys that stand for command-line options are not applied to
+   * the returned configuration.
+   */
   readonly onConsulKeys?: (consul: ConsulFiles) => void
 }
 
 /**
- * @param folder the configuration folder
- * @param env the environment, as `process.env`
- * @throws {ConfigFolderError} `NO_CONFIG` if there is no file, `CONFIG_UNREADABLE` if the file or its source cannot be read
- * @throws {ConfigError} with all problems, if a value is invalid
+ * Reads and validates the configuration of a peer.
+ *
+ * @param folder - the configuration folder
+ * @param env - the environment variables, usually `process.env`
+ * @throws {ConfigFolderError} `NO_CONFIG` if there is no `service.json`, or `CONFIG_UNREADABLE` if that file or its
+ *   source cannot be read
+ * @throws {ConfigError} if any value is invalid. The error lists all problems
  */
 export function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
   return loadAndObserve(folder, env, options)
 }
 
-/** The same as `loadConfig`, for the daemon. */
+/** Like {@link loadConfig}, but also accepts the callbacks of {@link FileObservers}, which the daemon needs. */
 export async function loadAndObserve(
   folder: string,
   env: Environment,
@@ -160,7 +171,10 @@ async function readConfigFile(folder: string, file: string, onGuess: () => void)
   }
 }
 
-/** Adds the line of the further file that has the invalid value, and names the key as it is written there. */
+/**
+ * Tells the operator where an invalid value came from. If an additional file set it, this adds that file and the line.
+ * If one of Consul's keys set it, this names that key instead of its equivalent in `service.json`.
+ */
 function withPlace(problem: ConfigProblem, { files, origins }: ConsulFiles): ConfigProblem {
   const file = files.findLast(({ lines }) => lines.has(problem.path))
   if (file !== undefined) return { ...problem, reason: `${problem.reason} (${placeOf(file, problem.path)})` }
@@ -170,11 +184,12 @@ function withPlace(problem: ConfigProblem, { files, origins }: ConsulFiles): Con
 type DocumentOptions = Pick<LoadOptions, 'flags' | 'inWideArea'> & { readonly usedNode?: UsedNode }
 
 /**
- * Checks a document and gives it its type.
+ * Applies the environment variables to the parsed content of a configuration file, validates it, and converts it to a
+ * `ServiceConfig`.
  *
- * @param document as parsed from JSON; it is not changed
- * @param where the file or address it came from, for messages
- * @throws {ConfigError}
+ * @param document - the parsed JSON, which is not modified
+ * @param where - the file or URL from which the document came, for use in messages
+ * @throws {ConfigError} if any value is invalid
  */
 export function readDocument(
   document: JsonObject,
@@ -234,7 +249,7 @@ export function readDocument(
     ...(choice.kubo !== undefined && { replacingKubo: choice.kubo }),
     pinTracker: { stateless: read(sections.stateless) },
     monitor: { pubsubmon: read(sections.pubsubmon) },
-    // As in IPFS Cluster, peers are not chosen by tags without this section.
+    // As in IPFS Cluster, the allocator ignores tags if the file has no `balanced` section.
     allocator: { balanced: balanced ?? { allocateBy: ['freespace'] } },
     informer: {
       disk: readIfPresent(sections.disk),
@@ -263,11 +278,17 @@ export function readDocument(
   return config
 }
 
-/** A cluster that knows nothing of datacenters opens no port for them. */
+/**
+ * Whether the `cluster` section sets any key that concerns datacenters. If it does not, the node by default opens no
+ * port for the wide-area pool.
+ */
 const mentionsDatacenters = (cluster: JsonObject): boolean =>
   ['datacenter', 'wan', 'mirrors'].some((key) => !/^(?:null|""|\[\]|\{\})$/.test(JSON.stringify(cluster[key] ?? null)))
 
-/** Checks that the required sections exist, and that no two sections exclude each other. */
+/**
+ * Checks that the required sections exist, that each section is an object, and that no mutually exclusive sections are
+ * combined.
+ */
 function checkLayout(json: JsonObject): ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const has = (...path: string[]) => objectAt(json, path) !== undefined
@@ -306,7 +327,7 @@ function checkLayout(json: JsonObject): ConfigProblem[] {
   return problems
 }
 
-/** Returns a warning for each unknown top-level key and component. */
+/** Returns a warning for each unknown top-level key, and for each unknown section below a key such as `api`. */
 function unknownPlaces(json: JsonObject): string[] {
   const places = [
     ...Object.values<SectionSpec>(sections).map(({ path }) => path),
@@ -332,7 +353,8 @@ function unknownPlaces(json: JsonObject): string[] {
 
 function checkRules(name: SectionName, faults: readonly KeyFault[], { problems, variableOf }: Findings): void {
   const section = sections[name].path.join('.')
-  // An invalid key was replaced by its default, which may break a rule that the operator's file does not break.
+  // The rules are skipped if the section has an invalid value. That value was replaced by its default, and the default
+  // could break a rule that the operator's file does not break.
   if (problems.some(({ path }) => path.startsWith(`${section}.`))) return
   for (const { key, reason } of faults) {
     const path = `${section}.${key}`
@@ -341,7 +363,10 @@ function checkRules(name: SectionName, faults: readonly KeyFault[], { problems, 
   }
 }
 
-/** Removes the addresses of other transports, because the cluster network uses only TCP. IPFS Cluster writes a QUIC address by default. */
+/**
+ * Keeps only the TCP listen addresses, because the cluster network supports no other transport. QUIC addresses are
+ * dropped without a warning, because IPFS Cluster writes one by default.
+ */
 function tcpOnly(listen: readonly string[], { problems, warnings }: Findings): readonly string[] {
   const usable = listen.filter((address) => /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/.test(address))
   const path = 'cluster.listen_multiaddress'

@@ -1,26 +1,30 @@
-/** Lets the HTTP endpoints accept the names under which DNS finds them, such as `api.service.quorate`. Called by `agent/process/read-config.ts`. */
+/**
+ * Makes the HTTP endpoints accept requests for their own host names: the names in the cluster's DNS, such as
+ * `api.service.quorate`, and the host of `public_url`.
+ */
 
 import type { ServiceConfig } from './schema.ts'
 import { defaultDomains } from './sections/api.ts'
 
-/** These names, as entries of `allowed_hosts`. */
+/** Returns patterns for the names in the cluster's DNS, in the syntax of `allowed_hosts`. */
 export function ownHostNames(api: ServiceConfig['api'], datacenter: string): readonly string[] {
-  // Without DNS on this node, other nodes still answer for it.
+  // The default domains apply even if this node serves no DNS, because other nodes still answer queries about it.
   return (api.dns?.domains ?? defaultDomains).flatMap((text) => {
     const domain = text.toLowerCase().replace(/\.$/, '')
     if (defaultDomains.includes(domain)) return [`*.${domain}`]
-    // A domain such as `dev` or `example.org` has public names too, and these may belong to an attacker.
+    // A custom domain such as `dev` or `example.org` also contains public names, which an attacker may control. So only
+    // the subdomains that the cluster's DNS serves are allowed.
     return ['service', 'node', 'addr'].flatMap((kind) =>
       ['', `.${datacenter}`, `.${datacenter}.dc`].map((place) => `*.${kind}${place}.${domain}`)
     )
   })
 }
 
-/** The host of `public_url`, if a section has one. */
+/** Returns a list with the host of the section's `public_url`, or an empty list if that key is not set. */
 export const publicHostOf = (section: { readonly publicUrl?: string } | undefined): string[] =>
   section?.publicUrl ? [new URL(section.publicUrl).hostname] : []
 
-/** Adds them to `allowed_hosts` of each API, and also the host of its `public_url`. */
+/** Adds the cluster's DNS names and the host of `public_url` to `allowed_hosts` of each HTTP API. */
 export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string): ServiceConfig['api'] {
   const names = ownHostNames(api, datacenter)
   const allow = <T extends { readonly allowedHosts: readonly string[]; readonly publicUrl?: string }>(

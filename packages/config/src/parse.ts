@@ -1,7 +1,9 @@
 /**
- * Reads one section of `service.json`. It reports a problem for each invalid value and a warning for each unknown key. Called by `load.ts`.
+ * Reads one section of `service.json`. It reports a problem for each invalid value and a warning for each unknown key.
+ * Called by `load.ts`.
  *
- * An absent key always has its documented default. In IPFS Cluster, an absent boolean is false and an absent number is often 0.
+ * An absent key always has its documented default. In IPFS Cluster, an absent boolean is false and an absent number is
+ * often 0.
  */
 
 import { lookupLabel } from './addresses/join-lookup.ts'
@@ -23,14 +25,19 @@ import {
 export interface Findings {
   readonly problems: ConfigProblem[]
   readonly warnings: string[]
-  /** The environment variable that set a value, by the path of the key. */
+  /**
+   * The environment variable or command-line option that set each overridden key, indexed by the dotted path of the
+   * key.
+   */
   readonly variableOf: ReadonlyMap<string, string>
 }
 
 /**
- * @param json the section with the environment variables applied; it is not changed
- * @param path the path of the section, such as `consensus.raft`
- * @returns the values of all keys. An invalid value is added to the problems and replaced by the default
+ * Validates a section, and converts its values.
+ *
+ * @param json - the section, with the environment variables already applied. It is not modified
+ * @param path - the dotted path of the section, such as `consensus.raft`
+ * @returns the values of all keys. An invalid value is recorded in `findings` and replaced by its default
  */
 export function parseSection<S extends Shape>(
   shape: S,
@@ -55,7 +62,7 @@ export function parseSection<S extends Shape>(
   for (const key of Object.keys(json)) {
     if (!known.has(key)) findings.warnings.push(unknownKey(`${path}.${key}`, key, known))
   }
-  // The field of each name has returned its value, as the type `Values` requires.
+  // The cast is safe, because the loop above has stored a parsed value for each field of the shape.
   return values as Values<S>
 }
 
@@ -84,7 +91,7 @@ function parseField(
   let result = field.schema.safeParse(given)
   if (!result.success) {
     const variable = findings.variableOf.get(path)
-    // Only custom checks have a useful message. For a wrong type, `allowed` says more than zod.
+    // Only the messages of our custom checks are shown. For a wrong type, `allowed` is more helpful than zod's message.
     const detail = result.error.issues.find((issue) => issue.code === 'custom' && issue.message !== 'Invalid input')
     findings.problems.push({
       path: variable === undefined ? path : `${path} (from ${variable})`,
@@ -97,7 +104,10 @@ function parseField(
   return field.finish === undefined ? result.data : field.finish(result.data, context)
 }
 
-/** A value as JSON, of at most 120 characters. A lookup of `retry_join` is shown without its secrets, also under a wrong key. */
+/**
+ * Formats a value for a message, as JSON of at most 120 characters. Secrets are removed from anything that looks like a
+ * `provider=` or `exec=` entry of `retry_join`, even if it was written under a different key.
+ */
 export function show(value: JsonValue): string {
   const text = JSON.stringify(value, (_, item: unknown) =>
     typeof item === 'string' && /provider|exec|access_key|session_token/i.test(item) ? lookupLabel(item) : item
@@ -111,7 +121,10 @@ export function unknownKey(path: string, key: string, known: Iterable<string>): 
   return `${path} is not a key that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
 }
 
-/** The known name that differs least from a misspelt one, if it differs in at most two letters. */
+/**
+ * Returns the known name that is closest to a misspelt name, or undefined if none is within two edits. Case, `_` and
+ * `-` are ignored.
+ */
 export function similarName(name: string, known: Iterable<string>): string | undefined {
   const plain = (text: string) => text.replaceAll(/[_-]/g, '').toLowerCase()
   const names = [...known]
@@ -119,7 +132,10 @@ export function similarName(name: string, known: Iterable<string>): string | und
   return within(0) ?? within(1) ?? within(2)
 }
 
-/** Whether one text becomes the other by at most `limit` insertions, deletions and replacements (Levenshtein), for short texts. */
+/**
+ * Whether the Levenshtein distance between two texts is at most `limit`. Very short and very long texts match only if
+ * they are equal.
+ */
 function distanceAtMost(a: string, b: string, limit: number): boolean {
   if (Math.abs(a.length - b.length) > limit || b.length > 64 || Math.min(a.length, b.length) <= limit) return a === b
   let row = Array.from({ length: b.length + 1 }, (_, column) => column)

@@ -1,24 +1,27 @@
-/** The addresses under which browsers reach the web page and the content of a peer. The page makes its links from them, and `doctor` compares them. */
+/**
+ * Works out the addresses at which browsers reach a peer's web page and its gateway. The web page builds its links from
+ * these addresses, and `doctor` checks whether the page and the gateway share a host.
+ */
 
 import { listenOptions } from './addresses/listen-options.ts'
 import { ownHostNames, publicHostOf } from './own-host-names.ts'
 import type { ServiceConfig } from './schema.ts'
 
-/** The most host names that a peer reports of each kind. */
+/** Maximum number of hosts in each of the two lists that `browserHosts` returns. */
 const MAX_HOSTS = 64
 const MAX_HOST_CHARACTERS = 253
 
 export interface PublicGateway {
-  /** Without a slash at the end. */
+  /** The public URL of the gateway, without a trailing slash. */
   readonly url: string
-  /** Whether each CID and IPNS name has a host name of its own. */
+  /** Whether the gateway serves each CID and IPNS name under a subdomain of its own. */
   readonly hasSubdomains: boolean
 }
 
-/** A `public_url` to which a path can be appended. */
+/** Normalizes a `public_url` and removes its trailing slashes, so that a path can be appended. */
 export const baseOf = (publicUrl: string): string => new URL(publicUrl).href.replace(/\/+$/, '')
 
-/** @returns undefined if `api.gateway.public_url` is not set */
+/** Describes how browsers reach the gateway. Returns undefined if `api.gateway.public_url` is not set. */
 export function publicGateway({ gateway }: ServiceConfig['api']): PublicGateway | undefined {
   if (!gateway?.publicUrl) return undefined
   const { hostname, pathname } = new URL(gateway.publicUrl)
@@ -26,7 +29,10 @@ export function publicGateway({ gateway }: ServiceConfig['api']): PublicGateway 
   return { url: baseOf(gateway.publicUrl), hasSubdomains }
 }
 
-/** The host names and addresses of the web page and of content. A section without `public_url` is called by the addresses on which it listens. */
+/**
+ * Returns the host names and IP addresses under which browsers reach the web page (`pageHosts`) and the gateway
+ * (`contentHosts`). If a section has no `public_url`, its listen addresses are included.
+ */
 export function browserHosts({ api, cluster }: ServiceConfig): { pageHosts: string[]; contentHosts: string[] } {
   const { gateway } = api
   const page = api.restapi?.ui === true ? api.restapi : undefined
@@ -48,7 +54,7 @@ export function browserHosts({ api, cluster }: ServiceConfig): { pageHosts: stri
   const contentHosts = [
     ...named(gateway),
     ...(gateway?.subdomainHosts ?? []),
-    // The page links to such a gateway by its own host name.
+    // If the gateway listens on a wildcard address, the web page links to it under the page's own host name.
     ...ofGateway.flatMap((host) => (isAny(host) ? pageHosts : host))
   ]
   const plain = (hosts: readonly string[]): string[] =>

@@ -1,8 +1,9 @@
 /**
- * Defines the sections of `service.json`: their path in the file, the prefix of their environment variables, and the type of the whole configuration.
- * `load.ts` reads the file by this table, `document.ts` writes it, and `docs/reference/configuration.md` is generated from it.
+ * Lists the sections of `service.json`, and defines the type of the whole configuration. `load.ts` reads the file
+ * according to this table, `document.ts` writes it, and `docs/reference/configuration.md` is generated from it.
  *
- * As in IPFS Cluster, each kind of component has a top-level key, which contains one key for each component.
+ * The layout is the same as in IPFS Cluster. Each kind of component has a top-level key, such as `api`, which contains
+ * one section for each component, such as `api.restapi`.
  */
 
 import { tcpRule } from './addresses/listen-options.ts'
@@ -34,19 +35,25 @@ import { raftRules, raftShape } from './sections/consensus.ts'
 import { embeddedRules, embeddedShape, ipfshttpShape } from './sections/ipfs-connector.ts'
 import type { Definitions } from './services/types.ts'
 
-/** The configuration of a peer, checked and complete. Times are milliseconds (`…Ms`), sizes bytes, paths absolute. Never changed. */
+/**
+ * The validated configuration of a peer, with all defaults filled in. Durations are in milliseconds, sizes are in
+ * bytes, and paths are absolute. The object is never modified.
+ */
 export interface ServiceConfig extends Definitions {
-  /** The configuration folder, absolute. */
+  /** The absolute path of the configuration folder. */
   readonly folder: string
-  /** The address that the configuration was fetched from, if it was. */
+  /** The URL from which the configuration was fetched. Undefined if the configuration is local. */
   readonly source: string | undefined
   /** Problems that do not stop the peer, such as unknown keys. The daemon logs them. */
   readonly warnings: readonly string[]
-  /** About valid variables whose keys have no effect. They are no problems of the configuration, but the commands print them too. */
+  /**
+   * Messages about environment variables that are valid but have no effect in Quorate. They are not problems, but
+   * commands print them together with the warnings.
+   */
   readonly notices?: readonly string[]
   readonly cluster: Section<'cluster'>
   readonly consensus: { readonly raft: Section<'raft'> }
-  /** Undefined: not served. */
+  /** The APIs of the peer. An API whose section is undefined is not served. */
   readonly api: {
     readonly restapi: Section<'restapi'> | undefined
     readonly pinsvcapi: Section<'pinsvcapi'> | undefined
@@ -56,16 +63,24 @@ export interface ServiceConfig extends Definitions {
     readonly dns: Section<'dns'> | undefined
   }
   readonly ipfsConnector: IpfsConnectorSection
-  /** The address of Kubo, if it replaces the embedded node of the file. Set by `kubo-variable.ts`. */
+  /** The address of Kubo, if `kubo-variable.ts` has selected Kubo although the file configures the embedded node. */
   readonly replacingKubo?: string
-  /** Set by `bind-address.ts`. It is not a key of the file. */
+  /**
+   * The hosts that the IPFS node should announce. `bind-address.ts` computes this value. It is not a key in the file.
+   */
   readonly advertised?: Advertised
-  /** Set by `agent/process/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
+  /**
+   * The settings made by Consul's keys in the additional files. `tolerated` lists the keys that would stop a new node
+   * from starting, but only cause a warning on this existing member. `agent/process/read-config.ts` sets this value.
+   */
   readonly consulKeys?: { readonly settings: ReadonlyMap<string, Setting>; readonly tolerated: readonly string[] }
   readonly pinTracker: { readonly stateless: Section<'stateless'> }
   readonly monitor: { readonly pubsubmon: Section<'pubsubmon'> }
   readonly allocator: { readonly balanced: Section<'balanced'> }
-  /** Undefined if not configured. At least one exists. */
+  /**
+   * The informers, which report this peer's metrics. An informer that is not configured is undefined. At least one is
+   * configured.
+   */
   readonly informer: {
     readonly disk: Section<'disk'> | undefined
     readonly tags: Section<'tags'> | undefined
@@ -76,39 +91,44 @@ export interface ServiceConfig extends Definitions {
   readonly backup?: Section<'backup'>
 }
 
-/** What `--advertise` and its relatives mean for the IPFS node. */
+/**
+ * How `--advertise` and the other announced addresses of the node affect the addresses that its IPFS node announces.
+ */
 export interface Advertised {
   /** IP addresses and names at which other nodes reach this machine. */
   readonly hosts: readonly string[]
-  /** Whether the other private addresses of the machine are left out. */
+  /** Whether the IPFS node should not announce the other private addresses of the machine. */
   readonly isExclusive: boolean
 }
 
-/** The IPFS node of the peer, by its kind. */
+/** The settings of the peer's IPFS node, which is either the embedded node or a Kubo daemon. */
 export type IpfsConnectorSection =
   | ({ readonly kind: 'embedded' } & Section<'embedded'>)
   | ({ readonly kind: 'ipfshttp' } & Section<'ipfshttp'>)
 
-/** A section and its path in the file. */
+/** Describes one section of `service.json`. */
 export interface SectionSpec<S extends Shape = Shape> {
   /** The path in the file, with one or two keys. */
   readonly path: readonly [string] | readonly [string, string]
   /** The prefix of its environment variables, including the underscore. */
   readonly prefix: string
   readonly shape: S
-  /** Known keys that other code reads. */
+  /** Keys that are not in `shape` but are read by other code, and so must not be reported as unknown. */
   readonly otherKeys?: ReadonlySet<string>
-  /** `served`: has an effect. `accepted`: checked, but without effect in this version. */
+  /** A `served` section has an effect. An `accepted` section is validated but has no effect. */
   readonly status: 'served' | 'accepted'
   readonly meaning: string
 }
 
-/** Defines a section that has an effect. The last key of its path gives the prefix: `api.dns` has `CLUSTER_DNS_`. */
+/**
+ * Defines a section with the status `served`. The prefix of its environment variables is derived from the last key of
+ * its path: `api.dns` has the prefix `CLUSTER_DNS_`.
+ */
 function section<S extends Shape>(path: SectionSpec['path'], shape: S, meaning: string): SectionSpec<S> {
   return { path, prefix: `CLUSTER_${(path[1] ?? path[0]).toUpperCase()}_`, shape, status: 'served', meaning }
 }
 
-/** Every section, by a short name, in the order of the file. */
+/** All sections, indexed by a short name, in the order in which they appear in the file. */
 export const sections = {
   cluster: {
     ...section(['cluster'], clusterShape, 'General settings of this peer, the cluster network and replication.'),
@@ -185,8 +205,8 @@ export type SectionName = keyof typeof sections
 type Section<Name extends SectionName> = Values<(typeof sections)[Name]['shape']>
 
 /**
- * Sections of IPFS Cluster that Quorate ignores without a warning, and the prefixes of their environment variables. `consensus.crdt` is an
- * error instead: see `load.ts`.
+ * Sections of IPFS Cluster that Quorate ignores without a warning, with the prefixes of their environment variables.
+ * `consensus.crdt` is not listed, because `load.ts` rejects it with an error.
  */
 export const ignoredPlaces: readonly { readonly path: readonly string[]; readonly prefix: string | undefined }[] = [
   { path: ['state'], prefix: undefined },
@@ -196,7 +216,10 @@ export const ignoredPlaces: readonly { readonly path: readonly string[]; readonl
   { path: ['datastore', 'leveldb'], prefix: 'CLUSTER_LEVELDB_' }
 ]
 
-/** The checks that involve several keys of a section. */
+/**
+ * For each section, the function that checks what the individual fields cannot, such as rules that involve several
+ * keys.
+ */
 export const rules = {
   cluster: clusterRules,
   raft: raftRules,
@@ -227,5 +250,5 @@ export function objectAt(document: JsonObject, path: readonly string[]): JsonObj
   return here
 }
 
-/** All that an operator is told about a configuration. */
+/** Returns all warnings and notices about a configuration that should be shown to the operator. */
 export const warningsOf = ({ warnings, notices = [] }: ServiceConfig): readonly string[] => [...warnings, ...notices]

@@ -1,6 +1,6 @@
 /**
- * The catalog of nodes and services, with their health checks. DNS and Consul's HTTP API answer from the catalog. They
- * have entries of their own, `./dns` and `./consul`, so that a peer loads them only if it serves them.
+ * The catalog of nodes and services, with their health checks. DNS and Consul's HTTP API answer from the catalog. Those
+ * two servers have their own entry points, `./dns` and `./consul`, so that a peer loads them only if it serves them.
  *
  * @packageDocumentation
  */

@@ -1,4 +1,4 @@
-/** The interface of this package: what `openGossip` takes and returns. */
+/** The public types of this package: the options that `openGossip` takes, and the interface that it returns. */
 
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -6,40 +6,49 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 export type MemberRole = 'server' | 'client'
 
 /**
- * - `alive`: takes part.
- * - `suspect`: another member could not reach it. It becomes `alive` when it answers, or `failed` after a few seconds.
- * - `failed`: it did not answer. The others try to reach it for three days.
- * - `left`: it announced that it stops.
+ * The status of a member, as this node sees it.
+ *
+ * - `alive`: the member takes part in the group.
+ * - `suspect`: another member could not reach it. It becomes `alive` again if it responds, and otherwise `failed` after
+ *   a few seconds.
+ * - `failed`: the member did not respond. The other members keep trying to reach it for three days.
+ * - `left`: the member announced that it was stopping, or `forceLeave` declared that it has left.
  */
 export type MemberStatus = 'alive' | 'suspect' | 'failed' | 'left'
 
 /** One node of the group, as this node sees it. */
 export interface Member {
-  /** Unique among the members that are alive, without regard to case. */
+  /** The name of the member. Among the members that are alive, names are unique, ignoring case. */
   readonly name: string
   readonly peerId: string
-  /** Multiaddrs without the peer ID at the end. */
+  /** The multiaddrs of the member, without the peer ID at the end. */
   readonly addresses: readonly string[]
   readonly role: MemberRole
   readonly datacenter: string
-  /** Small facts that the member publishes about itself. */
+  /** Short key-value pairs that the member publishes about itself. */
   readonly tags: Readonly<Record<string, string>>
   readonly status: MemberStatus
-  /** When it got this status, by the clock of this node: milliseconds since 1970. A failed member has it since it stopped to answer. */
+  /**
+   * When the member got its current status, in milliseconds since 1970 on this node's clock. For a failed member, this
+   * is the time at which it became suspect.
+   */
   readonly since: number
-  /** It left and does not intend to return, so that its vote and its records can be removed. Always false unless `status` is `left`. */
+  /**
+   * Whether the member has left and is not expected to return, so that the application can remove its vote and its
+   * data. Always false unless `status` is `left`.
+   */
   readonly permanent: boolean
 }
 
 /** What a node publishes about itself. */
 export interface SelfDescription {
-  /** 1 to 128 characters. */
+  /** The name of this node, which must have 1 to 128 bytes in UTF-8. */
   readonly name: string
   readonly role: MemberRole
   readonly datacenter: string
-  /** Multiaddrs under which the others reach this node, with or without its peer ID at the end; at most 16. */
+  /** Up to 16 multiaddrs at which the other members can reach this node. The peer ID at the end is optional. */
   readonly addresses: readonly string[]
-  /** At most 64 tags; names and values have at most 1 KiB together. */
+  /** Up to 64 key-value pairs. All keys and values together may have at most 1 KiB. */
   readonly tags?: Readonly<Record<string, string>>
 }
 
@@ -50,62 +59,95 @@ export interface GossipLogger {
 }
 
 export interface GossipInit {
-  /** A started host. `openGossip` does not stop it. */
+  /** A libp2p host that is already started. Closing the gossip does not stop the host. */
   readonly libp2p: Libp2p
-  /** Whether an address leads to the host, although the host does not announce it. `join` skips such an address. @default none does */
+  /**
+   * Identifies addresses that lead to this host although the host does not announce them. `join` skips such an address.
+   *
+   * @default only the announced addresses are regarded as this host's own
+   */
   readonly isOwnAddress?: (address: Multiaddr) => boolean
-  /** Asked every ten seconds. The result replaces `self.addresses`, so that the others learn a new IP address. @default they stay */
+  /**
+   * Returns the current addresses of this node, and is called every ten seconds. A non-empty result replaces
+   * `self.addresses`, so that the other members learn about a new IP address.
+   *
+   * @default the addresses never change
+   */
   readonly currentAddresses?: () => readonly string[]
-  /** The key of the host. It signs what this node says about itself, so that no other member can speak for it. */
+  /**
+   * The private key of the libp2p host. This node signs its own description with it, so that no other member can forge
+   * that description.
+   */
   readonly privateKey: PrivateKey
   readonly self: SelfDescription
-  /** The name that this node takes when another node uses that of `self`. Without it, the group refuses this node. */
+  /**
+   * The name to switch to if another node already uses `self.name`. Without an alternative, the group refuses this node
+   * in that case.
+   */
   readonly alternativeName?: string
-  /** Where to remember the members, so that this node finds them again after a restart. Without it, nothing is remembered. */
+  /**
+   * The folder in which the addresses of the members are saved, so that this node finds them again after a restart.
+   * Without a folder, nothing is saved.
+   */
   readonly folder?: string
   readonly log: GossipLogger
-  /** Separates groups: nodes with another protocol cannot join. @default '/quorate/gossip/1' */
+  /**
+   * The libp2p protocol ID. It keeps groups apart, because a node with a different protocol ID cannot join.
+   *
+   * @default '/quorate/gossip/1'
+   */
   readonly protocol?: string
   /**
-   * Judges each other node before it is listed: a node of another cluster, for example. Called often, so it must be fast.
+   * Decides whether another node may be listed as a member. An application can use this to reject the nodes of another
+   * cluster, for example. It is called often, so it must be fast.
    *
-   * @returns why the node is refused, in plain words for its operator; undefined to accept it
+   * @returns the reason for refusing the node, in plain words for that node's operator, or undefined to accept it
    */
   readonly refuse?: (member: Member) => string | undefined
-  /** Says why this node takes no messages from a peer; undefined if it does. Asked for each new link. Other members may still tell of the peer. */
+  /**
+   * Decides whether this node accepts messages directly from a peer, and is called for each new link. A refused peer
+   * can still be listed, because other members may pass on its description.
+   *
+   * @returns the reason for refusing the peer, or undefined to accept it
+   */
   readonly refuseLink?: (peerId: string) => string | undefined
-  /** Closes the gossip, as `close` does. */
+  /** Aborting this signal has the same effect as calling `close`. */
   readonly signal?: AbortSignal
 }
 
 export interface JoinFailure {
-  /** As it was given. */
+  /** The address exactly as it was passed to `join`. */
   readonly address: string
   readonly reason: string
 }
 
 export interface JoinResult {
-  /** Number of addresses through which the group was reached. The own address counts. */
+  /** The number of addresses that were joined successfully. An address of this node itself is counted as a success. */
   readonly joined: number
   readonly failures: readonly JoinFailure[]
 }
 
-/** A member that changed, as it is now. `undefined` if it was forgotten, days after it left or failed. */
+/**
+ * Receives the new state of a member that has changed. `member` is undefined if the member was removed from the list,
+ * because it was pruned or because it left or failed days ago.
+ */
 export type MemberListener = (peerId: string, member: Member | undefined) => void
 
 export interface Gossip {
-  /** This node. */
+  /** This node's own entry in the list of members. */
   readonly self: Member
-  /** All members, this node included, sorted by name. The same array until something changes. */
+  /** Returns all members, including this node, sorted by name. Returns the same array until a member changes. */
   members(): readonly Member[]
   /**
-   * Calls `listener` after each change of a member, but not for those that are known already.
+   * Calls `listener` each time a member is added, changed or removed. It is not called for the current state of the
+   * existing members, so read that with `members`.
    *
-   * @returns stops the calls
+   * @returns a function that stops the notifications
    */
   follow(listener: MemberListener): () => void
   /**
-   * Contacts the nodes at these addresses and learns the members of their group. Resolves when each address has succeeded or failed.
+   * Contacts the nodes at these addresses and learns the members of their group. Resolves when each address has
+   * succeeded or failed.
    *
    * @param addresses - multiaddrs, with or without a peer ID at the end
    */
@@ -113,21 +155,32 @@ export interface Gossip {
   /** Whether this multiaddr belongs to this node itself. `join` does not dial such an address. */
   isOwnAddress(address: string): boolean
   /**
-   * Announces that this node stops. The others then list it as `left`. Resolves when they have been told, or after two seconds. Call `close` afterwards.
+   * Announces that this node is stopping, so that the other members list it as `left`. Resolves when the directly
+   * linked members have acknowledged the announcement, or after two seconds. Call `close` afterwards.
    *
-   * @param options.permanent - this node does not intend to return: it forgets the other members. @default false
+   * @param options.permanent - whether this node does not intend to return. If true, it also deletes its saved list of
+   *   members. The default is false
    */
   leave(options?: { readonly permanent?: boolean; readonly signal?: AbortSignal }): Promise<void>
   /**
-   * Declares that a failed member has left permanently. A member that is alive contradicts and stays.
+   * Declares that a failed member has left permanently. If the member is in fact alive, it refutes the declaration and
+   * stays in the group.
    *
-   * @param name - its name, or its peer ID
-   * @param options.prune - also removes it from `members`, also if it has left already. @default false
-   * @returns false if no member has this name
+   * @param name - the name or the peer ID of the member
+   * @param options.prune - whether to also remove the member from `members`. This works for a member that has already
+   *   left, too. The default is false
+   * @returns false if no member has this name or peer ID
    */
   forceLeave(name: string, options?: { readonly prune?: boolean }): boolean
-  /** Replaces the tags of this node. @throws {GossipInputError} if they are too large */
+  /**
+   * Replaces the tags of this node.
+   *
+   * @throws {GossipInputError} if the tags are too large
+   */
   setTags(tags: Readonly<Record<string, string>>): Promise<void>
-  /** Closes all links without an announcement: the others list this node as failed unless it has left. */
+  /**
+   * Closes all links without any announcement. Unless `leave` was called first, the other members will list this node
+   * as failed.
+   */
   close(): Promise<void>
 }

@@ -1,7 +1,9 @@
 /**
- * The bytes of messages between members. Each field has a limit, because any peer with the secret of the cluster can send anything.
+ * Encodes and decodes the messages between members. The decoder limits the size of every field, because any peer that
+ * knows the cluster's secret can send arbitrary bytes.
  *
- * A message has its type (1 byte), the hash of the sender's table (4 bytes), the fields of its type, and the updates.
+ * A message consists of its type (1 byte), the hash of the sender's member table (4 bytes), the fields that belong to
+ * its type, and a list of updates.
  */
 
 import { MalformedError } from '@quorate/base'
@@ -12,7 +14,9 @@ import type { Accusation, Claim, Message, MessageBody, Update } from './core/typ
 import { FieldReader, FieldWriter } from './fields.ts'
 import { MAX_RECORD_BYTES, type ReceivedRecord, readRecord } from './signed-record.ts'
 
-/** Largest message. `links.ts` and `comparison.ts` of the core make none that is larger. */
+/**
+ * Maximum size of a message. The limits in `core/links.ts` and `core/comparison.ts` keep outgoing messages below it.
+ */
 export const MAX_MESSAGE_BYTES = 256 * 1024
 
 const TYPES = ['ping', 'ack', 'news', 'probe-request', 'probe-result', 'summary', 'digest', 'want'] as const
@@ -22,7 +26,7 @@ const BOOLEANS = [false, true] as const
 
 /** Peer IDs have 46 to 64 characters. */
 const MAX_PEER_ID_BYTES = 80
-/** Members in a `digest` or a `want`. */
+/** Maximum number of members in one `digest` or `want` message. */
 const MAX_MEMBERS = 4000
 
 export function encodeMessage({ body, tableHash, updates }: Message): Uint8Array {
@@ -75,10 +79,11 @@ function writeUpdate(writer: FieldWriter, update: Update): void {
 }
 
 /**
- * Reads a message from a peer.
+ * Decodes a message from a peer.
  *
- * @param accept - is asked for each record, whether it is wanted and genuine. Updates with other records are left out.
- * @throws {MalformedError} if no member that keeps to the protocol can have sent it
+ * @param accept - called for each member record in the message, to decide whether the record is needed and correctly
+ *   signed. Records that it rejects are left out of the result
+ * @throws {MalformedError} if the message violates the protocol
  */
 export function decodeMessage(bytes: Uint8Array, accept: (record: ReceivedRecord) => boolean): Message {
   const reader = new FieldReader(bytes)
@@ -124,7 +129,7 @@ function readUpdate(reader: FieldReader, accept: (record: ReceivedRecord) => boo
   const type = reader.oneOf(UPDATE_TYPES)
   const ageSeconds = reader.u32()
   if (type === 'record') {
-    // A copy, because the record is kept, and would keep the whole message.
+    // The bytes are copied because the record is stored. A view would keep the buffer of the whole message in memory.
     const received = readRecord(Uint8Array.from(reader.field(MAX_RECORD_BYTES)))
     return accept(received) ? { type, record: received.record, ageSeconds } : undefined
   }

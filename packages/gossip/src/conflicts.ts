@@ -1,4 +1,7 @@
-/** Peer IDs and names are unique in a group. The driver asks this about each node that opens a link, and so does the simulator. */
+/**
+ * Detects a node whose peer ID or name is already in use, because both must be unique in a group. `gossip.ts` and the
+ * simulator run this check for each node that opens a link.
+ */
 
 import type { Entry } from './core/table.ts'
 import type { MemberRecord } from './core/types.ts'
@@ -6,14 +9,16 @@ import type { Names } from './member-view.ts'
 
 const NAME_IN_USE = 'the node name '
 
-/** Whether a node was refused because of its name. It learns the reason as text. */
+/** Whether the reason for a refusal is a name conflict. The refused node receives the reason only as text. */
 export const isAboutName = (refusal: string): boolean => refusal.startsWith(NAME_IN_USE)
 
 /**
- * Says why a node is refused, if another live one has its peer ID or its name.
+ * Returns the reason to refuse a node if another live node has the same peer ID or name. Returns undefined if there is
+ * no conflict.
  *
- * @param known - the member with the peer ID of the node
- * @param isHeard - whether that member is connected. A connection that only seems to be open ends as soon as the member is suspect
+ * @param known - the existing member that has the same peer ID as the node, if there is one
+ * @param isHeard - whether `known` has an open link to this node. A link can stay open after its process has died, but
+ *   it stops causing a conflict as soon as the member becomes suspect
  */
 export function conflictOf(
   { peerId, name, processId }: MemberRecord,

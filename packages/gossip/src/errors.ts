@@ -1,6 +1,6 @@
-/** The errors that callers of this package get. */
+/** The errors that this package throws to its callers. */
 
-/** A value that the caller gave cannot be used. */
+/** The caller passed an invalid value, such as a name or a set of tags that is too large. */
 export class GossipInputError extends Error {
   static readonly code = 'invalid-input'
   override readonly name = 'GossipInputError'

@@ -1,6 +1,7 @@
 /**
- * Runs the core over libp2p: one long-lived stream to each neighbour and back, a timer, and a file that remembers the members. Every input goes through
- * `#step`, so the core never runs twice at a time.
+ * Runs the protocol core over libp2p. This file supplies what the core lacks: long-lived streams to and from each
+ * neighbour, a timer, signatures, and the file that stores the members across restarts. Every input passes through
+ * `#step`, so the core processes one input at a time.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -17,38 +18,47 @@ import { isPruned, memberOf, Names } from './member-view.ts'
 import { MembersFile, type RememberedPeer } from './members-file.ts'
 import { CONTROL_CHARACTERS, type ReceivedRecord, readRecord, type Statement, signRecord } from './signed-record.ts'
 
-/** The default of `protocol`. */
+/** The default value of `GossipInit.protocol`. */
 export const GOSSIP_PROTOCOL = '/quorate/gossip/1'
-/** The members that a new node gets fit: 5,000 with 500 bytes each. */
+/**
+ * Maximum size of the send queue of one link. It is large enough for the records that a joining node receives in a
+ * group of 5,000 members, at 500 bytes each.
+ */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
-/** For each address: connecting, and learning the members. */
+/** Time limit for joining through one address, which includes connecting and receiving the list of members. */
 const JOIN_TIMEOUT_MS = 15_000
 const LEAVE_TIMEOUT_MS = 2000
-/** Messages may take so much of the time between two ticks. A peer that sends more has to wait. */
+/**
+ * How much time may be spent on incoming messages between two ticks. Once it is used up, each peer that sends another
+ * message is paused until the next tick.
+ */
 const MAX_BUSY_MS = DEFAULT_OPTIONS.tickMs / 2
-/** A host with more connections closes those that were opened for gossip and have no stream any more. */
+/**
+ * If the host has more connections than this, it closes the idle connections to peers with which gossip has no link any
+ * more.
+ */
 const FREE_CONNECTIONS = 32
-/** How often it does so. */
+/** Interval at which idle connections are closed and this node's addresses are refreshed. */
 const IDLE_INTERVAL_MS = 10_000
-/** The log says only so often that another process has the identity of this node. */
+/** Minimum time between two warnings that another process uses the identity of this node. */
 const DUPLICATE_WARNING_MS = 60_000
-/** Changes within this time are written to the file together. */
+/** The members file is written this long after a change, so that a burst of changes causes only one write. */
 const SAVE_DELAY_MS = 1000
 
-/** Milliseconds since 1970 that never go back. */
+/** Returns the time in milliseconds since 1970, from a monotonic clock. */
 const now = (): number => performance.timeOrigin + performance.now()
 const randomU32 = (): number => crypto.getRandomValues(new Uint32Array(1))[0]!
 
 const withoutPeerId = (address: string): string => address.replace(/\/p2p\/[^/]+$/, '')
 
-/** libp2p wraps one error for each address. */
+/** Flattens the `AggregateError` of a failed dial, in which libp2p wraps one error for each address. */
 const innermost = (error: unknown): unknown[] =>
   error instanceof AggregateError && error.errors.length > 0 ? error.errors.flatMap(innermost) : [error]
 
 const isTimeout = (error: unknown): boolean =>
   error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError')
 
-/** The reasons of a failed dial, each once. */
+/** Returns the distinct reasons why a dial failed, as one message. */
 function reasonOf(error: unknown): string {
   const reasons = innermost(error).map((inner) =>
     isTimeout(inner) ? `no answer within ${JOIN_TIMEOUT_MS / 1000} s` : errorMessage(inner)
@@ -56,16 +66,20 @@ function reasonOf(error: unknown): string {
   return [...new Set(reasons)].join('; ')
 }
 
-/** Whether a dial failed because no process listens. A busy machine accepts connections, but then takes long. */
+/**
+ * Whether a dial failed because no process listens at the peer's addresses. A timeout does not prove that, because an
+ * overloaded machine accepts connections and then responds slowly.
+ */
 const isNothingThere = (error: unknown): boolean => {
   const errors = innermost(error)
   return errors.some((inner) => errorCode(inner) === 'ECONNREFUSED') && !errors.some(isTimeout)
 }
 
 /**
- * Makes this node a member of a group that consists of itself, and looks for the members from before a restart.
+ * Starts gossip on this node. At first the node is the only member of its group. If it saved members before a restart,
+ * it tries to contact them in the background.
  *
- * @throws {GossipInputError} if the description of this node is too large
+ * @throws {GossipInputError} if the description of this node is invalid or too large
  */
 export async function openGossip(init: GossipInit): Promise<Gossip> {
   const { self, privateKey } = init
@@ -90,15 +104,15 @@ class Libp2pGossip implements Gossip {
   readonly #links: FrameLinks
   readonly #file: MembersFile | undefined
   readonly #listeners = new Set<MemberListener>()
-  /** Called after each step. */
+  /** Callbacks that check the conditions of pending `#until` calls. They run after each step. */
   readonly #waiting = new Set<() => void>()
-  /** Reasons of peers that refused a link, until it comes up. */
+  /** For each peer that refused a link, the reason that it gave. The entry is removed when the link comes up. */
   readonly #refusals = new Map<string, string>()
   readonly #closed = new AbortController()
   readonly #names: Names
-  /** Time that messages have taken since the last tick. */
+  /** The time spent on incoming messages since the last tick. */
   #busyMs = 0
-  /** Peers that have to wait for the next tick. */
+  /** The peers whose messages are not read until the next tick. */
   readonly #paused = new Set<string>()
   #record: MemberRecord
   #members: readonly Member[] | undefined
@@ -106,7 +120,7 @@ class Libp2pGossip implements Gossip {
   #refuting = false
   readonly #linking = new Lock()
   #linked: ReadonlySet<string> = new Set()
-  /** Peers that were linked, and whose connections may still be open. */
+  /** The peers to which this node had a link earlier, and whose connections may still be open. */
   readonly #unlinked = new Set<string>()
   #idleCheckMs = 0
   #nextDuplicateWarningMs = 0
@@ -275,7 +289,7 @@ class Libp2pGossip implements Gossip {
     }
     const entries = [...changed].map((peerId) => [peerId, this.#listed(peerId)] as const)
     for (const [, entry] of entries) if (entry !== undefined) this.#names.update(entry)
-    // Names that no member has any more are only removed by `list`.
+    // `members()` calls `Names.list`, which is the only place where unused names are removed.
     if (this.#names.size > 2 * DEFAULT_OPTIONS.maxMembers) this.members()
     for (const [peerId, entry] of entries) {
       const member = entry === undefined ? undefined : this.#names.memberOf(entry)
@@ -289,7 +303,7 @@ class Libp2pGossip implements Gossip {
     }
   }
 
-  /** Resolves once the condition holds. Rejects with the reason of the signal. */
+  /** Resolves as soon as the condition is true. Rejects if the signal aborts or the condition throws. */
   #until(condition: () => boolean, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const finish = (): void => {
@@ -318,7 +332,7 @@ class Libp2pGossip implements Gossip {
 
   // --- this node --------------------------------------------------------------------------------------------------------------
 
-  /** Signs a new record with these changes, after those before it. */
+  /** Signs and publishes a new record of this node with the given changes. Calls run one at a time, in order. */
   #publish(change: () => Partial<Statement>): Promise<void> {
     return this.#publishing.run(async () => {
       const incarnation = Math.max(this.#core.nextIncarnation, Math.floor(now()))
@@ -327,7 +341,9 @@ class Libp2pGossip implements Gossip {
     })
   }
 
-  /** The links try again by themselves, with the new name. */
+  /**
+   * Publishes a new name for this node. The links that were refused retry by themselves, and then present the new name.
+   */
   #rename(name: string, reason: string): void {
     const { log } = this.#init
     this.#publish(() => ({ name })).then(
@@ -371,7 +387,7 @@ class Libp2pGossip implements Gossip {
     return undefined
   }
 
-  /** Why the caller of this package refuses a node. */
+  /** Returns the reason why the application's `refuse` callback rejects a node, or undefined if it accepts the node. */
   #refusalOf(record: MemberRecord): string | undefined {
     return this.#init.refuse?.(memberOf({ record, status: 'alive', sinceMs: now(), accusation: undefined }))
   }
@@ -381,7 +397,8 @@ class Libp2pGossip implements Gossip {
     try {
       const unlisted = new Set<string>()
       const message = decodeMessage(frame, (received) => this.#accepts(received, unlisted))
-      // For a member that it does not know, the core would ask for the record, and get the same message again.
+      // Accusations against members that this node does not list are dropped. Otherwise the core would request the
+      // missing record, receive the same message again, and loop.
       const updates = message.updates.filter(
         (update) => update.type === 'record' || !unlisted.has(update.accusation.peerId)
       )
@@ -399,8 +416,11 @@ class Libp2pGossip implements Gossip {
   }
 
   /**
-   * @param unlisted - gets the member if this node refuses it, or has no room for it
-   * @throws {MalformedError} if the record is forged: members check records before they pass them on
+   * Decides whether a received record is passed to the core.
+   *
+   * @param unlisted - receives the member's peer ID if this node refuses the member or has no room for it
+   * @throws {MalformedError} if the signature is invalid. The sender is at fault, because members verify a record
+   *   before they forward it
    */
   #accepts(received: ReceivedRecord, unlisted: Set<string>): boolean {
     const { record } = received
@@ -427,7 +447,10 @@ class Libp2pGossip implements Gossip {
     for (const wake of this.#waiting) wake()
   }
 
-  /** Tells libp2p where the peers are, then opens and closes links. */
+  /**
+   * Stores the addresses of the peers in libp2p's peer store, and then opens and closes links so that exactly these
+   * peers are linked.
+   */
   #setLinks(peerIds: ReadonlySet<string>): void {
     void this.#linking.run(async () => {
       for (const peerId of peerIds) {
@@ -442,7 +465,10 @@ class Libp2pGossip implements Gossip {
     })
   }
 
-  /** libp2p keeps connections that no stream uses, and they would add up as neighbours change. */
+  /**
+   * Closes unused connections to formerly linked peers. libp2p keeps a connection open even if it has no streams, so
+   * connections would accumulate as the neighbours change.
+   */
   #closeIdle(): void {
     const { libp2p } = this.#init
     const areTooMany = libp2p.getConnections().length > FREE_CONNECTIONS
@@ -495,12 +521,13 @@ class Libp2pGossip implements Gossip {
   }
 
   async #save(): Promise<void> {
-    // After a permanent leave, a save that was scheduled would bring back the members that this node has forgotten.
+    // A permanent leave deletes the file. A save that was scheduled earlier must not create it again.
     if (this.#file === undefined || this.#record.departure === 'permanent') return
     const peers = this.members()
       .filter(({ peerId, status }) => peerId !== this.#record.peerId && status !== 'left')
       .map(({ peerId, addresses }) => ({ peerId, addresses }))
-    // A node that has not found its group yet must not forget it.
+    // An empty list is not saved. A node that has not found its group yet must keep the addresses from before its
+    // restart.
     if (peers.length === 0) return
     try {
       await this.#file.write(peers)

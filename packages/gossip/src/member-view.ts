@@ -1,4 +1,7 @@
-/** Members as callers see them, made from the entries of the core. */
+/**
+ * Converts the entries of the core's member table to the `Member` objects that callers see, and resolves conflicts
+ * between names.
+ */
 
 import type { Member } from './api.ts'
 import type { Entry } from './core/table.ts'
@@ -22,21 +25,25 @@ export function memberOf(
   }
 }
 
-/** Whether an administrator has removed this member from the list. It stays in the table, so that others do not add it again. */
+/**
+ * Whether an administrator has removed this member from the list. Its entry stays in the table, so that it is not added
+ * again when other members send its record.
+ */
 export const isPruned = ({ status, accusation }: ReadEntry): boolean =>
   status === 'left' && accusation?.forced === 'pruned'
 
 const isLive = ({ status }: ReadEntry): boolean => status === 'alive' || status === 'suspect'
 
-/** Names are compared without regard to case. */
+/** Returns the member's name in lower case, because names are compared without regard to case. */
 const keyOf = ({ record }: ReadEntry): string => record.name.toLowerCase()
 
 /**
- * Decides which member keeps a name that several have: the one that this node knew first under that name, as long as it is live. So no member can take the name
- * of another one by publishing it.
+ * Decides which member keeps a name if several members publish the same one. The member that this node first saw with
+ * the name keeps it for as long as that member is alive or suspect. A member therefore cannot take over the name of
+ * another member by publishing it.
  */
 export class Names {
-  /** Peer IDs by name, in lower case. */
+  /** Maps each name, in lower case, to the peer ID of the member that keeps the name. */
   #holders = new Map<string, string>()
   readonly #entryOf: (peerId: string) => ReadEntry | undefined
 
@@ -48,20 +55,26 @@ export class Names {
     return this.#holders.size
   }
 
-  /** The member that has this name. */
+  /** Returns the member that keeps this name, or undefined if no member has it. */
   holder(name: string): ReadEntry | undefined {
     const key = name.toLowerCase()
     const entry = this.#entryOf(this.#holders.get(key) ?? '')
     return entry !== undefined && keyOf(entry) === key ? entry : undefined
   }
 
-  /** Call this for each member that changed. */
+  /**
+   * Gives a member its name if the name is free, or if a live member can take it over from a member that has failed or
+   * left. Call this whenever a member changes.
+   */
   update(entry: ReadEntry): void {
     const holder = this.holder(entry.record.name)
     if (holder === undefined || (isLive(entry) && !isLive(holder))) this.#holders.set(keyOf(entry), entry.record.peerId)
   }
 
-  /** All members, sorted by name. A member that does not keep its name gets the end of its peer ID after it. */
+  /**
+   * Returns all members sorted by name, and forgets the names that no member uses any more. A member whose name belongs
+   * to another member is listed as `name~suffix`, where the suffix is the end of its peer ID.
+   */
   list(entries: readonly ReadEntry[]): readonly Member[] {
     for (const entry of entries) this.update(entry)
     this.#holders = new Map(entries.map((entry) => [keyOf(entry), this.#holders.get(keyOf(entry))!]))

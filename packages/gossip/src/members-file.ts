@@ -1,4 +1,4 @@
-/** Remembers where the members are, so that a node finds its group again after a restart. Used by `gossip.ts`. */
+/** Saves the addresses of the members in `members.json`, so that a node finds its group again after a restart. */
 
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -31,8 +31,11 @@ export class MembersFile {
   }
 
   /**
-   * @returns no peers if there is no file, and the reason if the file is damaged
-   * @throws {Error} if the system does not let this process read it
+   * Reads the saved members.
+   *
+   * @returns the members, or an empty list if the file does not exist. If the file is damaged, returns a string that
+   *   describes the damage
+   * @throws {Error} if reading fails for another reason, such as a missing permission
    */
   async read(): Promise<readonly RememberedPeer[] | string> {
     let text: string
@@ -41,7 +44,7 @@ export class MembersFile {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException
       if (code === 'ENOENT') return []
-      // The disk has a bad sector there.
+      // `EIO` indicates a bad sector, so the file is treated as damaged.
       if (code === 'EIO') return errorMessage(error)
       throw new Error(`Cannot read ${this.path}: ${errorMessage(error)}`, { cause: error })
     }
@@ -53,7 +56,10 @@ export class MembersFile {
     }
   }
 
-  /** Replaces the file, if the peers are not those that it has. Calls are carried out in order. */
+  /**
+   * Replaces the file atomically, unless the list is the same as in the previous write. Calls run one at a time, in
+   * order.
+   */
   async write(peers: readonly RememberedPeer[]): Promise<void> {
     const text = `${JSON.stringify(peers, undefined, 1)}\n`
     await this.#writing.run(async () => {

@@ -1,6 +1,6 @@
 /**
- * The bytes of a member's record, signed with the key of its peer ID. Members pass them on as they are, so no member can change what another one says about
- * itself.
+ * Encodes, signs and verifies member records. A record is signed with the key that belongs to the member's peer ID.
+ * Other members forward the signed bytes unchanged, so no member can alter another member's description.
  */
 
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
@@ -11,7 +11,10 @@ import type { MemberRecord } from './core/types.ts'
 import { GossipInputError } from './errors.ts'
 import { FieldReader, FieldWriter } from './fields.ts'
 
-/** Begins what is signed, so that no signature that the key made for another purpose is valid here. */
+/**
+ * A prefix of the signed bytes. It ensures that a signature that the same key made for another purpose is not valid as
+ * a member record.
+ */
 const PURPOSE = Buffer.from('quorate gossip record 1\n')
 
 const ROLES = ['server', 'client'] as const
@@ -23,10 +26,10 @@ const MAX_ADDRESSES = 16
 const MAX_ADDRESS_BYTES = 256
 const MAX_TAGS = 64
 const MAX_TAG_BYTES = 1024
-/** An RSA key of 4,096 bits has 550. */
+/** Maximum size of an encoded public key. A 4,096-bit RSA key takes 550 bytes. */
 const MAX_KEY_BYTES = 600
 const MAX_SIGNATURE_BYTES = 512
-/** All of a record. With an Ed25519 key, 100 of them are for the key and the signature. */
+/** Maximum size of a whole signed record. An Ed25519 key and its signature take 100 of these bytes. */
 export const MAX_RECORD_BYTES = 3072
 
 export type Statement = Omit<MemberRecord, 'signed' | 'peerId'>
@@ -34,7 +37,11 @@ export type Statement = Omit<MemberRecord, 'signed' | 'peerId'>
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must not be there
 export const CONTROL_CHARACTERS = /[\u0000-\u001f\u007f-\u009f]/g
 
-/** @returns what is wrong with the values, in words that follow "because"; undefined if nothing is */
+/**
+ * Validates the fields of a record.
+ *
+ * @returns the problem, worded to follow "because", or undefined if the fields are valid
+ */
 function problemOf({ name, datacenter, addresses, tags }: Statement): string | undefined {
   if (name === '') return 'the name is empty'
   if (Buffer.byteLength(name) > MAX_NAME_BYTES) return `the name has more than ${MAX_NAME_BYTES} bytes: ${name}`
@@ -46,7 +53,7 @@ function problemOf({ name, datacenter, addresses, tags }: Statement): string | u
   const long = addresses.find((address) => Buffer.byteLength(address) > MAX_ADDRESS_BYTES)
   if (long !== undefined) return `an address has more than ${MAX_ADDRESS_BYTES} bytes: ${long}`
   const entries = Object.entries(tags)
-  // They would reach the terminals of operators.
+  // Control characters are rejected because these texts are printed in the terminals of operators.
   const unsafe = [name, datacenter, ...addresses, ...entries.flat()].find(
     (text) => text.search(CONTROL_CHARACTERS) >= 0
   )
@@ -57,7 +64,11 @@ function problemOf({ name, datacenter, addresses, tags }: Statement): string | u
   return undefined
 }
 
-/** @throws {GossipInputError} if a value is too long */
+/**
+ * Encodes this node's description, and signs it with `key`.
+ *
+ * @throws {GossipInputError} if a value is invalid or too long
+ */
 export async function signRecord(statement: Statement, key: PrivateKey): Promise<MemberRecord> {
   const problem = problemOf(statement)
   if (problem !== undefined)
@@ -88,11 +99,15 @@ export async function signRecord(statement: Statement, key: PrivateKey): Promise
 /** A record whose signature has not been checked yet. */
 export interface ReceivedRecord {
   readonly record: MemberRecord
-  /** Whether the member itself signed it. Takes about a tenth of a millisecond. */
+  /** Verifies that the member itself signed the record. This takes about a tenth of a millisecond. */
   isGenuine(): boolean
 }
 
-/** @throws {MalformedError} */
+/**
+ * Decodes a signed record without verifying its signature.
+ *
+ * @throws {MalformedError} if the bytes are not a valid record
+ */
 export function readRecord(signed: Uint8Array): ReceivedRecord {
   const reader = new FieldReader(signed)
   const incarnation = reader.u48()
@@ -129,10 +144,11 @@ function readKey(bytes: Uint8Array): PublicKey {
 
 function verifies(key: PublicKey, bytes: Uint8Array, signature: Uint8Array): boolean {
   try {
-    // Keys of all types that a peer can have are checked at once. A promise would be no proof.
+    // All key types that a peer can have verify synchronously. The strict comparison ensures that a promise is never
+    // mistaken for success.
     return key.verify(bytes, signature) === true
   } catch {
-    // Bytes that are no signature at all make some types of keys throw.
+    // Some key types throw if the bytes do not have the format of a signature.
     return false
   }
 }

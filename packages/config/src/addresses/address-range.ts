@@ -1,4 +1,4 @@
-/** Reads the entries of `trusted_proxies`. Called by `sections/api.ts` and `http/src/forwarded.ts`. */
+/** Parses ranges of IP addresses, such as the entries of `trusted_proxies` and the networks in address templates. */
 
 import { isIP } from 'node:net'
 
@@ -8,7 +8,10 @@ interface AddressRange {
   readonly family: 'ipv4' | 'ipv6'
 }
 
-/** `10.0.0.1`, `10.0.0.0/8` or `fd00::/64`. Undefined for any other text. */
+/**
+ * Parses an IP address or a CIDR range, such as `10.0.0.1`, `10.0.0.0/8` or `fd00::/64`. Returns undefined for any
+ * other text.
+ */
 export function parseRange(text: string): AddressRange | undefined {
   const [, address = '', length] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
   const version = isIP(address)

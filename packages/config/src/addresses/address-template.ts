@@ -1,7 +1,7 @@
 /**
- * Fills in the address templates that Consul takes, such as `{{ GetPrivateIP }}`. They have the syntax of hashicorp/go-sockaddr: a function that lists
- * addresses of this machine, and a pipeline that selects among them. Go's variables, conditions and loops are not supported. Called by
- * `cli/address-options.ts`.
+ * Evaluates the address templates that Consul accepts, such as `{{ GetPrivateIP }}`. They have the syntax of
+ * hashicorp/go-sockaddr: a function lists addresses of this machine, and a pipeline filters and sorts that list. Go's
+ * variables, conditions and loops are not supported.
  */
 
 import { BlockList, isIP } from 'node:net'
@@ -46,7 +46,7 @@ function pattern(text: string): RegExp {
   }
 }
 
-/** Each `|` separates alternatives. */
+/** Makes a selector accept alternatives that are separated by `|`. An address passes if it matches any of them. */
 const anyOf =
   (testOf: (text: string) => Test) =>
   (text: string): Test => {
@@ -55,7 +55,7 @@ const anyOf =
   }
 
 const flags: Table<Test> = {
-  // Node lists only interfaces that are up.
+  // Node.js lists only interfaces that are up.
   up: () => true,
   down: () => false,
   loopback: ({ address }) => isLoopbackIp(address),
@@ -81,7 +81,7 @@ const selectors: Table<(text: string) => Test> = {
   type: anyOf((text) => lookUp(types, 'type', text)),
   rfc: anyOf((text) => lookUp(rfcs, 'RFC', text)),
   size: anyOf((text) => (one) => one.bits === Number(text)),
-  // An address must have all of the flags.
+  // Unlike in the other selectors, `|` means "and" here: an address must have all of the flags.
   flags: (text) => {
     const tests = text.split('|').map((part) => lookUp(flags, 'flag', part.trim().toLowerCase()))
     return (one) => tests.every((test) => test(one))
@@ -90,7 +90,9 @@ const selectors: Table<(text: string) => Test> = {
 const select = (selector: string, text: string): Test =>
   lookUp(selectors, 'selector', selector.toLowerCase().replace(/^flag$/, 'flags'))(text)
 
-/** Lower values come first. */
+/**
+ * The keys by which a template can sort addresses. An address for which the function returns a lower value comes first.
+ */
 const orders: Table<(one: MachineAddress) => string | number> = {
   default: ({ isDefault }) => (isDefault === true ? 0 : 1),
   type: ({ address }) => isIP(address),
@@ -108,13 +110,19 @@ function sorted(machine: Machine, keys: string): Machine {
   }, machine)
 }
 
-/** The interface of the default route comes first, and the bridges of containers come last, because other machines cannot reach them. */
+/**
+ * Sorts addresses by how likely other machines are to reach them. The interface of the default route comes first.
+ * Container bridges come last, because other machines cannot reach them.
+ */
 const bestFirst = (machine: Machine): Machine =>
   sorted(machine, 'default,type,size').toSorted(
     (a, b) => Number(isContainerBridge(a.name)) - Number(isContainerBridge(b.name))
   )
 
-/** The name is a regular expression, but `eth1` does not mean `eth10` if both exist. */
+/**
+ * Returns the addresses of a network interface, except link-local addresses. `name` is a regular expression, but an
+ * exact match takes precedence, so that `eth1` does not select `eth10` if both exist.
+ */
 function ofInterface(machine: Machine, name: string): Machine {
   const isExact = machine.some((one) => one.name === name)
   const found = machine.filter(isExact ? (one) => one.name === name : select('name', name))
@@ -131,7 +139,10 @@ function count(text: string): number {
   throw new RangeError(`the template has ${JSON.stringify(text)} where it needs a number`)
 }
 
-/** The number of parameters after the first is the number of arguments in the template. */
+/**
+ * The functions that a template can call. Each receives the current list of addresses, followed by its arguments in the
+ * template. `run` derives the required number of arguments from the number of declared parameters.
+ */
 const functions: Table<(machine: Machine, a: string, b: string) => Machine | string> = {
   GetPrivateIP: (machine) => first(bestFirst(machine.filter(isPrivate))),
   GetPrivateIPs: (machine) => join(bestFirst(machine.filter(isPrivate)), 'address', ' '),
@@ -175,7 +186,8 @@ function run(pipeline: string, machine: Machine): string {
 }
 
 /**
- * @returns the text with the result of each template in its place
+ * Replaces each `{{ … }}` template in the text with its result.
+ *
  * @throws {RangeError} if a template is invalid, or finds no address
  */
 export function fillTemplate(text: string, machine?: Machine): string {

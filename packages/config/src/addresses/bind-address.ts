@@ -1,9 +1,10 @@
 /**
- * Decides where the three networks of a node listen, and which addresses other nodes get: the cluster network, the wide-area pool and the IPFS node.
- * `--bind`, `--advertise` and the address family apply to each of them (docs/install/networks.md). Called by `agent/process/read-config.ts` before anything is opened.
+ * Decides on which addresses a node listens, and which addresses it announces to other nodes. A node has three
+ * networks: the cluster network, the wide-area pool and the network of its IPFS node. `--bind`, `--advertise` and the
+ * choice between IPv4 and IPv6 apply to all three (docs/install/networks.md). This runs before any socket is opened.
  *
- * Other nodes cannot use an address that exists only on this machine, such as that of a container bridge. Therefore a node that chooses its
- * address by itself refuses to start if it has several private ones.
+ * Other nodes cannot use an address that exists only on this machine, such as the address of a container bridge. A node
+ * that has to choose one address by itself therefore refuses to start if the machine has several private addresses.
  */
 
 import { isIP } from 'node:net'
@@ -22,11 +23,14 @@ import type { ServiceConfig } from '../schema.ts'
 import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 
 export interface BindOptions extends Pick<RunDaemonOptions, 'bind' | 'advertise' | 'needsOneAddress' | 'names'> {
-  /** Replaces the port of the cluster network, unless `bind` has one. */
+  /** Replaces the configured port of the cluster network, unless `bind` includes a port. */
   readonly clusterPort?: number
-  /** Replaces the port of the wide-area pool. -1: none. */
+  /** Replaces the configured port of the wide-area pool. With -1, the node does not listen for that pool. */
   readonly wideAreaPort?: number
-  /** Whether a variable or a further file sets the address of the IPFS node. The wildcard in `service.json` does not count, because `init` writes it. */
+  /**
+   * Whether an environment variable or an additional configuration file sets the listen address of the IPFS node. The
+   * wildcard address in `service.json` is not regarded as the operator's choice, because `init` writes it.
+   */
   readonly isIpfsAddressSet?: boolean
 }
 
@@ -41,14 +45,18 @@ const portsOf = (addresses: readonly string[]): string[] => [
 const onPort = (addresses: readonly string[], port: number | undefined): readonly string[] =>
   port === undefined ? addresses : [...new Set(addresses.map((one) => one.replace(/\d+$/, String(port))))]
 
-/** The TCP address of an IP address or a host name. */
+/** Builds the TCP multiaddress for an IP address or a host name. */
 export const tcpAddress = (host: string, port: number | string): string =>
   `/${isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`}/${host}/tcp/${port}`
 
-/** The addresses of a host with the ports of `listen`. */
+/** Returns a multiaddress on `host` for each port that occurs in `listen`. */
 const at = (host: string, listen: readonly string[]): string[] => portsOf(listen).map((port) => tcpAddress(host, port))
 
-/** @throws {StartError} if an address cannot be used, or if there are several private addresses */
+/**
+ * Returns the configuration with the final listen and announce addresses of the three networks.
+ *
+ * @throws {StartError} if an address cannot be used, or if the node must choose among several private addresses
+ */
 export function chooseAddresses(
   config: ServiceConfig,
   options: BindOptions,
@@ -72,7 +80,7 @@ export function chooseAddresses(
     ...cluster.wan,
     listenMultiaddress: wideAreaPort === -1 ? [] : onPort(cluster.wan.listenMultiaddress, wideAreaPort)
   }
-  // In IPFS Cluster, `announce_multiaddress` does what `--advertise` does.
+  // Without `--advertise`, the hosts come from `announce_multiaddress`, which has that purpose in IPFS Cluster.
   const hosts = advertise === undefined ? announcedHosts(cluster) : [advertise.host]
   const wanHost = wan.advertise || advertise?.host
   const wanHosts = wan.announceMultiaddress.length > 0 || wanHost === undefined ? announcedHosts(wan) : [wanHost]
@@ -113,13 +121,14 @@ export function chooseAddresses(
     }
   }
   if (ipfs.kind !== 'embedded') {
-    // A Kubo on another machine, or in another container, has addresses of its own.
+    // The hosts of this machine do not apply to a Kubo that runs on another machine or in another container.
     const isHere = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(ipfs.nodeMultiaddress)
     return { ...chosen, advertised: { hosts: isHere ? allHosts : [], isExclusive: false } }
   }
   const isDefault =
     options.isIpfsAddressSet !== true && /^\/ip4\/0\.0\.0\.0\/tcp\/\d+$/.test(ipfs.listenMultiaddress.join())
-  // A host that the operator has named with a port of its own is not announced with the local port too.
+  // If the operator has listed a host in the IPFS node's `announce_multiaddress`, the port given there applies. That
+  // host is not announced a second time with the local port.
   const further = allHosts.filter((host) => !announcedHosts(ipfs).includes(host))
   const hasIpv6 = outward(machine).some(({ address }) => isIP(address) === 6)
   const addsIpv6 = ipfs.listenIpv6 && ipfs.network === 'public' && hasIpv6 && bind === undefined
@@ -139,15 +148,16 @@ export function chooseAddresses(
 }
 
 /**
- * Applies `--client-addr`: the HTTP APIs and DNS listen on these addresses, with the ports of the configuration.
+ * Applies `--client-addr`: the HTTP APIs and the DNS server listen on the addresses in `text`, with their configured
+ * ports.
  *
- * @throws {RangeError} if one is not an IP address
+ * @throws {RangeError} if an entry of `text` is not an IP address
  */
 export function listenForClients(api: ServiceConfig['api'], text: string | undefined): ServiceConfig['api'] {
   return text === undefined ? api : apisOnHosts(api, clientHosts(text))
 }
 
-/** Replaces the host of each address by each of `hosts`. Unix sockets stay as they are. */
+/** Returns each address once for each of `hosts`, with its own host replaced. Unix sockets stay as they are. */
 export function onHosts(addresses: readonly string[], hosts: readonly string[]): readonly string[] {
   const moveOne = (address: string): string[] =>
     address.startsWith('/unix/')
@@ -172,7 +182,11 @@ export function apisOnHosts(api: ServiceConfig['api'], hosts: readonly string[])
   }
 }
 
-/** Reads IP addresses that spaces or commas separate. @throws {RangeError} */
+/**
+ * Parses the value of `--client-addr`: IP addresses that are separated by spaces or commas.
+ *
+ * @throws {RangeError} if an entry is not an IP address, or includes a port
+ */
 export function clientHosts(text: string): string[] {
   const hosts = text
     .trim()
@@ -184,7 +198,8 @@ export function clientHosts(text: string): string[] {
         throw new RangeError('it takes no port, because it moves all APIs. Set one with -http-port or -dns-port')
       return host
     })
-  // The wildcard contains the other addresses of its family, and both could not have the same port.
+  // A wildcard address covers all other addresses of its family. Those are dropped, because they could not be bound to
+  // the same port as the wildcard.
   return [...new Set(hosts)].filter(
     (host) => isAny(host) || !hosts.some((other) => isAny(other) && isIP(other) === isIP(host))
   )
@@ -194,7 +209,7 @@ const announcedHosts = ({ announceMultiaddress }: Pick<Addresses, 'announceMulti
   ...new Set(announceMultiaddress.filter((one) => /^\/(?:ip[46]|dns[46]?)\//.test(one)).map(hostOf))
 ]
 
-/** Adds the wildcard of IPv6 to that of IPv4, unless the operator has chosen an IPv6 address. */
+/** Adds a listener on `::` for each listener on `0.0.0.0`, unless the list already contains an IPv6 address. */
 function alsoOnIpv6(listen: readonly string[]): readonly string[] {
   if (listen.some((address) => address.startsWith('/ip6/'))) return listen
   const wildcards = listen.filter((address) => hostOf(address) === '0.0.0.0')
@@ -210,7 +225,11 @@ function hasOnlyIpv6(machine: Machine): boolean {
   return families.includes(6) && !families.includes(4)
 }
 
-/** @throws {RangeError} if other nodes cannot use the address */
+/**
+ * Parses the value of `--advertise`.
+ *
+ * @throws {RangeError} if the address is invalid, or is a wildcard, to which other nodes cannot connect
+ */
 export function toAdvertise(text: string): HostAndPort {
   const address = parseHostAndPort(text)
   if (isAny(address.host)) throw new RangeError('no node can connect to it')
@@ -218,7 +237,7 @@ export function toAdvertise(text: string): HostAndPort {
 }
 
 function toBind(text: string, machine: Machine): HostAndPort {
-  // The name of an interface may look like a host with a port: `eth0:1`.
+  // Interface names are tried first, because a name such as `eth0:1` looks like a host with a port.
   const { host, port } = machine.some(({ name }) => name === text)
     ? { host: text, port: undefined }
     : parseHostAndPort(text, 'an IP address nor a network interface')
@@ -240,7 +259,10 @@ function hostToBind(bind: string, machine: Machine): string {
   throw new RangeError(`this machine has only ${places(usable)}`)
 }
 
-/** Warns if the node offers several private addresses, because DNS and Consul's API name only one of them. */
+/**
+ * Returns a warning if the node would announce several private addresses. DNS and Consul's API show only one of them,
+ * which may be the wrong one.
+ */
 function doubts(listen: readonly string[], machine: Machine): string[] {
   const found = outward(machine).filter(({ address }) => isPrivateIpv4(address))
   if (found.length < 2 || !listen.some((address) => hostOf(address) === '0.0.0.0')) return []
@@ -251,7 +273,12 @@ function doubts(listen: readonly string[], machine: Machine): string[] {
 
 const places = (addresses: Machine): string => addresses.map(({ name, address }) => `${name}=${address}`).join(' ')
 
-/** @returns undefined if there is none, or only that of a container bridge. @throws {StartError} if there are several */
+/**
+ * Returns the single private IPv4 address of the machine.
+ *
+ * @returns undefined if the machine has no private address, or if its only one belongs to a container bridge
+ * @throws {StartError} if the machine has several private addresses
+ */
 function onlyPrivateAddress(machine: Machine): string | undefined {
   const found = machine.filter(({ address }) => isPrivateIpv4(address))
   const best = outward(found)[0]

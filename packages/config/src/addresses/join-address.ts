@@ -1,6 +1,7 @@
 /**
- * Reads the addresses of nodes to join, as operators write them: a host name, an IP address, both with or without a port, or a multiaddress with
- * or without a peer ID. Used by the configuration, `--join` and `quorate-ctl join`.
+ * Parses the addresses of nodes to join, as operators write them in the configuration, in `--join` and in
+ * `quorate-ctl join`. An address is a host name or an IP address with an optional port, or a multiaddress with an
+ * optional peer ID.
  */
 
 import { lookup } from 'node:dns/promises'
@@ -8,7 +9,7 @@ import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { faultOf } from '../errors.ts'
 
-/** The port of the cluster network, if the address has none. */
+/** Default port of the cluster network, used for an address that includes no port. */
 const CLUSTER_PORT = 9096
 
 export interface HostAndPort {
@@ -16,15 +17,16 @@ export interface HostAndPort {
   readonly port: number | undefined
 }
 
-/** Why a text is not the address of a node; undefined if it is one. */
+/** Returns the reason why a text is not the address of a node, or undefined if the text is valid. */
 export const joinAddressFault = (text: string): string | undefined => faultOf(() => parse(text))
 
 /**
- * Converts an address to multiaddresses. Host names are resolved as the system does it, so `/etc/hosts` counts.
+ * Converts the address of a node to multiaddresses. Host names go through the system's resolver, so entries in
+ * `/etc/hosts` apply.
  *
- * @param defaultPort - for an address without one. @default that of the cluster network
- * @throws {RangeError} if it is not an address
- * @throws {Error} if the name cannot be resolved
+ * @param defaultPort - used if the address includes no port. The default is the standard port of the cluster network
+ * @throws {RangeError} if the text is not an address
+ * @throws {Error} if the host name cannot be resolved
  */
 export async function resolveJoinAddress(text: string, defaultPort = CLUSTER_PORT): Promise<readonly string[]> {
   const parsed = parse(text)
@@ -38,7 +40,7 @@ export async function resolveJoinAddress(text: string, defaultPort = CLUSTER_POR
 export const isHost = (text: string): boolean =>
   isIP(text) > 0 || (/^[a-z0-9_]([a-z0-9_.-]{0,252})$/i.test(text) && !/^[\d.]+$/.test(text))
 
-/** @returns a multiaddress, or host and port */
+/** Validates the address of a node. Returns a multiaddress unchanged, and any other address as host and port. */
 function parse(text: string): string | HostAndPort {
   if (text.startsWith('/')) {
     const names = multiaddr(text)
@@ -52,10 +54,10 @@ function parse(text: string): string | HostAndPort {
 }
 
 /**
- * Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
+ * Parses `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
  *
- * @param forms - what the caller accepts, for the message
- * @throws {RangeError} if the text is none of these
+ * @param forms - lists the accepted forms in the error message, after the words "is neither"
+ * @throws {RangeError} if the text has none of these forms
  */
 export function parseHostAndPort(text: string, forms = 'a host name nor an IP address'): HostAndPort {
   const bracketed = /^\[([^\]]+)\](?::(\d+))?$/.exec(text)

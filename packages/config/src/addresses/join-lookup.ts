@@ -1,18 +1,19 @@
 /**
- * Reads the entries of `retry_join` that are not addresses, but say where to look them up: `provider=aws key=value …` in the syntax of Consul's cloud
- * auto-join, and `exec=COMMAND`. `members/lookup/` carries them out.
+ * Parses the lookups in `retry_join`. A lookup is an entry that is not an address, but says how to find addresses. It
+ * is either `provider=aws key=value …`, in the syntax of Consul's cloud auto-join, or `exec=COMMAND`. The service runs
+ * lookups in `cluster/members/lookup/`.
  *
- * An entry may contain secrets. Messages therefore name it by {@link lookupLabel}, and never quote it.
+ * A lookup may contain secrets. Messages therefore refer to it by {@link lookupLabel}, and never quote it in full.
  */
 
 import { endpointUrl } from '@quorate/base'
 import { faultOf } from '../errors.ts'
 
 const ADDRESS_TYPES = ['private_v4', 'public_v4', 'public_v6'] as const
-/** The keys whose values may be shown. */
+/** The keys whose values are not secret, and may appear in messages. */
 const PUBLIC_KEYS = ['provider', 'tag_key', 'tag_value', 'region', 'addr_type', 'port', 'service']
 const AWS_KEYS = [...PUBLIC_KEYS, 'endpoint', 'access_key_id', 'secret_access_key', 'session_token']
-/** A session token has a few thousand characters. */
+/** Maximum length of a lookup. It leaves room for an AWS session token, which has a few thousand characters. */
 const MAX_CHARACTERS = 16_384
 const USE_EXEC = 'Use exec=COMMAND with a program that prints the addresses'
 
@@ -39,14 +40,18 @@ export interface CommandLookup {
   readonly args: readonly string[]
 }
 
-/** Whether the text is meant as a lookup. It may be an invalid one. */
+/** Whether the text is meant as a lookup rather than an address. This does not check that the lookup is valid. */
 export const isLookup = (text: string): boolean => text.includes('=') && !/^\s*[/{]/.test(text)
 
-/** Why a lookup is refused in every place but `retry_join` of the local configuration. */
+/** The message with which a lookup is refused anywhere except in `retry_join` of the node's local configuration. */
 export const ONLY_LOCAL =
   'provider= and exec= work only in --retry-join and --retry-join-wan, or their keys and variables, on the machine of the node'
 
-/** @throws {RangeError} with a message that has no secret */
+/**
+ * Parses a `provider=aws …` or `exec=COMMAND` entry.
+ *
+ * @throws {RangeError} if the entry is invalid. The message contains no secret
+ */
 export function parseLookup(text: string): AwsLookup | CommandLookup {
   if (text.length > MAX_CHARACTERS) throw new RangeError(`it has more than ${MAX_CHARACTERS} characters`)
   if (text.includes('\0')) throw new RangeError('it contains a null character')
@@ -59,10 +64,13 @@ export function parseLookup(text: string): AwsLookup | CommandLookup {
   return { kind: 'exec', program, args }
 }
 
-/** Why a text is not a lookup; undefined if it is one. */
+/** Returns the reason why a text is not a valid lookup, or undefined if it is valid. */
 export const lookupFault = (text: string): string | undefined => faultOf(() => parseLookup(text))
 
-/** The entry without credentials, endpoint and the arguments of a command. An address stays as it is. */
+/**
+ * Returns a form of a `retry_join` entry that is safe to show in messages. It omits the credentials, the endpoint and
+ * the arguments of a command. A plain address is returned unchanged.
+ */
 export function lookupLabel(text: string): string {
   if (!isLookup(text)) return text
   try {
@@ -79,7 +87,10 @@ export function lookupLabel(text: string): string {
   }
 }
 
-/** Reads the list in an environment variable. Commas and line breaks separate addresses. A lookup may contain commas, so it ends with its line. */
+/**
+ * Splits the list of nodes to join that an environment variable contains. Commas and line breaks separate addresses. A
+ * lookup may itself contain commas, so it extends to the end of its line.
+ */
 export function splitJoinList(text: string): string[] {
   return text.split('\n').flatMap((line) => {
     const pieces = line.split(',')
@@ -89,14 +100,18 @@ export function splitJoinList(text: string): string[] {
   })
 }
 
-/** Writes the values of a repeated option as one text for {@link splitJoinList}. */
+/** Combines the values of a repeated command-line option into one text that {@link splitJoinList} can split again. */
 export function joinListText(values: readonly string[]): string {
   const items = values.flatMap((value) => splitJoinList(value.includes('=') ? value.replace(/[\r\n]/g, ' ') : value))
   return items.join(items.some(isLookup) ? '\n' : ',')
 }
 
 const QUOTED = /"(?:[^"\\]|\\.)*"/.source
-/** A value that follows a space has no `=`. Otherwise a key without a value would take the next pair, which may be a secret. */
+/**
+ * Matches one `key=value` pair. If a space follows the `=`, an unquoted value must not contain or be followed by
+ * another `=`. Otherwise a key with an empty value would take the next pair as its value, and that pair may be a
+ * secret.
+ */
 const PAIR = new RegExp(
   `\\s*(${QUOTED}|[^\\s="]+)\\s*=(?:\\s*(${QUOTED})|([^\\s"]\\S*)|\\s+([^\\s="]+)(?!\\s*=))(?=\\s|$)`,
   'gy'
@@ -129,7 +144,7 @@ function unquote(quoted: string): string {
   }
 }
 
-/** Anything but a plain word may be a part of a secret. */
+/** Names a key in an error message. A key that is not a plain word is not shown, because it may be part of a secret. */
 const keyName = (key: string): string => (/^[a-z_-]{1,24}$/.test(key) ? `the key ${key}` : 'a key')
 
 function awsLookup(pairs: ReadonlyMap<string, string>): AwsLookup {
@@ -170,12 +185,15 @@ function awsLookup(pairs: ReadonlyMap<string, string>): AwsLookup {
   }
 }
 
-/** A region becomes a part of a host name. */
+/** Whether the text is valid as an AWS region. The check is strict because the region becomes part of a host name. */
 export const isRegion = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,62}$/i.test(text)
 
 const WORD = /\s*((?:[^\s"']|'[^']*'|"(?:[^"\\]|\\.)*")+)/gsy
 
-/** Splits at spaces. Single and double quotes group words. A backslash is special only in double quotes, before `"` and `\`. */
+/**
+ * Splits a command into words at spaces, except inside single or double quotes. A backslash is an escape only inside
+ * double quotes, and only before `"` or `\`.
+ */
 function splitCommand(command: string): string[] {
   const matches = [...command.matchAll(WORD)]
   if (matches.reduce((length, [whole]) => length + whole.length, 0) < command.trimEnd().length)

@@ -1,19 +1,20 @@
 /**
- * Checks the addresses of other peers that an operator enters: multiaddresses that end in `/p2p/<peer ID>`, or `/dnsaddr/` addresses that
- * resolve to such ones. Used for the peerstore file, `init --peers` and `daemon --bootstrap`.
+ * Validates the addresses of other peers that an operator writes in the peerstore file, `init --peers` or
+ * `daemon --bootstrap`. Each must be a multiaddress that ends in `/p2p/<peer ID>`, or a `/dnsaddr/` address that
+ * resolves to such multiaddresses.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage, orUndefined } from '@quorate/base'
 
-/** The peer ID at the end of an address; undefined if there is no valid one. */
+/** Returns the peer ID at the end of a multiaddress, or undefined if the address does not end in a valid peer ID. */
 export function peerIdOf(address: string): string | undefined {
   const { name, value } = orUndefined(() => multiaddr(address).getComponents().at(-1)) ?? {}
   return name === 'p2p' && value !== undefined ? orUndefined(() => peerIdFromString(value).toString()) : undefined
 }
 
-/** Why a text cannot be the address of a peer; undefined if it can. */
+/** Returns the reason why a text cannot be the address of a peer, or undefined if it is valid. */
 export function peerAddressFault(address: string): string | undefined {
   if (!address.startsWith('/')) return 'an address begins with a slash'
   if (/[\s,]/.test(address)) return 'it contains a space or a comma'

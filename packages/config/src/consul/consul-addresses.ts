@@ -1,4 +1,7 @@
-/** Applies Consul's keys `addresses.http` and `addresses.dns`, which replace `client_addr` for some listeners. Called by `agent/process/read-config.ts`. */
+/**
+ * Applies Consul's keys `addresses.http` and `addresses.dns`, which override `client_addr` for the HTTP APIs and for
+ * DNS.
+ */
 
 import { resolve } from 'node:path'
 import { errorMessage } from '@quorate/base'
@@ -11,8 +14,11 @@ import type { Setting } from './consul-keys.ts'
 type Apis = ServiceConfig['api']
 
 /**
- * `addresses.http` moves all HTTP APIs, because each of them can change the cluster. A socket is for Consul's API alone. If there is only a socket, the
- * other APIs listen on the loopback address.
+ * Returns the API sections with the listen addresses from these two keys.
+ *
+ * `addresses.http` applies to all HTTP APIs, not only to Consul's, because each of them can change the cluster. A Unix
+ * socket in that key applies only to Consul's API. If the key lists nothing but sockets, the other APIs listen on the
+ * loopback address.
  *
  * @throws {StartError} if an address is invalid
  */

@@ -1,8 +1,9 @@
 /**
- * Separates Consul's keys from Quorate's sections in configuration files, and applies the tables of `consul-keys.ts` to them. Called by `load.ts` and
- * `consul-settings.ts`. Pure.
+ * Separates Consul's keys from Quorate's own sections in configuration files, and interprets Consul's keys by the
+ * tables in `consul-keys.ts`. This file does no I/O.
  *
- * As in Consul, the case of a key does not matter, the last file that sets a key wins, and the lists of nodes to join are added up.
+ * The rules are Consul's: keys are case-insensitive, the last file that sets a key wins, and the lists of nodes to join
+ * are concatenated across files.
  */
 
 import type { ConfigProblem } from '../errors.ts'
@@ -25,13 +26,20 @@ import {
 } from './consul-keys.ts'
 
 export interface ConsulFiles {
-  /** The files with only Quorate's sections and the definitions of services and checks. */
+  /** The files, reduced to Quorate's sections and the definitions of services and checks. */
   readonly files: readonly ConfigFile[]
-  /** By the long name of the option, and by key for `addressKeys`. */
+  /**
+   * The settings that Consul's keys make, indexed by the long name of the equivalent command-line option. The keys in
+   * `addressKeys` have no option, and are indexed by the key itself.
+   */
   readonly settings: ReadonlyMap<string, Setting>
-  /** Where the keys of `movedKeys` were written, by their path in `service.json`. */
+  /**
+   * The file and line in which each of the `movedKeys` was written, indexed by the equivalent path in `service.json`.
+   */
   readonly origins: ReadonlyMap<string, string>
-  /** Settings that Quorate must not ignore, and values of the wrong type, by key. */
+  /**
+   * The keys that are refused, either because ignoring them would be unsafe or because their value has the wrong type.
+   */
   readonly refusals: ReadonlyMap<string, ConfigProblem>
   readonly warnings: readonly string[]
 }
@@ -45,6 +53,10 @@ const DEFINITION_KEYS = ['service', 'services', 'check', 'checks']
 const places = [...Object.values<SectionSpec>(sections), ...ignoredPlaces]
 const ownKeys: ReadonlySet<string> = new Set([...places.map(({ path }) => path[0] ?? ''), 'source', ...DEFINITION_KEYS])
 
+/**
+ * Splits configuration files into Quorate's own sections and the settings, refusals and warnings that result from
+ * Consul's keys.
+ */
 export function readConsulKeys(files: readonly ConfigFile[]): ConsulFiles {
   const entries = new Map<string, Entry>()
   const origins = new Map<string, string>()
@@ -73,7 +85,10 @@ export function readConsulKeys(files: readonly ConfigFile[]): ConsulFiles {
   return { ...judged, files: ownFiles, origins, warnings: [...warnings, ...judged.warnings] }
 }
 
-/** For `service.json`, in which only `movedKeys` count. Consul's other keys stay, and are later reported as unknown. */
+/**
+ * Translates the `movedKeys` in `service.json` itself, which supports none of Consul's other keys. Those other keys
+ * stay in the document, and are later reported as unknown.
+ */
 export function withMovedKeys(file: ConfigFile): ConfigFile {
   let { document } = file
   for (const [key, path] of movedKeys) {
@@ -83,7 +98,10 @@ export function withMovedKeys(file: ConfigFile): ConfigFile {
   return { ...file, document }
 }
 
-/** Adds the values inside blocks one by one, so that a later file replaces only those that it sets. */
+/**
+ * Records a value in `entries` under its dotted key. The values inside a block are recorded one by one, so that a later
+ * file overrides only the values that it sets.
+ */
 function collect(file: ConfigFile, path: string[], place: string, value: JsonValue, entries: Map<string, Entry>): void {
   const key = path.join('.').toLowerCase()
   const type = optionKeys.get(key)?.[1]
@@ -99,7 +117,8 @@ function collect(file: ConfigFile, path: string[], place: string, value: JsonVal
   } else if (value !== null) {
     const earlier = entries.get(key)?.value
     const merged = isBlock && type === 'map' ? blocks.reduce(mergeDocuments, isObject(earlier) ? earlier : {}) : value
-    // Deleted first, so that the entries stay in the order in which they were written.
+    // Deleting the key first moves it to the end of the map, so the entries stay in the order in which they were
+    // written.
     entries.delete(key)
     entries.set(key, { value: merged, origin: `${path.join('.')} in ${placeOf(file, place)}` })
   }
@@ -111,7 +130,7 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
   const warnings = new Map<string, string>()
   const aclSwitch = entries.get('acl.enabled')
   const isAclOff = aclSwitch !== undefined && isTurnedOff('acl.enabled', aclSwitch.value)
-  /** @returns why the value is refused */
+  /** Turns one entry into a setting or a warning. Returns the reason if the entry is refused instead. */
   const take = (key: string, { value, origin }: Entry): string | undefined => {
     const [option, type] = optionKeys.get(key) ?? (addressKeys.has(key) ? ([key, 'text'] as const) : [])
     if (option === undefined || type === undefined) {
@@ -133,14 +152,17 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
   return { settings, refusals, warnings: [...warnings.values()] }
 }
 
-/** Why a key that stands for no option must not be ignored; undefined if it may be. */
+/**
+ * For a key that has no equivalent option, returns the reason to refuse it. Returns undefined if the key can safely be
+ * ignored.
+ */
 function refusalOf(key: string, value: JsonValue, isAclOff: boolean): string | undefined {
   if (isTurnedOff(key, value)) return undefined
   if (BLOCKS.has(key)) return 'it must be a block'
   return isAclOff && key.startsWith('acl') ? undefined : ruleFor(refusedKeys, key)?.advice
 }
 
-/** One warning covers a whole block. */
+/** Adds a warning that a key is ignored. All ignored keys of one block share a single warning. */
 function warnOfIgnored(key: string, origin: string, warnings: Map<string, string>): void {
   const rule = ruleFor(ignoredKeys, key) ?? (ruleFor(refusedKeys, key) && { key, advice: 'It is turned off' })
   const [top = key] = key.split('.')
@@ -150,7 +172,10 @@ function warnOfIgnored(key: string, origin: string, warnings: Map<string, string
   warnings.set(name, rule === undefined ? unknownKey(origin, name, known) : `${origin} is ignored. ${rule.advice}`)
 }
 
-/** Blocks with keys that are used or refused. Another value there, as in `acl = true`, must not pass as harmless. */
+/**
+ * The blocks that contain supported or refused keys. If such a name has a plain value instead of a block, as in
+ * `acl = true`, it is refused rather than ignored.
+ */
 const BLOCKS: ReadonlySet<string> = new Set(['ports', 'addresses', 'ui_config', 'acl', 'tls', 'auto_encrypt'])
 
 const ALLOWED: Readonly<Record<ValueType, string>> = {
@@ -161,7 +186,12 @@ const ALLOWED: Readonly<Record<ValueType, string>> = {
   map: 'texts by name, and a name must not contain a colon'
 }
 
-/** Numbers and booleans may be in quotes, as templates often write them. @returns undefined if the value has another type */
+/**
+ * Converts a value to the form that the command-line option takes. Numbers and booleans may be quoted, because
+ * templates often write them that way.
+ *
+ * @returns undefined if the value does not have the required type
+ */
 function convert(type: ValueType, value: JsonValue): OptionValue | undefined {
   if (type === 'map') {
     const pairs = isObject(value) ? Object.entries(value) : undefined

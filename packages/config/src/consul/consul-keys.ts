@@ -1,6 +1,7 @@
 /**
- * What each key of Consul's configuration files means here. `consul-files.ts` applies these tables, and `docs/move-in/consul.md` prints them.
- * A key inside a block is written with dots.
+ * Tables that say how Quorate treats each key of Consul's configuration files. `consul-files.ts` applies the tables,
+ * and part of `docs/move-in/consul.md` is generated from them. A key inside a block is written with dots, as in
+ * `ports.http`.
  *
  * @see https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
  */
@@ -9,7 +10,9 @@ import type { JsonValue } from '../field.ts'
 
 export type ValueType = 'text' | 'boolean' | 'count' | 'port' | 'map'
 
-/** Keys that mean the same as an option of the command line, with its long name. */
+/**
+ * Maps each key that is equivalent to a command-line option to the long name of that option and the type of its value.
+ */
 export const optionKeys: ReadonlyMap<string, readonly [option: string, type: ValueType]> = new Map([
   ['server', ['server', 'boolean']],
   ['bootstrap', ['bootstrap-single', 'boolean']],
@@ -37,7 +40,10 @@ export const optionKeys: ReadonlyMap<string, readonly [option: string, type: Val
   ['rejoin_after_leave', ['rejoin', 'boolean']]
 ])
 
-/** Keys that mean the same as a key of `service.json`. They are merged as that key, so that `reload` sees a change. */
+/**
+ * Maps each key that has an equivalent in `service.json` to the path of that equivalent. The value is merged into the
+ * configuration at that path, so that `reload` detects when it changes.
+ */
 export const movedKeys: ReadonlyMap<string, string> = new Map([
   ['start_join', 'cluster.start_join'],
   ['retry_join', 'cluster.retry_join'],
@@ -49,19 +55,25 @@ export const movedKeys: ReadonlyMap<string, string> = new Map([
   ['retry_max_wan', 'cluster.wan.retry_max']
 ])
 
-/** Keys that replace `client_addr` for some listeners. `agent/process/read-config.ts` applies them. */
+/** Keys that override `client_addr` for some listeners. `consul-addresses.ts` applies them. */
 export const addressKeys: ReadonlySet<string> = new Set(['addresses.http', 'addresses.dns'])
 
-/** Keys that Quorate lacks. A key covers the keys inside it, and `*` stands for any text. */
+/**
+ * A group of Consul's keys that Quorate does not support. The name of a block also covers all keys inside the block,
+ * and `*` matches any text.
+ */
 export interface KeyRule {
   readonly keys: readonly string[]
-  /** The reason, and the replacement if there is one. */
+  /** Tells the operator why the keys are not supported, and what to use instead if there is a replacement. */
   readonly advice: string
 }
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
 
-/** Ignoring one of these would change the role of the node or weaken its security, unless its value turns it off. */
+/**
+ * Keys that are refused, because ignoring them would change the role of the node or weaken its security. A key is not
+ * refused if its value turns the feature off.
+ */
 export const refusedKeys: readonly KeyRule[] = [
   {
     keys: words('acl.enabled acl.default_policy acl_datacenter acl_default_policy acl_master_token'),
@@ -101,7 +113,9 @@ export const refusedKeys: readonly KeyRule[] = [
   }
 ]
 
-/** Ignoring these is harmless. `refusedKeys` goes first. */
+/**
+ * Keys that can safely be ignored, with a warning. If a key also matches `refusedKeys`, that table takes precedence.
+ */
 export const ignoredKeys: readonly KeyRule[] = [
   { keys: words('acl acl_* enable_acl_replication'), advice: 'Quorate has no ACLs' },
   {
@@ -150,7 +164,11 @@ export const ignoredKeys: readonly KeyRule[] = [
   }
 ]
 
-/** @returns the first rule that covers the key, and the part of the key that it names */
+/**
+ * Finds the first rule that covers a key.
+ *
+ * @returns the advice of the rule, and the leading part of the key that the rule matched
+ */
 export function ruleFor(
   rules: readonly KeyRule[],
   key: string
@@ -163,7 +181,7 @@ export function ruleFor(
   return undefined
 }
 
-/** Whether this value of a refused key asks for nothing that Quorate lacks. */
+/** Whether the value of a key in `refusedKeys` turns the feature off, so that the key can be ignored. */
 export function isTurnedOff(key: string, value: JsonValue): boolean {
   const text = (typeof value === 'string' ? value : JSON.stringify(value)).toLowerCase()
   if (key.endsWith('default_policy')) return text !== 'deny'
@@ -176,6 +194,6 @@ export interface Setting {
   /** Consul's key, such as `ports.http`. */
   readonly key: string
   readonly value: OptionValue
-  /** Such as `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
+  /** Where the key was written, for messages. An example is `bind_addr in /etc/consul.d/consul.hcl, line 4`. */
   readonly origin: string
 }

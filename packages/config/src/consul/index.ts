@@ -1,4 +1,4 @@
-/** Reads Consul's configuration files and options. Only a peer that is started with them loads this entry. */
+/** The entry point `@quorate/config/consul`, which interprets the keys of Consul's configuration files. */
 
 export { withConsulAddresses } from './consul-addresses.ts'
 export { type ConsulFiles, readConsulKeys } from './consul-files.ts'

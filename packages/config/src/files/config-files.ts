@@ -1,4 +1,4 @@
-/** Finds and parses the files of `--config-file` and `--config-dir`, in JSON or HCL. Called by `load.ts` and `consul-settings.ts`. */
+/** Finds and parses the JSON and HCL files that `--config-file` and `--config-dir` name. */
 
 import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -9,28 +9,30 @@ import { outlineJson, plainJson, readTextFile } from './text-file.ts'
 
 const MAX_FILE_BYTES = 16 * 1024 * 1024
 
-/** The blocks of HCL that are items of a list. */
+/** The names of HCL blocks that may be repeated. Each occurrence becomes one item of a list. */
 const LIST_BLOCKS: ReadonlySet<string> = new Set(['service', 'services', 'check', 'checks', 'mirrors'])
 
 export interface ConfigFile {
-  /** Its path or address, for messages. */
+  /** The path or URL of the file, for use in messages. */
   readonly where: string
   readonly document: JsonObject
-  /** The line of each key and item by its path, such as `ports.http` or `services.0`. */
+  /** The line number of each key and list item, indexed by its dotted path, such as `ports.http` or `services.0`. */
   readonly lines: ReadonlyMap<string, number>
-  /** Whether it is a hidden file of a folder. */
+  /** Whether the file was found in a configuration folder and its name begins with a dot. */
   readonly isHidden?: boolean
 }
 
-/** The file and the line of a key, for messages. */
+/** Returns the file name and line number of the key with this dotted path, for use in a message. */
 export function placeOf({ where, lines }: ConfigFile, path: string): string {
   return lines.has(path) ? `${where}, line ${lines.get(path)}` : where
 }
 
 /**
- * Reads files in the order in which they are merged: as given, and the `.hcl` and `.json` files of a folder sorted by name.
+ * Reads configuration files, and returns them in the order in which they must be merged. That is the order of `paths`,
+ * where a folder stands for its `.hcl` and `.json` files, sorted by name.
  *
- * @param warnings - gets a line for each file that is skipped, and for each doubt about a text
+ * @param warnings - receives a message for each skipped file, each duplicate key, and each file whose encoding had to
+ *   be guessed
  * @throws {ConfigFolderError} `CONFIG_UNREADABLE` if a path cannot be read or parsed
  */
 export async function readConfigFiles(paths: readonly string[], warnings: string[]): Promise<readonly ConfigFile[]> {
@@ -52,7 +54,8 @@ export async function readConfigFiles(paths: readonly string[], warnings: string
 async function readEntry(folder: string, name: string, warnings: string[]): Promise<ConfigFile | undefined> {
   const path = join(folder, name)
   if (name.startsWith('.')) {
-    // Release 0.2.0 reads hidden `.json` files, so one may hold the secret. Those of editors and of macOS are not JSON.
+    // Hidden `.json` files are read because release 0.2.0 reads them, so such a file may contain the cluster secret.
+    // Errors are ignored, because the hidden files that editors and macOS create are not JSON.
     const file = name.endsWith('.json') ? await readOne(path, warnings).catch(() => undefined) : undefined
     return file && { ...file, isHidden: true }
   }
@@ -64,7 +67,7 @@ async function readEntry(folder: string, name: string, warnings: string[]): Prom
   return undefined
 }
 
-/** The texts of pipes, as in `--config-file <(…)`, which can be read only once. */
+/** Caches the text that was read from a pipe, as in `--config-file <(…)`, because a pipe can be read only once. */
 const piped = new Map<string, string>()
 
 async function readOne(path: string, warnings: string[]): Promise<ConfigFile> {
@@ -84,7 +87,11 @@ async function readOne(path: string, warnings: string[]): Promise<ConfigFile> {
   }
 }
 
-/** @throws {ConfigFolderError} `CONFIG_UNREADABLE` if the text is not a JSON object */
+/**
+ * Parses the text of a JSON configuration file, which may have comments and trailing commas.
+ *
+ * @throws {ConfigFolderError} `CONFIG_UNREADABLE` if the text is not a JSON object
+ */
 export function parseJsonFile(written: string, where: string, warnings: string[]): ConfigFile {
   const text = plainJson(written)
   const { fault, lines, repeated } = outlineJson(text)

@@ -1,8 +1,9 @@
 /**
- * Changes the values in the text of a JSON file, and keeps its comments, layout and line ends. Called by `node/data-folder/config-file.ts`. Pure.
+ * Changes values in the text of a JSON file while preserving its comments, layout and line endings. This file does no
+ * I/O.
  *
- * `modify` of `jsonc-parser` deletes the comments around a key that it removes, and moves the comment of the last key to the one that it adds. So only
- * its syntax tree is used.
+ * Only the syntax tree of `jsonc-parser` is used, not its function `modify`. That function deletes the comments around
+ * a key that it removes. When it appends a key, it also moves the comment of the previous last key to the new key.
  */
 
 import { getNodeValue, type Node, parseTree } from 'jsonc-parser'
@@ -10,10 +11,12 @@ import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { lineEndOf, outlineJson, plainJson, withLineFeeds, withoutComments } from './text-file.ts'
 
 /**
- * The result has a comment or a trailing comma only where `written` has one, so a file that IPFS Cluster can read stays readable for it.
+ * Edits the text `written` so that it represents `document`. The result has comments and trailing commas only where
+ * `written` has them, so a file that IPFS Cluster could read before stays readable for IPFS Cluster.
  *
- * @param written - the present text. If it is not JSON, only its line end is kept
- * @param indent - of one level, unless `written` shows another
+ * @param written - the current text of the file. If it is not JSON, it is replaced entirely, and only its style of line
+ *   ending is kept
+ * @param indent - one level of indentation, used if `written` has no indented key to take it from
  */
 export function editJson(written: string, document: JsonObject, indent: string): string {
   const text = withLineFeeds(written)
@@ -22,12 +25,15 @@ export function editJson(written: string, document: JsonObject, indent: string):
   const edited =
     root === undefined
       ? `${JSON.stringify(document, null, indent)}\n`
-      : // The round trip drops undefined values.
+      : // The round trip through JSON drops properties whose value is undefined.
         new Editor(text, indent).apply(root, JSON.parse(JSON.stringify(document)))
   return edited.replaceAll('\n', lineEndOf(written))
 }
 
-/** Marks a removed character until its line is tidied. */
+/**
+ * A placeholder for a removed character. At the end, `apply` strips the placeholders, and drops each line that has
+ * nothing else left.
+ */
 const REMOVED = '\0'
 
 const hasValue = (node: Node, value: JsonValue | undefined): boolean =>
@@ -37,7 +43,10 @@ class Editor {
   readonly #text: string
   /** The text with spaces in place of its comments. */
   readonly #code: string
-  /** What becomes of each character of the text. */
+  /**
+   * The output for each character of the original text, at the same index. An edit replaces or extends single entries,
+   * so the offsets in the syntax tree stay valid.
+   */
   readonly #result: string[]
   readonly #indent: string
 
@@ -59,7 +68,7 @@ class Editor {
     if (hasValue(node, value)) return
     const members = node.children ?? []
     if (node.type === 'object' && isObject(value)) {
-      // Of two equal keys, the later one counts.
+      // If a key occurs twice, the later occurrence wins.
       const present = new Map(members.map(({ children }) => [children![0]!.value as string, children![1]!]))
       for (const [key, child] of present) if (Object.hasOwn(value, key)) this.#set(child, value[key]!)
       const kept = members.filter(({ children }) => Object.hasOwn(value, children![0]!.value))
@@ -98,7 +107,7 @@ class Editor {
     }
     if (added.length === 0) return
     const close = node.offset + node.length - 1
-    // After the comment of the last member.
+    // New members are inserted after any comment that follows the last existing member.
     const end = this.#text.slice(0, close).replace(/(?<!\s)\s*$/, '').length
     const margin = this.#marginAt(node.offset)
     const isInline = last !== undefined && !this.#text.slice(node.offset, close).includes('\n')
@@ -108,7 +117,7 @@ class Editor {
     this.#result[end - 1] += items.join(',') + lastComma + beforeClose
   }
 
-  /** The comments inside the node stay. */
+  /** Removes the text of a node, but keeps the comments inside it. */
   #remove({ offset, length }: Node): void {
     for (let at = offset; at < offset + length; at++) if (/\S/.test(this.#code[at]!)) this.#result[at] = REMOVED
   }

@@ -1,7 +1,8 @@
 /**
- * Parses version 1 of HCL, the language of Consul's configuration files, into the values of JSON. Called by `config-files.ts`. Pure.
+ * Parses version 1 of HCL, the language of Consul's configuration files, into JSON values. This file does no I/O.
  *
- * The parsers on npm read version 2, are compiled from Go, or are not maintained, and we need the line of each key.
+ * Quorate has its own parser because it needs the line number of each key, and because the parsers on npm either read
+ * version 2, are compiled from Go, or are not maintained.
  *
  * @see https://github.com/hashicorp/hcl/tree/v1.0.0#syntax
  */
@@ -9,10 +10,13 @@
 import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { strangeCharacter, withLineFeeds } from './text-file.ts'
 
-/** How many blocks and lists may be inside each other. Consul's deepest settings need fewer than 10. */
+/** Maximum nesting depth of blocks and lists. Consul's deepest settings need fewer than 10 levels. */
 export const MAX_DEPTH = 64
 
-/** The message names the place, and never quotes a value, which may be a secret. */
+/**
+ * A syntax error in an HCL file. The message gives the line and column. It never quotes a value, because the value may
+ * be a secret.
+ */
 export class HclError extends Error {
   static override readonly name = 'HclError'
   override readonly name = 'HclError'
@@ -20,15 +24,20 @@ export class HclError extends Error {
 
 export interface ParsedHcl {
   readonly document: JsonObject
-  /** The line of each key and item by its path, such as `ports.http` or `service.0.name`. */
+  /**
+   * The line number of each key and list item, indexed by its dotted path, such as `ports.http` or `service.0.name`.
+   */
   readonly lines: ReadonlyMap<string, number>
-  /** Keys whose value replaces an earlier one. */
+  /** The keys that were set more than once, each with the line that overrode the earlier value. */
   readonly repeated: readonly { readonly key: string; readonly line: number }[]
 }
 
 /**
- * @param listBlocks - each block with one of these names is an item of a list. Other blocks with the same name are merged
- * @throws {HclError}
+ * Parses the text of an HCL file.
+ *
+ * @param listBlocks - names of blocks whose occurrences are collected into a list. Repeated blocks with any other name
+ *   are merged into one object
+ * @throws {HclError} if the text is not valid HCL
  */
 export function parseHcl(text: string, listBlocks: ReadonlySet<string> = new Set()): ParsedHcl {
   return new Parser(withLineFeeds(text), listBlocks).parse()
@@ -43,7 +52,10 @@ const ESCAPE = /\\(?:[abfnrtv\\"]|u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]
 const BYTE_ESCAPES = /(?:\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2})){1,4096}/y
 const ESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 
-/** Not by assignment, which would set the prototype for the key `__proto__`. */
+/**
+ * Sets a property and returns the value. A plain assignment would change the object's prototype if the key were
+ * `__proto__`.
+ */
 function set<T extends JsonValue>(object: JsonObject, key: string, value: T): T {
   Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true })
   return value
@@ -55,7 +67,10 @@ class Parser {
   readonly #lines = new Map<string, number>()
   readonly #repeated: { key: string; line: number }[] = []
   #at = 0
-  /** `#line` is the line of the position `#counted`, and `#counted <= #at`. */
+  /**
+   * `#line` is the line number at the offset `#counted`, up to which line breaks have been counted. `#counted <= #at`
+   * always holds.
+   */
   #line = 1
   #counted = 0
 
@@ -70,7 +85,7 @@ class Parser {
     return { document, lines: this.#lines, repeated: this.#repeated }
   }
 
-  /** Reads `key = value` or `key "label" { … }`. Each label is one more level of objects. */
+  /** Reads `key = value` or `key "label" { … }` into `parent`. Each label adds one level of nested objects. */
   #entry(parent: JsonObject, above: readonly string[]): void {
     const line = this.#currentLine()
     let [object, path] = [parent, above]
@@ -106,7 +121,7 @@ class Parser {
   #enter(above: readonly string[], key: string, line: number): readonly string[] {
     if (above.length >= MAX_DEPTH) this.#fail(`more than ${MAX_DEPTH} blocks and lists are inside each other`)
     const path = [...above, key.slice(0, 100)]
-    // Deeper keys are never looked up, and their paths would need much memory.
+    // No message needs the line of a key that is nested deeper, and storing such long paths could take a lot of memory.
     if (path.length <= 4) this.#lines.set(path.join('.'), line)
     return path
   }
@@ -153,7 +168,7 @@ class Parser {
     return items
   }
 
-  /** Text between `${` and `}` stays as it is, and may contain quotes. */
+  /** Reads a quoted string. Text between `${` and `}` is copied without processing escapes, and may contain quotes. */
   #string(): string {
     const start = this.#at++
     let text = ''
@@ -181,7 +196,10 @@ class Parser {
     return code.length > 1 ? String.fromCodePoint(Number.parseInt(code.slice(1), 16)) : (ESCAPED[code] ?? code)
   }
 
-  /** With `<<-`, the lines lose the indentation of the closing word, if all of them have it. */
+  /**
+   * Reads a heredoc. If it begins with `<<-`, the indentation of the closing word is removed from each line, provided
+   * that all non-empty lines begin with that indentation.
+   */
   #heredoc(): string {
     const start = this.#at
     const [, dash, word] = this.#match(HEREDOC) ?? this.#fail('a heredoc begins with <<WORD and a line break')
@@ -198,7 +216,7 @@ class Parser {
     return this.#fail(`the heredoc has no closing line ${word}`, start)
   }
 
-  /** Passes spaces and comments. @returns the next character */
+  /** Skips whitespace and comments, and returns the next character without consuming it. */
   #next(): string | undefined {
     for (;;) {
       if (this.#match(BLANK) !== undefined) continue

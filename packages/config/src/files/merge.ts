@@ -1,13 +1,16 @@
-/** Merges configuration files into `service.json`. Called by `load.ts` and `consul-files.ts`. */
+/** Merges the contents of additional configuration files into the content of `service.json`. */
 
 import { isObject, type JsonObject } from '../field.ts'
 
-/** Merges objects key by key. Any other value, a list too, replaces the earlier one. Neither argument is changed. */
+/**
+ * Merges `over` into a copy of `base`. Objects are merged recursively, key by key. Any other value in `over`, including
+ * a list, replaces the value in `base`. Neither argument is modified.
+ */
 export function mergeDocuments(base: JsonObject, over: JsonObject): JsonObject {
   const merged = Object.entries(over).map(([key, value]) => {
     const earlier = Object.hasOwn(base, key) ? base[key] : undefined
     return [key, isObject(earlier) && isObject(value) ? mergeDocuments(earlier, value) : value] as const
   })
-  // Not by assignment, which would set the prototype for the key `__proto__`.
+  // Spreading defines own properties. An assignment would change the prototype if a key were `__proto__`.
   return { ...base, ...Object.fromEntries(merged) }
 }

@@ -1,6 +1,7 @@
 /**
- * Fetches the configuration from the URL in the key `source` of `service.json`, so that many peers can share one. Called by `load.ts` at each
- * start. If this fails, the start fails, because an older copy could contain an outdated secret.
+ * Fetches the configuration from the URL in the key `source` of `service.json`, which lets many peers share one
+ * configuration. It is fetched at every start and never cached, because an older copy could contain an outdated secret.
+ * If the request fails, the peer does not start.
  */
 
 import { readUpTo } from '@quorate/base'
@@ -10,13 +11,15 @@ import { ConfigError, ConfigFolderError } from '../errors.ts'
 import type { JsonObject, JsonValue } from '../field.ts'
 
 const timeoutMs = 30_000
-/** A configuration has a few kilobytes. A larger response is something else. */
+/** Maximum size of the response. A configuration has a few kilobytes, so a larger response cannot be one. */
 const maxBytes = 1 << 20
 
 /**
- * @param address http or https
- * @param onGuess called if the text is not Unicode, and is read as Windows-1252
- * @throws {ConfigFolderError} `CONFIG_UNREADABLE`
+ * Downloads the text of a configuration.
+ *
+ * @param address - an http or https URL
+ * @param onGuess - called if the text is not Unicode, and is therefore decoded as Windows-1252
+ * @throws {ConfigFolderError} `CONFIG_UNREADABLE` if the download fails
  */
 export async function fetchSource(
   address: string,
@@ -48,10 +51,11 @@ export async function fetchSource(
 }
 
 /**
- * The server of a source must not run commands on this machine, or choose where its credentials are sent. This looks below every key that names
- * `retry_join`, because a document can spell and place that key in several ways.
+ * Refuses a fetched configuration whose `retry_join` has a `provider=` or `exec=` entry. The remote server must not be
+ * able to run commands on this machine, or to choose where this machine's credentials are sent. A document can spell
+ * and nest `retry_join` in several ways, so this checks the values below every key whose name resembles it.
  *
- * @throws {ConfigError} if the fetched document has `provider=` or `exec=`
+ * @throws {ConfigError} if the document has such an entry
  */
 export function refuseFetchedLookups(document: JsonObject, address: string): void {
   const open: { key: string | undefined; value: JsonValue }[] = [{ key: undefined, value: document }]
@@ -66,7 +70,12 @@ export function refuseFetchedLookups(document: JsonObject, address: string): voi
   }
 }
 
-/** The server of a source must not choose where this machine writes, or which of its files are sent as credentials. @throws {ConfigError} */
+/**
+ * Refuses a fetched configuration that has a `backup` section. The remote server must not be able to choose where this
+ * machine writes its data, or which local files are sent as credentials.
+ *
+ * @throws {ConfigError} if the document has that section
+ */
 export function refuseFetchedBackup(document: JsonObject, address: string): void {
   if ((document.backup ?? null) === null) return
   const reason =

@@ -1,6 +1,6 @@
 /**
- * Reads the text files that operators write, in any common encoding: configuration files, `identity.json`, `peerstore`, certificates and tokens. Those in
- * JSON may have comments and trailing commas.
+ * Reads the text files that operators write, in any common encoding: configuration files, `identity.json`, `peerstore`,
+ * certificates and tokens. The JSON files among them may have comments and trailing commas.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -8,37 +8,54 @@ import { decodeText } from '@quorate/client/api'
 import { type JSONPath, printParseErrorCode, visit } from 'jsonc-parser'
 
 /**
- * @param onGuess - called if the file is not Unicode, and is read as Windows-1252
- * @throws the error of `readFile`
+ * Reads a text file, and detects its encoding.
+ *
+ * @param onGuess - called if the file is not Unicode, and is therefore decoded as Windows-1252
+ * @throws the error of `readFile` if the file cannot be read
  */
 export const readTextFile = async (path: string, onGuess?: () => void): Promise<string> =>
   decodeText(await readFile(path), onGuess)
 
 export const withLineFeeds = (text: string): string => text.replace(/\r\n?/g, '\n')
 
-/** The line end that a file keeps when it is written again: that of its first line. */
+/** Returns the line ending of the first line. A file that is rewritten uses this line ending throughout. */
 export const lineEndOf = (text: string): string => /\r\n?|\n/.exec(text)?.[0] ?? '\n'
 
 const STRING = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?/.source
-/** A comment that is never closed matches to the end, so that the search takes linear time. Text from web pages has unusual spaces. */
+/**
+ * Matches comments, and the unusual whitespace characters that come with text pasted from web pages. It also matches
+ * strings (group 1), so that their content is left alone. An unclosed block comment (group 2) matches up to the end of
+ * the text, which keeps the matching time linear.
+ */
 const IGNORED = new RegExp(`(${STRING})|(?://|#)[^\\n]*|/\\*[^]*?\\*/|(/\\*[^]*)|[^\\S \\t\\n]|\\u200b`, 'g')
-/** A comma that follows no value stays, so that it is an error. */
+/**
+ * Matches a comma before a closing bracket. Group 1 matches what must be kept: strings, and a comma that does not
+ * follow a value, which has to remain a syntax error.
+ */
 const LAST_COMMAS = new RegExp(`(${STRING}|[[{,]\\s*,)|,(?=\\s*[}\\]])`, 'g')
 
 const blank = (text: string): string => text.replace(/[^\n]/g, ' ')
 
-/** Turns comments into spaces. `jsonc-parser` does not know those that begin with `#`. @param text - with LF as its line end */
+/**
+ * Replaces comments with spaces. This is done here because `jsonc-parser` does not recognize comments that begin with
+ * `#`.
+ *
+ * @param text - must use LF as its line ending
+ */
 export const withoutComments = (text: string): string =>
   text.replace(IGNORED, (found, string?: string, unclosed?: string) => string ?? unclosed ?? blank(found))
 
 /**
- * Turns the text of a configuration file into JSON. Comments, and commas after the last item of an object or array, become spaces, so that errors name
- * the right line and column.
+ * Turns the text of a configuration file into standard JSON. Comments and trailing commas are replaced with spaces
+ * instead of being removed, so that error messages still give the right line and column.
  */
 export const plainJson = (text: string): string =>
   withoutComments(withLineFeeds(text)).replace(LAST_COMMAS, (found, kept?: string) => kept ?? blank(found))
 
-/** Far more than a configuration needs, and few enough for the recursive parser. */
+/**
+ * Maximum nesting depth. It is far more than a configuration needs, and low enough that the recursive parser cannot
+ * overflow the stack.
+ */
 const MAX_DEPTH = 500
 
 const FAULTS: Readonly<Record<string, string>> = {
@@ -59,20 +76,33 @@ const FAULTS: Readonly<Record<string, string>> = {
 const NO_VALUE = 'this is no text in double quotes, number, true, false or null'
 
 export interface JsonOutline {
-  /** Where and why the text stops being JSON. It never quotes the text, which may be a secret. */
+  /**
+   * The position and cause of the first syntax error, if there is one. The message never quotes the text, which may
+   * contain a secret.
+   */
   readonly fault?: string
-  /** The line of each key, and of each object in a list, by its path, such as `ports.http` or `services.0`. Paths have at most four parts. */
+  /**
+   * The line number of each key and of each object in a list, indexed by its dotted path, such as `ports.http` or
+   * `services.0`. Only paths of up to four parts are recorded.
+   */
   readonly lines: ReadonlyMap<string, number>
-  /** The keys that an object has twice, with the line of the later one. The earlier one is ignored, and may be what the operator has just written. */
+  /**
+   * The keys that occur twice in one object, each with the line of the later occurrence. They deserve a warning,
+   * because the earlier occurrence is ignored and may be the one that the operator has just edited.
+   */
   readonly repeated: readonly { readonly key: string; readonly line: number }[]
 }
 
-/** @param text - the result of {@link plainJson} */
+/**
+ * Checks the syntax of a JSON text, and finds the line numbers of its keys and any duplicate keys.
+ *
+ * @param text - the result of {@link plainJson}
+ */
 export function outlineJson(text: string): JsonOutline {
   const lines = new Map<string, number>()
   const repeated: { key: string; line: number }[] = []
   if (text.trim() === '') return { fault: 'it is empty', lines, repeated }
-  /** The keys of each open object or list. */
+  /** A stack with the keys seen so far in each object or list that is still open. */
   const open: Set<string>[] = []
   const fail = (offset: number, reason: string): never => {
     const above = text.slice(0, Math.min(offset, text.trimEnd().length - 1)).split('\n')
@@ -106,11 +136,18 @@ export function outlineJson(text: string): JsonOutline {
   }
 }
 
-/** The fault of a word that has a character of another encoding, or begins with the quote of a word processor. */
+/**
+ * Explains a syntax error that is caused by a wrongly encoded character, or by a typographic quote from a word
+ * processor. Returns undefined if `word` has neither problem.
+ */
 export function strangeCharacter(word: string): string | undefined {
   if (/[\0\ufffd]/.test(word)) return 'the file is damaged, or mixes encodings. Save it as UTF-8'
   return /^[“”„‘’«»]/.test(word) ? 'this is a typographic quote; write "' : undefined
 }
 
-/** Says where and why a text is not JSON. @param text - the result of {@link plainJson} */
+/**
+ * Returns a message that says where and why a text is not valid JSON.
+ *
+ * @param text - the result of {@link plainJson}
+ */
 export const jsonFault = (text: string): string => outlineJson(text).fault ?? 'it is not JSON'

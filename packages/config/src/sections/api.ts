@@ -1,4 +1,7 @@
-/** The `api.*` sections of `service.json`: the HTTP and DNS servers of a peer. Read by `schema.ts`. Most keys are those of IPFS Cluster. */
+/**
+ * The `api.*` sections of `service.json`: the HTTP and DNS servers of a peer. Read by `schema.ts`. Most keys are those
+ * of IPFS Cluster.
+ */
 
 import { accessRoles } from '@quorate/client/api'
 import * as z from 'zod'
@@ -55,7 +58,7 @@ const publicUrl = (meaning: string): Field<string> => ({
   allowed: 'a URL such as "https://example.org", without a user, a query or a fragment'
 })
 
-/** The keys with which every HTTP endpoint tells its callers apart and limits them. */
+/** The keys that every HTTP endpoint has for identifying its callers and limiting their request rate. */
 export const clientsShape = {
   trustedProxies,
   rateLimit: integer(
@@ -74,7 +77,11 @@ export const clientsShape = {
   )
 } as const
 
-/** The keys that the REST API and the Pinning Services API have in common. Their ports differ. */
+/**
+ * Returns the keys that the REST API, the Pinning Service API, the gateway and Consul's API have in common.
+ *
+ * @param listen - the default listen address
+ */
 function httpShape(listen: string) {
   return {
     httpListenMultiaddress: addresses([listen], 'The addresses that the API listens on.'),
@@ -172,7 +179,7 @@ export const ipfsproxyShape = {
       'What the command `version` answers, for clients that check it: `ipfshttpclient` 0.7.0 needs `0.7.0`, and others a recent version of Kubo. Empty: the version of Quorate, or of the Kubo daemon.',
       { omit: true }
     ),
-    // `ipfs` refuses a server whose version has another form.
+    // The `ipfs` command refuses to talk to a server whose version has a different format.
     schema: z.string().regex(/^(?:(?:0|[1-9]\d*)(?:\.(?:0|[1-9]\d*)){2}(?:-[\dA-Za-z-]+(?:\.[\dA-Za-z-]+)*)?)?$/),
     allowed: 'a version such as 0.40.1'
   },
@@ -238,7 +245,10 @@ export const dnsShape = {
   ttlMs: duration('0s', 'How long callers may remember an answer.', { zero: true, omit: true })
 } as const
 
-/** The values that all HTTP APIs have. Times in milliseconds, paths absolute or undefined. */
+/**
+ * The settings that all HTTP APIs except the IPFS proxy have. Durations are in milliseconds, and paths are absolute or
+ * undefined.
+ */
 export type HttpApiSection = Values<typeof pinsvcapiShape>
 /** The values of `api.gateway`. */
 export type GatewaySection = Values<typeof gatewayShape>
@@ -261,7 +271,10 @@ export function dnsRules({ listenMultiaddress, domains }: DnsSection): readonly 
   ]
 }
 
-/** Checks rules that involve several keys. */
+/**
+ * Checks the listen addresses of an HTTP API, and the rules that involve several of its keys. Returns at most one
+ * fault.
+ */
 export function httpRules(api: HttpApiSection): readonly KeyFault[] {
   const stranger = Object.keys(api.basicAuthRoles).find((user) => !Object.hasOwn(api.basicAuthCredentials ?? {}, user))
   if (stranger !== undefined)

@@ -1,4 +1,7 @@
-/** The section `backup` of `service.json`: the backups that a server makes on a schedule. Read by `schema.ts`, and carried out by `backups/`. */
+/**
+ * The section `backup` of `service.json`, which configures the backups that a server makes on a schedule. The service
+ * runs them in `features/backups/`.
+ */
 
 import { isAbsolute } from 'node:path'
 import type { BackupContent } from '@quorate/client'
@@ -52,7 +55,7 @@ export const backupShape = {
 
 export type BackupSection = Values<typeof backupShape>
 
-/** What the backups include besides pins and content. */
+/** Lists what the scheduled backups include in addition to the pins and their content. */
 export const includedBy = ({ withNames, withServices, withTokens }: BackupSection): BackupContent[] => [
   ...(withNames ? (['names'] as const) : []),
   ...(withServices ? (['services'] as const) : []),
@@ -66,7 +69,8 @@ export function backupRules(section: BackupSection): readonly KeyFault[] {
     section.s3SecretAccessKey,
     section.s3SecretAccessKeyFile
   ]
-  // Half of a key is a mistake. Without any, the role of the machine is used.
+  // An S3 access key needs both its ID and its secret. If neither is configured, the `AWS_*` variables or the machine's
+  // role supply the credentials.
   const needsKey = section.target.startsWith('s3://') && keyParts.some(Boolean)
   const oneOf = (keys: Record<string, string | undefined>, isRequired: boolean) => {
     const names = Object.keys(keys)

@@ -1,4 +1,7 @@
-/** The `cluster` section of `service.json`: general settings of a peer. Read by `schema.ts`. Most keys are those of IPFS Cluster. */
+/**
+ * The `cluster` section of `service.json`: general settings of a peer. Read by `schema.ts`. Most keys are those of IPFS
+ * Cluster.
+ */
 
 import { hostname } from 'node:os'
 import { tcpRule } from '../addresses/listen-options.ts'
@@ -25,16 +28,22 @@ import { dnsServers } from './dns-servers.ts'
 import { mirrorRules } from './mirror-rules.ts'
 import { nodeMeta } from './node-meta.ts'
 
-/** Peers reject longer names from each other. */
+/** Maximum size of a peer's name in UTF-8. Peers reject a longer name from another peer. */
 export const MAX_PEERNAME_BYTES = 120
 
-/** The datacenter of a node that names none. */
+/** The datacenter of a node whose configuration does not name one. */
 export const DEFAULT_DATACENTER = 'dc1'
 
-/** Data format 1 allows names of this length, which do not fit into the messages between peers. */
+/**
+ * Maximum length of `peername` in the configuration. Data format 1 allows names of this length. They do not fit into
+ * the messages between peers, so they are accepted and then shortened.
+ */
 const MAX_PEERNAME_CHARACTERS = 256
 
-/** Cuts a name after a whole character. A name that is not allowed stays as it is, so that the rules reject it. */
+/**
+ * Truncates a name to `MAX_PEERNAME_BYTES` without splitting a character. A name above `MAX_PEERNAME_CHARACTERS` is
+ * returned unchanged, so that `clusterRules` rejects it.
+ */
 function shortenPeername(name: string): string {
   if (name.length > MAX_PEERNAME_CHARACTERS) return name
   return name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(MAX_PEERNAME_BYTES)).read)
@@ -275,7 +284,7 @@ export const clusterShape = {
   keepRemovedMs: duration(
     '0s',
     'How long the peers keep the content of a removed pin, so that `pin restore` gets it back. Set it on every server. 0s: until the next garbage collection.',
-    // No timer runs for this time.
+    // This duration is never passed to a timer, so it needs no upper limit.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),
   denylistFiles: paths('The [denylist files](denylists.md) whose content this peer refuses. Set it on every peer.', {
@@ -292,13 +301,16 @@ export const clusterShape = {
   )
 } as const
 
-/** The values of `cluster`. Times in milliseconds, paths absolute. */
+/** The values of `cluster`. Durations are in milliseconds, and paths are absolute. */
 export type ClusterSection = Values<typeof clusterShape>
 
-/** Keys of a single-file identity, from before `identity.json`; `identity.ts` reads them. */
+/**
+ * The keys in which old IPFS Cluster configurations store the peer's identity instead of in `identity.json`. The
+ * service reads them in `node/data-folder/identity.ts`.
+ */
 export const legacyIdentityKeys: ReadonlySet<string> = new Set(['id', 'private_key'])
 
-/** Checks rules that involve several keys. Each result names the key to change and the reason. */
+/** Checks what the individual fields of `cluster` cannot, such as rules that involve several keys. */
 export function clusterRules(cluster: ClusterSection): readonly KeyFault[] {
   const faults = [...tcpRule('wan.listen_multiaddress', cluster.wan.listenMultiaddress, '/ip4/0.0.0.0/tcp/9196')]
   const refuse = (key: string, reason: string) => faults.push({ key, reason })

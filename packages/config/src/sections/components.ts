@@ -1,6 +1,7 @@
 /**
- * The smaller sections of `service.json`: tracker, monitor, allocator, informers, observations. Read by `schema.ts`. The keys and the
- * component names (`stateless`, `pubsubmon`) are those of IPFS Cluster, although the components of Quorate work differently.
+ * The smaller sections of `service.json`: tracker, monitor, allocator, informers, observations. Read by `schema.ts`.
+ * The keys and the component names (`stateless`, `pubsubmon`) are those of IPFS Cluster, although the components of
+ * Quorate work differently.
  */
 
 import type { Values } from '../field.ts'

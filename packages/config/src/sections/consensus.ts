@@ -1,6 +1,6 @@
 /**
- * The `consensus.raft` section of `service.json`. Read by `schema.ts`. The keys are those of IPFS Cluster, except `read_timeout`,
- * `priority` and `bootstrap_expect`.
+ * The `consensus.raft` section of `service.json`. Read by `schema.ts`. The keys are those of IPFS Cluster, except
+ * `read_timeout`, `priority` and `bootstrap_expect`.
  */
 
 import type { KeyFault, Values } from '../field.ts'
@@ -8,8 +8,9 @@ import { duration, integer, peerIds, requiredPath, text } from '../field-types.t
 import { deprecatedRaftKeys } from './deprecated.ts'
 
 /**
- * `heartbeat_timeout` and `election_timeout` have shorter defaults than in IPFS Cluster (1s), so that a failed leader is replaced in less than
- * a second. The keys have the names of hashicorp/raft. {@link raftTiming} converts them to the options of `@quorate/raft`.
+ * The keys have the same names as in hashicorp/raft, and {@link raftTiming} converts them to the options of
+ * `@quorate/raft`. The defaults of `heartbeat_timeout` and `election_timeout` are shorter than IPFS Cluster's 1s, so
+ * that a failed leader is replaced in less than a second.
  */
 export const raftShape = {
   dataFolder: requiredPath('raft', 'The folder of the Raft log and the snapshots.', { omit: true }),
@@ -71,7 +72,7 @@ export const raftShape = {
   ...deprecatedRaftKeys
 } as const
 
-/** The values of `consensus.raft`. Times in milliseconds, the folder absolute. */
+/** The values of `consensus.raft`. Durations are in milliseconds, and the folder is an absolute path. */
 export type RaftSection = Values<typeof raftShape>
 
 /** Checks rules that involve several keys. */
@@ -95,8 +96,9 @@ export function raftRules(raft: RaftSection): readonly KeyFault[] {
 /**
  * Converts the section to the options of `@quorate/raft`.
  *
- * The leader sends six heartbeats in a `heartbeat_timeout`: one every 75 ms by default. `@quorate/raft` requires a heartbeat interval below
- * a third of the election timeout. This always holds, because `election_timeout` is never below `heartbeat_timeout`.
+ * The leader sends six heartbeats per `heartbeat_timeout`, which is one every 75 ms by default. `@quorate/raft`
+ * requires the heartbeat interval to be less than a third of the election timeout. That requirement is always met,
+ * because `election_timeout` is never below `heartbeat_timeout`.
  */
 export function raftTiming(raft: RaftSection): {
   readonly electionTimeoutMs: number

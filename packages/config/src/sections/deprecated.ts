@@ -4,13 +4,16 @@ import { z } from 'zod'
 import type { Field } from '../field.ts'
 import { duration } from '../field-types.ts'
 
-/** Keys of `consensus.raft`. */
+/** The deprecated keys of `consensus.raft`. */
 export const deprecatedRaftKeys = {
   /** @deprecated Has no effect. */
   leaseMs: duration('0s', 'Each read asks a majority.', { zero: true, inert: true })
 } as const
 
-/** `informer_trigger_interval` is a number of pins, and has no effect. This also accepts a duration, and reads it as 0. */
+/**
+ * Makes a numeric field also accept a duration, which is read as 0. This is used for `informer_trigger_interval`, which
+ * is a number of pins and has no effect, but which existing configurations may give as a duration.
+ */
 export function orDuration(count: Field<number>): Field<number> {
   const time = duration('0s', count.meaning, { zero: true })
   return {

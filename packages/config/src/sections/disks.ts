@@ -1,4 +1,7 @@
-/** The key `ipfs_connector.embedded.disks`: the folders in which the embedded IPFS node stores content. Read by `ipfs-connector.ts`. */
+/**
+ * The key `ipfs_connector.embedded.disks`: the folders in which the embedded IPFS node stores content. Read by
+ * `ipfs-connector.ts`.
+ */
 
 import { resolve } from 'node:path'
 import { parseSize } from '@quorate/base/format-bytes'
@@ -34,6 +37,6 @@ export const disksField: Field<readonly DiskInit[]> = {
   options: { omit: true, fileOnly: true }
 }
 
-/** A folder that is in the list twice. */
+/** Returns the first folder that appears more than once in the list, or undefined if all folders differ. */
 export const repeatedFolder = (disks: readonly DiskInit[]): string | undefined =>
   disks.find(({ folder }, at) => disks.findIndex((other) => other.folder === folder) !== at)?.folder

@@ -1,4 +1,4 @@
-/** The key `cluster.dns_servers`. */
+/** The key `cluster.dns_servers`, which lists the DNS servers that resolve DNSLink names. */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import * as z from 'zod'

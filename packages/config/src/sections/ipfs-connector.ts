@@ -1,6 +1,7 @@
 /**
- * The `ipfs_connector.*` sections of `service.json`: the IPFS node of this peer. A configuration has exactly one of them:
- * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
+ * The `ipfs_connector.*` sections of `service.json`: the IPFS node of this peer. A configuration has exactly one of
+ * them: `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by
+ * `schema.ts`.
  */
 
 import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from '@quorate/ipfs'
@@ -23,7 +24,7 @@ import {
 import { orDuration } from './deprecated.ts'
 import { disksField, repeatedFolder } from './disks.ts'
 
-/** The keys that both sections have. */
+/** The keys that `embedded` and `ipfshttp` have in common. */
 const limits = {
   connectSwarmsDelayMs: duration(
     '30s',
@@ -133,7 +134,7 @@ export const ipfshttpShape = {
   ...limits
 } as const
 
-/** The values of `ipfs_connector.embedded`. Times in milliseconds, sizes in bytes. */
+/** The values of `ipfs_connector.embedded`. Durations are in milliseconds, and sizes are in bytes. */
 export type EmbeddedSection = Values<typeof embeddedShape>
 
 export function embeddedRules(section: EmbeddedSection): readonly KeyFault[] {

@@ -1,16 +1,19 @@
-/** The key `cluster.mirrors`: which pins of other datacenters are copied to this one. `datacenters/mirrors/` carries the rules out. */
+/**
+ * The key `cluster.mirrors`, which says which pins of other datacenters are copied to this one. The service applies the
+ * rules in `features/datacenters/mirrors/`.
+ */
 
 import * as z from 'zod'
 import type { Field } from '../field.ts'
 import { field, splitList } from '../field-types.ts'
 
-/** Pins of a datacenter that are copied. */
+/** Selects the pins of another datacenter that this datacenter copies. */
 export interface MirrorRule {
-  /** The name of the datacenter. */
+  /** The name of the datacenter from which the pins are copied. */
   readonly from: string
-  /** The beginning of the names of the pins. */
+  /** Only pins whose name begins with this text are copied. */
   readonly name: string
-  /** Keys and values that the metadata of the pins contains. */
+  /** Only pins whose metadata contains all of these keys and values are copied. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
@@ -24,7 +27,10 @@ const rule = z.union([
   })
 ])
 
-/** The name of a datacenter is a rule for all its pins, also in the environment. */
+/**
+ * A list of mirror rules. A plain datacenter name is short for a rule that copies all pins of that datacenter. The
+ * environment variable accepts only such names.
+ */
 export function mirrorRules(meaning: string): Field<readonly MirrorRule[]> {
   return field([], meaning, {
     options: { omit: true },

@@ -1,4 +1,7 @@
-/** The key `cluster.node_meta`, with the limits that Consul has for the metadata of a node. Used by `sections/cluster.ts`. */
+/**
+ * The key `cluster.node_meta`, with the limits that Consul has for the metadata of a node. Used by
+ * `sections/cluster.ts`.
+ */
 
 import { orUndefined } from '@quorate/base'
 import * as z from 'zod'
@@ -35,7 +38,7 @@ export const nodeMeta: Field<Readonly<Record<string, string>>> = {
       if (message !== undefined) context.addIssue({ code: 'custom', message })
     })
     .readonly(),
-  // In JSON, a text may contain commas.
+  // The variable may also be a JSON object. That form allows values with commas, which `name:text,name:text` does not.
   fromText: (text) =>
     text.startsWith('{') ? (orUndefined(() => JSON.parse(text) as JsonValue) ?? text) : map.fromText(text)
 }

@@ -1,6 +1,9 @@
 /**
- * Reads the values of one object of a definition, for `read-definition.ts`. `read_timeout` as in configuration files and `ReadTimeout` as in requests are
- * the same key. Clients send empty values for the keys that their user did not set, so these count as missing.
+ * Reads and validates the individual keys of a service or check definition, for `read-definition.ts`.
+ *
+ * Case and underscores in keys are ignored, so `service_id` in a configuration file and `ServiceID` in a request are
+ * the same key. An empty value is treated as a missing key, because Consul's client libraries send empty values for
+ * everything that their user did not set.
  */
 
 import { parseDuration } from '@quorate/client/api'
@@ -8,7 +11,7 @@ import { isObject } from '../field.ts'
 
 const MAX_TEXT = 256
 const MAX_ITEMS = 64
-/** Timers of Node.js last at most 2^31 ms. */
+/** Default limit for a duration. A Node.js timer can run for at most 2^31 ms, which is a little over 24 days. */
 const MAX_DAYS = 24
 const DAY_MS = 24 * 60 * 60 * 1000
 
@@ -18,7 +21,10 @@ export class DefinitionError extends Error {
   override readonly name = 'DefinitionError'
 }
 
-/** Takes the keys of an object one by one. Afterwards only empty ones may be left. */
+/**
+ * Consumes the keys of one JSON object. Each read removes its key, and `end` then rejects any key that is left and has
+ * a non-empty value.
+ */
 export class Keys {
   readonly #values = new Map<string, { readonly key: string; readonly value: unknown }>()
   readonly #what: string
@@ -30,7 +36,7 @@ export class Keys {
       if (value === 0 || !isZero(value)) this.#values.set(plain(key), { key, value })
   }
 
-  /** Undefined if the key is missing or empty. */
+  /** Consumes a key and returns its value without validating it. Returns undefined if the key is missing or empty. */
   take(name: string): unknown {
     const value = this.#remove(name)
     return value === 0 ? undefined : value
@@ -54,26 +60,31 @@ export class Keys {
     throw this.#fault(name, value, `a whole number from ${min} to ${max}`)
   }
 
-  /** In milliseconds; 0 if it is missing. A number counts nanoseconds, as Go writes a duration. */
+  /**
+   * Reads a duration and returns it in milliseconds, or 0 if the key is missing. A JSON number is taken as nanoseconds,
+   * which is how Go serializes a duration.
+   */
   duration(name: string, maxDays = MAX_DAYS): number {
     const value = this.take(name) ?? '0'
     try {
       const ms = typeof value === 'number' && value >= 1e6 ? value / 1e6 : parseDuration(value as string)
       if (ms >= 0 && ms <= maxDays * DAY_MS) return Math.ceil(ms)
     } catch {
-      // The message below is better.
+      // The error below is more helpful than the parser's, because it names the key.
     }
     throw this.#fault(name, value, `a duration of at most ${maxDays} days, such as "10s"`)
   }
 
-  /** Only the size of all definitions of a node limits these. */
+  /**
+   * Reads a list of strings. The list has no limit of its own, but the total size of a node's definitions is limited.
+   */
   texts(name: string): readonly string[] {
     const value = this.take(name) ?? []
     if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value
     throw this.#fault(name, value, 'a list of texts')
   }
 
-  /** The members of an object. HCL has a list of blocks in its place. */
+  /** Reads an object and returns its entries. It also accepts a list of objects, which is how HCL represents blocks. */
   entries(name: string): readonly (readonly [string, unknown])[] {
     const value = this.take(name) ?? {}
     const entries = entriesOf(value)
@@ -99,7 +110,11 @@ export class Keys {
     return Object.fromEntries(entries)
   }
 
-  /** @throws {DefinitionError} with the reason if one of these keys is set */
+  /**
+   * Rejects keys that Quorate does not support.
+   *
+   * @throws {DefinitionError} with `reason` in its message, if any of these keys has a non-empty value
+   */
   refuse(names: readonly string[], reason: string): void {
     for (const name of names) {
       const entry = this.#values.get(plain(name))
@@ -124,7 +139,10 @@ export class Keys {
   }
 }
 
-/** The object that a block of HCL stands for. Any other value is returned as it is. */
+/**
+ * Merges a list of objects, which is how HCL represents a block, into one object. Any other value is returned with the
+ * same content.
+ */
 export function blockOf(value: unknown): unknown {
   const entries = entriesOf(value)
   return entries === undefined ? value : Object.fromEntries(entries)
@@ -135,11 +153,14 @@ function entriesOf(value: unknown): (readonly [string, unknown])[] | undefined {
   return blocks.every(isObject) ? blocks.flatMap((block) => Object.entries(block)) : undefined
 }
 
-/** Whether a value has only empty values in it, as a struct of Go has that its user did not fill. */
+/**
+ * Whether a value is empty, or contains only empty values. Go serializes a struct that way when its user has set none
+ * of the fields.
+ */
 export function isUnset(value: unknown, depth = 4): boolean {
   if (isZero(value) || value === '0s') return true
   if (typeof value !== 'object' || depth === 0) return false
-  // An empty `sidecar_service` asks for a proxy with the default settings.
+  // `sidecar_service` is the exception: even an empty object requests a proxy with the default settings.
   return Object.entries(value as object).every(([key, inner]) =>
     plain(key) === 'sidecarservice' ? inner === null : isUnset(inner, depth - 1)
   )

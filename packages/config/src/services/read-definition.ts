@@ -1,7 +1,9 @@
 /**
- * Reads definitions of services and checks in the JSON of Consul, from files and from requests. Called by `config/src/services/registrations.ts` and Consul's HTTP API.
+ * Parses definitions of services and checks in Consul's JSON format. They come from configuration files and from
+ * requests to Consul's HTTP API.
  *
- * Keys that have an effect in Consul and none here are refused, so that a definition never promises more than it does.
+ * A key that has an effect in Consul but would have none in Quorate is refused, so that nobody relies on a setting that
+ * does nothing.
  */
 
 import { isIP } from 'node:net'
@@ -23,7 +25,11 @@ const MIN_INTERVAL_MS = 100
 const MAX_CHECKS = 64
 const MAX_UINT16 = 65_535
 
-/** @throws {DefinitionError} */
+/**
+ * Parses the definition of a service, including the checks that are defined inside it.
+ *
+ * @throws {DefinitionError} if the definition is invalid, or uses an unsupported key
+ */
 export function readService(json: unknown): ServiceDefinition {
   const keys = new Keys(json, 'service')
   keys.refuse(['connect', 'proxy', 'kind'], 'Quorate has no service mesh')
@@ -46,7 +52,8 @@ export function readService(json: unknown): ServiceDefinition {
     ...(keys.boolean('enable_tag_override') && { enableTagOverride: true })
   }
   const checks = [keys.take('check') ?? [], keys.take('checks') ?? []].flat().filter((check) => !isUnset(check))
-  // It lets Consul's agent write to the catalog. A node needs no permission to publish its own services.
+  // `token` is accepted and ignored. In Consul it authorizes the agent to write to the catalog, but a Quorate node
+  // needs no permission to publish its own services.
   keys.take('token')
   keys.end()
   if (checks.length > MAX_CHECKS)
@@ -87,7 +94,12 @@ function readTaggedAddresses(service: Keys): Pick<Service, 'taggedAddresses'> {
   return entries.length === 0 ? {} : { taggedAddresses: Object.fromEntries(entries) }
 }
 
-/** @param defaults - for a check that is defined together with a service */
+/**
+ * Parses the definition of a check.
+ *
+ * @param defaults - given if the check is defined inside a service. They apply where the check lacks these keys
+ * @throws {DefinitionError} if the definition is invalid, or uses an unsupported key
+ */
 export function readCheck(
   json: unknown,
   defaults?: { readonly id: string; readonly name: string; readonly serviceId: string }
@@ -126,10 +138,14 @@ function readThresholds(keys: Keys): Pick<CheckDefinition, 'thresholds'> {
   return passing > 1 || critical > 1 ? { thresholds: { passing, warning, critical } } : {}
 }
 
-/** As in Consul, a check may have keys that only another kind of check uses. */
+/**
+ * Reads the keys that say how a check runs. As in Consul, keys that belong to another kind of check are accepted and
+ * ignored.
+ */
 function readProbe(keys: Keys): Probe {
   const [http, tcp, ttlMs] = [keys.text('http', 2048), keys.text('tcp'), keys.duration('ttl')]
-  // The command `consul services register` leaves out the command of a check, so only this message can tell its user.
+  // The message mentions commands because `consul services register` drops the command of a script check before it
+  // sends the request. Such a check arrives here without any kind, and its user needs to know why it fails.
   if ([http !== '', tcp !== '', ttlMs > 0].filter(Boolean).length !== 1)
     throw new DefinitionError(
       'check: it must have exactly one of http, tcp and ttl. There are no checks that run commands'

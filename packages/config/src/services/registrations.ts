@@ -1,6 +1,6 @@
 /**
- * Extracts the definitions of services and checks from configuration files. They have the format of Consul, in the keys `service`,
- * `services`, `check` and `checks`. Each file may contain some. Called by `load.ts`.
+ * Extracts the definitions of services and checks from configuration files. Any file may define them in Consul's
+ * format, under the keys `service`, `services`, `check` and `checks`.
  */
 
 import { ConfigFolderError } from '../errors.ts'
@@ -10,8 +10,10 @@ import { DefinitionError, readCheck, readService } from './read-definition.ts'
 import type { CheckDefinition, Definitions, ServiceDefinition } from './types.ts'
 
 /**
- * @returns the documents without these keys, and the definitions
- * @throws {ConfigFolderError} `CONFIG_UNREADABLE` if a definition is invalid or two have the same ID
+ * Separates the definitions of services and checks from the rest of the configuration.
+ *
+ * @returns the content of each file without those four keys, and the definitions from all files
+ * @throws {ConfigFolderError} `CONFIG_UNREADABLE` if a definition is invalid, or if two definitions have the same ID
  */
 export function takeRegistrations(files: readonly ConfigFile[]): {
   readonly documents: readonly JsonObject[]

@@ -1,4 +1,7 @@
-/** Checks the services and checks that other nodes send. Unknown keys are dropped, and keys that earlier releases lack are optional. */
+/**
+ * Schemas that validate the services and checks received from other nodes. So that different releases can work
+ * together, unknown keys are dropped, and keys that earlier releases do not send are optional.
+ */
 
 import * as z from 'zod'
 import { checkStatuses, MAX_PUBLISHED_TEXT } from './types.ts'

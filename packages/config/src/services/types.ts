@@ -1,51 +1,60 @@
-/** Services and checks, as nodes publish them, and as the catalog shows them. */
+/** The types of services and health checks: how they are defined, and how nodes publish them to the catalog. */
 
 export const checkStatuses = ['passing', 'warning', 'critical'] as const
 export type CheckStatus = (typeof checkStatuses)[number]
 
-/** Peers of releases up to 0.2.0 ignore all services of a node that publishes a longer text in a key that they know. */
+/**
+ * Maximum length of a text in a published service or check. If a field that releases up to 0.2.0 know is longer, peers
+ * of those releases ignore all services of the node.
+ */
 export const MAX_PUBLISHED_TEXT = 1024
 
 export interface Check {
-  /** Unique on its node. */
+  /** Unique among the checks of one node. */
   readonly id: string
   readonly name: string
   readonly status: CheckStatus
   readonly notes: string
-  /** What the last run of the check said. */
+  /** The message from the most recent run of the check. */
   readonly output: string
-  /** Empty for a check of the node, which concerns all its services. */
+  /**
+   * The service that this check monitors. Empty for a check of the node itself, which affects all services on that
+   * node.
+   */
   readonly serviceId: string
 }
 
 export interface Service {
-  /** Unique on its node. */
+  /** Unique among the services of one node. */
   readonly id: string
   readonly name: string
   readonly tags: readonly string[]
   readonly meta: Readonly<Record<string, string>>
-  /** An IP address or a DNS name. Empty: that of the node. */
+  /** An IP address or a DNS name. If empty, the service has the address of its node. */
   readonly address: string
   readonly port: number
-  /** Of its `SRV` records, by its status. Missing: `DEFAULT_WEIGHTS`. */
+  /**
+   * The weight of the service's DNS `SRV` record while its status is passing or warning. The default is
+   * `DEFAULT_WEIGHTS`.
+   */
   readonly weights?: { readonly passing: number; readonly warning: number } | undefined
-  /** Further addresses, by names such as `lan` and `wan`. */
+  /** Additional addresses of the service, indexed by names such as `lan` and `wan`. */
   readonly taggedAddresses?: Readonly<Record<string, { readonly address: string; readonly port: number }>> | undefined
-  /** Only shown, because no other node can change the tags of a service. */
+  /** Reported by Consul's API, but without any effect, because no other node can change the tags of a service. */
   readonly enableTagOverride?: boolean | undefined
 }
 
 export const DEFAULT_WEIGHTS = { passing: 1, warning: 1 } as const
 
-/** What runs on one node. */
+/** The services, checks and metadata of one node. */
 export interface NodeServices {
   readonly services: readonly Service[]
   readonly checks: readonly Check[]
-  /** Of the node: `cluster.node_meta`. */
+  /** The metadata of the node, from `cluster.node_meta`. */
   readonly meta?: Readonly<Record<string, string>> | undefined
 }
 
-/** How the status of a check is found. */
+/** How the status of a check is determined. */
 export type Probe =
   | {
       readonly type: 'http'
@@ -53,9 +62,9 @@ export type Probe =
       readonly method: string
       readonly headers: Readonly<Record<string, readonly string[]>>
       readonly body: string
-      /** Accept any certificate. */
+      /** Whether to accept any TLS certificate without verifying it. */
       readonly skipVerify: boolean
-      /** The name that the certificate must have, if not the host of `url`. */
+      /** The name for which the TLS certificate must be valid. The default is the host of `url`. */
       readonly serverName?: string
       readonly disableRedirects?: boolean
       readonly intervalMs: number
@@ -68,20 +77,23 @@ export type Probe =
       readonly intervalMs: number
       readonly timeoutMs: number
     }
-  /** The service itself reports its status, at least once in this time. */
+  /** The service reports its own status. The check becomes critical if no report arrives within `ttlMs`. */
   | { readonly type: 'ttl'; readonly ttlMs: number }
-  /** Critical until an operator removes the check. */
+  /** The check stays critical until an operator removes it. */
   | { readonly type: 'maintenance' }
 
 export interface CheckDefinition extends Omit<Check, 'status' | 'output'> {
   readonly probe: Probe
-  /** Until the first run. */
+  /** The status of the check until its first result arrives. */
   readonly initialStatus: CheckStatus
-  /** The service is removed after it was critical for this time; 0: never. */
+  /** The service is deregistered once this check has been critical for this long. With 0, that never happens. */
   readonly deregisterAfterMs: number
-  /** How many runs in a row must succeed (`passing`) or fail (the others) before the check gets this status. Missing: one. */
+  /**
+   * The number of consecutive successes after which the check becomes `passing`, and of consecutive failures after
+   * which it becomes `warning` or `critical`. If missing, a single result changes the status.
+   */
   readonly thresholds?: Readonly<Record<CheckStatus, number>>
-  /** In characters. */
+  /** Maximum length of the check's output, in characters. */
   readonly outputMaxSize?: number
 }
 
@@ -90,9 +102,9 @@ export interface ServiceDefinition {
   readonly checks: readonly CheckDefinition[]
 }
 
-/** The definitions of one node. */
+/** The services and checks that are defined on one node. */
 export interface Definitions {
   readonly services: readonly ServiceDefinition[]
-  /** Checks that were not defined together with a service. */
+  /** The standalone checks, which were not defined inside a service. */
   readonly checks: readonly CheckDefinition[]
 }

@@ -1,14 +1,16 @@
 /**
- * How the catalog shows the services that a peer is itself: its REST API and its gateway.
+ * Decides how the catalog shows the built-in services of a peer, which are its REST API and its gateway.
  *
- * Peers publish them as `api` and `gateway`, because peers of every release look them up by these names. Programs such as Traefik publish whatever a
- * catalog lists, and the REST API may have no password. Therefore listings use other names, and leave out what only one machine can reach.
+ * Peers publish them under the names `api` and `gateway`, because peers of every release look them up by those names.
+ * But programs such as Traefik expose every service that a catalog lists, and the REST API may have no password.
+ * Listings of the catalog therefore use the names `quorate-api` and `quorate-gateway`, and omit a built-in service that
+ * only its own machine can reach.
  */
 
 import { isLinkLocalIp, isLoopbackIp } from '@quorate/base'
 import type { NodeServices, Service } from '@quorate/config'
 
-/** By default Traefik routes to every service without this tag. */
+/** Added to the built-in services, because by default Traefik routes requests to every service that lacks this tag. */
 const TAGS = ['traefik.enable=false']
 
 export type NodeAddresses = { readonly [Key in 'ip4' | 'ip6' | 'hostname']?: string | undefined }
@@ -22,7 +24,10 @@ export const isOnlyLocal = (host: string): boolean => isLoopbackIp(host) || isLi
 export const isForOthers = ({ ip4, ip6, hostname }: NodeAddresses): boolean =>
   [ip4, ip6, hostname].some((host) => host !== undefined && !isOnlyLocal(host))
 
-/** A node with its services and checks as listings show them. */
+/**
+ * Returns a node as listings show it. Built-in services that only the node's own machine can reach are omitted. The
+ * remaining built-in services are renamed, and tagged so that Traefik ignores them.
+ */
 export function listed<Node extends NodeServices & NodeAddresses>(node: Node): Node {
   const shown = without(node, ({ address }) => (address === '' ? !isForOthers(node) : isOnlyLocal(address)))
   const ids = new Set(shown.services.filter(isBuiltIn).map(({ id }) => id))
@@ -40,11 +45,14 @@ export function listed<Node extends NodeServices & NodeAddresses>(node: Node): N
   }
 }
 
-/** A node as it is told to other machines. A cluster on loopback has no other machines, so it keeps all. */
+/**
+ * Removes the built-in services that listen only on a local address, before a node is described to other machines. A
+ * node that itself has only local addresses keeps them, because its whole cluster runs on one machine.
+ */
 export const withoutLocal = <Node extends NodeServices & NodeAddresses>(node: Node): Node =>
   isForOthers(node) ? without(node, ({ address }) => isOnlyLocal(address)) : node
 
-/** Removes built-in services, and their checks. */
+/** Removes the built-in services for which `isHidden` is true, together with their checks. */
 function without<Node extends NodeServices>(node: Node, isHidden: (service: Service) => boolean): Node {
   const hidden = node.services.filter((service) => isBuiltIn(service) && isHidden(service))
   if (hidden.length === 0) return node

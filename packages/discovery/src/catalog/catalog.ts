@@ -1,6 +1,7 @@
 /**
- * The nodes of the cluster and the services on them, as DNS and Consul's HTTP API show them. Made from the members when it is read, and kept for a
- * moment, because DNS reads it thousands of times a second.
+ * The catalog of this datacenter: its nodes and their services, as DNS and Consul's HTTP API show them. A snapshot is
+ * built from the list of members on demand. It is cached briefly, because DNS may read it thousands of times per
+ * second.
  */
 
 import type { PeerIdString } from '@quorate/client/api'
@@ -9,16 +10,19 @@ import type { Agent } from '@quorate/ports'
 import type { CatalogReader } from './interfaces.ts'
 import { type CatalogSnapshot, nodeOf, snapshotOf } from './snapshot.ts'
 
-/** How old a snapshot may be. */
+/** Maximum age of the cached snapshot. */
 const SNAPSHOT_MS = 50
 
 export interface CatalogComponents {
   readonly agent: Pick<Agent, 'members'>
-  /** What runs on this node. The same object until something changes. */
+  /** Returns the services and checks of this node. It must return the same object until something changes. */
   readonly own: () => NodeServices
-  /** What another node has published. */
+  /** Returns the services and checks that another node has published, if any have arrived. */
   readonly published: (peer: PeerIdString) => NodeServices | undefined
-  /** Undefined if what the other nodes have published is recent here. Otherwise resolves when it is, or cannot be for now. */
+  /**
+   * Updates this node's copy of what the other nodes have published. Returns undefined if the copy is already recent.
+   * Otherwise returns a promise that resolves when the copy has been updated, or when the attempt has failed.
+   */
   readonly refresh?: (() => Promise<void> | undefined) | undefined
 }
 
@@ -29,13 +33,13 @@ export class Catalog implements CatalogReader {
   #own: NodeServices | undefined
   #takenMs = 0
 
-  /** @param id - this node */
+  /** @param id - the peer ID of this node */
   constructor(components: CatalogComponents, id: PeerIdString) {
     this.#parts = components
     this.#id = id
   }
 
-  /** Await this before `read`. Undefined if it need not be awaited. */
+  /** Call this before `read`, and await the result. Returns undefined if the catalog is already recent. */
   refresh(): Promise<void> | undefined {
     return this.#parts.refresh?.()
   }

@@ -1,27 +1,35 @@
-/** What Consul's HTTP API and DNS need from the catalog. Only `agent/` knows the classes behind these interfaces. */
+/** The interfaces through which Consul's HTTP API and DNS read catalogs, and the error of the service registry. */
 
 import type { CatalogSnapshot } from './snapshot.ts'
 
 /** The catalog of this datacenter (`catalog.ts`). */
 export interface CatalogReader {
-  /** Await this before `read`. Undefined if it need not be awaited. */
+  /** Call this before `read`, and await the result. Returns undefined if the catalog is already recent. */
   refresh(): Promise<void> | undefined
   read(): CatalogSnapshot
 }
 
-/** The route of Consul's API that answers with the nodes of this catalog. Consul does not have it. */
+/** The route through which other datacenters fetch the whole catalog. It is Quorate's addition to Consul's HTTP API. */
 export const SNAPSHOT_PATH = '/v1/catalog/snapshot'
 
-/** `unreachable`: the datacenter exists, and does not tell what it has. */
+/** The catalog of another datacenter, or `unreachable` if it could not be fetched. */
 export type OtherCatalog = CatalogSnapshot | 'unreachable'
 
 /** The catalogs of other datacenters (`other-catalogs.ts`). */
 export interface OtherCatalogReader {
-  /** @returns the catalog, without nodes if there is no such datacenter; or a promise that resolves when it has arrived. Undefined for this datacenter */
+  /**
+   * Returns the cached catalog of a datacenter. If no such datacenter exists, the catalog has no nodes.
+   *
+   * @returns a promise if the catalog must be fetched first. Call `read` again when it resolves. Returns undefined if
+   *   `datacenter` is the local datacenter
+   */
   read(datacenter: string): OtherCatalog | Promise<void> | undefined
 }
 
-/** A request that this node cannot carry out. */
+/**
+ * The service registry refused a request. The code is `unknown` if the service or check does not exist, and `invalid`
+ * otherwise.
+ */
 export class RegistryError extends Error {
   static override readonly name = 'RegistryError'
   override readonly name = 'RegistryError'

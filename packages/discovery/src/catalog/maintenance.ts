@@ -1,8 +1,11 @@
-/** Maintenance of a node or a service is a check that stays critical. It has the ID by which `consul maint` finds it. */
+/**
+ * Maintenance mode of a node or a service is represented by a check that is always critical. The check has the same ID
+ * as in Consul, so that `consul maint` finds it.
+ */
 
 import type { Check, CheckDefinition } from '@quorate/config'
 
-/** @param serviceId - empty for the node */
+/** Returns the ID of the maintenance check of a service, or of the whole node if `serviceId` is empty. */
 export const maintenanceId = (serviceId: string): string =>
   serviceId === '' ? '_node_maintenance' : `_service_maintenance:${serviceId}`
 

@@ -1,4 +1,4 @@
-/** The catalogs of other datacenters, for DNS. Each is fetched when it is asked for, and kept for a few seconds. */
+/** Fetches the catalogs of other datacenters when a DNS query needs them, and caches each for two seconds. */
 
 import { addAbortSignal } from 'node:stream'
 import { BoundedMap, errorCode, errorMessage, type Logger, readUpTo } from '@quorate/base'
@@ -10,10 +10,13 @@ import { type OtherCatalog, type OtherCatalogReader, SNAPSHOT_PATH } from './int
 import { snapshotOf } from './snapshot.ts'
 
 const KEEP_MS = 2_000
-/** DNS clients ask again after five seconds. */
+/** Time limit for fetching a catalog. It is below the five seconds after which DNS clients repeat their query. */
 const TIMEOUT_MS = 4_000
 const MAX_BYTES = 16 * 1024 * 1024
-/** Names in queries may be invented. */
+/**
+ * Maximum number of cached catalogs. A limit is needed because queries can name any datacenter, including invented
+ * ones.
+ */
 const MAX_CATALOGS = 128
 
 const nodes = z.array(
@@ -57,7 +60,7 @@ export class OtherCatalogs implements OtherCatalogReader {
     return loading
   }
 
-  /** Never rejects. */
+  /** Fetches a catalog and caches the result. A failure is cached too, so the promise never rejects. */
   async #load(datacenter: string): Promise<void> {
     let catalog: OtherCatalog
     try {

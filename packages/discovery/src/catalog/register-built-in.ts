@@ -1,4 +1,7 @@
-/** Registers the REST API and the gateway of this node as services, at the address where other machines reach them. Called by `agent/listeners/endpoints.ts`. */
+/**
+ * Registers the REST API and the gateway of this node as services, with the addresses at which other machines reach
+ * them.
+ */
 
 import type { PeerIdString } from '@quorate/client/api'
 import { listenOptions } from '@quorate/config'
@@ -10,19 +13,24 @@ import { nodeOf } from './snapshot.ts'
 export interface BuiltInComponents {
   readonly registry: Pick<ServiceRegistry, 'setOwn'>
   readonly agent: Pick<Agent, 'members'>
-  /** This node. */
+  /** The peer ID of this node. */
   readonly id: PeerIdString
-  /** Why the services do not work; undefined if they do. */
+  /** Returns the reason why the built-in services do not work at the moment, or undefined if they are healthy. */
   readonly failure: () => string | undefined
 }
 
-/** @param listeners - the multiaddrs on which each listens, with the actual ports */
+/**
+ * Tells the registry how to describe the built-in services of this node.
+ *
+ * @param listeners - the multiaddresses on which the REST API and the gateway listen, with the ports that were actually
+ *   bound
+ */
 export function registerBuiltIn(
   { registry, agent, id, failure }: BuiltInComponents,
   listeners: { readonly api: readonly string[]; readonly gateway: readonly string[] }
 ): void {
   const [api, gateway] = [overTcp(listeners.api), overTcp(listeners.gateway)]
-  // Without a gateway, the REST API can also send files.
+  // If the node has no gateway, the REST API is registered in its place, because it can also serve files.
   const services = Object.entries({ api, gateway: gateway.length > 0 ? gateway : api })
   registry.setOwn(() => {
     const member = agent.members().find((other) => other.id === id)
@@ -32,20 +40,27 @@ export function registerBuiltIn(
       const place = places.find(({ address }) => !isOnlyLocal(address)) ?? places[0]
       if (place === undefined) return []
       const service = { id: `quorate-${name}`, name, tags: [], meta: {}, ...place }
-      // The nodes of a cluster on loopback share one machine, so they reach each other's services.
+      // If the node itself has only local addresses, the whole cluster runs on one machine. The other nodes can then
+      // reach a service on loopback too.
       const isLocal = isOnlyLocal(place.address) && isForOthers(node)
       return [{ service, failure: failure(), isLocal }]
     })
   })
 }
 
-/** Clients of DNS and of Consul's API cannot use a Unix socket or libp2p. */
+/**
+ * Keeps only the TCP addresses, because programs that use DNS or Consul's API cannot connect to a Unix socket or over
+ * libp2p.
+ */
 const overTcp = (addresses: readonly string[]) =>
   addresses.filter((address) => /^\/ip[46]\/[^/]+\/tcp\/\d+$/.test(address)).map(listenOptions)
 
-/** The address of a service that listens on `host`. Empty: every address of the node. */
+/**
+ * Returns the address to publish for a service that listens on `host`. An empty result means that the service is
+ * reachable at every address of the node.
+ */
 function addressFor(host: string, { ip4, ip6, hostname }: NodeAddresses): string {
-  // A socket on `::` accepts IPv4 too, but one on 0.0.0.0 accepts no IPv6.
+  // A socket on `::` also accepts IPv4 connections, but a socket on 0.0.0.0 does not accept IPv6 connections.
   if (host === '::') return ''
   if (host !== '0.0.0.0') return host
   return ip6 === undefined ? '' : (ip4 ?? hostname ?? '127.0.0.1')

@@ -1,4 +1,7 @@
-/** Reads `services.json`, in which `registry.ts` stores what clients have registered. */
+/**
+ * Reads `services.json`, in which `registry.ts` stores the services and checks that callers have registered through
+ * Consul's HTTP API.
+ */
 
 import { readFile, rename } from 'node:fs/promises'
 import { errorMessage, type Logger } from '@quorate/base'
@@ -7,9 +10,10 @@ import type { Definitions } from '@quorate/config'
 const NOTHING: Definitions = { services: [], checks: [] }
 
 /**
- * A file with wrong content or a bad sector is renamed, and counts as empty.
+ * Reads the registered services and checks. If the file has invalid content or a bad sector, it is renamed to
+ * `*.damaged` and treated as empty.
  *
- * @throws {Error} if the system does not let this process read the file. It stays as it is then
+ * @throws {Error} if reading fails for another reason, such as a missing permission. The file is then left untouched
  */
 export async function readRegistered(file: string, logger: Logger): Promise<Definitions> {
   try {
@@ -31,7 +35,10 @@ export async function readRegistered(file: string, logger: Logger): Promise<Defi
   }
 }
 
-/** The file has no checksum, so damage may leave valid JSON. This checks the members without which the registry cannot run. */
+/**
+ * Checks the fields that the registry cannot run without. The file has no checksum, so a damaged file may still be
+ * valid JSON.
+ */
 function isWhole(read: Definitions | null): read is Definitions {
   const areChecks = (checks: Definitions['checks']): boolean =>
     Array.isArray(checks) &&

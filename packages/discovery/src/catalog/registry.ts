@@ -1,8 +1,9 @@
 /**
- * The services and checks of this node, from the configuration and from clients of Consul's HTTP API, and the runs of the checks. `informers/services.ts`
- * sends them to the other nodes.
+ * Manages the services of this node, and runs their health checks. Definitions come from the configuration and from
+ * callers of Consul's HTTP API. The service's `cluster/monitor/informers/services.ts` publishes them to the other
+ * nodes.
  *
- * What clients register is written to a file, so that it is there again after a restart.
+ * The definitions that callers register are written to a file, so that they survive a restart.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -22,30 +23,36 @@ import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts
 import { readRegistered } from './registered-file.ts'
 import { RunningCheck } from './running-check.ts'
 
-/** Limit of all definitions, because each node knows the services of all others. */
+/**
+ * Maximum total size of this node's definitions and metadata, as JSON. The limit is low because every node keeps the
+ * services of all other nodes.
+ */
 const MAX_DEFINED_CHARACTERS = 32 * 1024
 const OWN_INTERVAL_MS = 1_000
 
-/** A service of the node itself, such as its REST API. */
+/** A built-in service of this node, such as its REST API. */
 export interface OwnService {
   readonly service: Service
-  /** Why it does not work; undefined if it does. */
+  /** The reason why the service does not work, or undefined if it is healthy. */
   readonly failure: string | undefined
-  /** Whether only this machine can reach it. The other nodes do not list it then. */
+  /** Whether only this machine can reach the service. Such a service is not published to the other nodes. */
   readonly isLocal: boolean
 }
 
 export interface RegistryInit {
-  /** From the configuration. */
+  /** The services and checks that the configuration defines. */
   readonly configured: Definitions
-  /** Published together with the services. */
+  /** The metadata of this node, which is published together with its services. */
   readonly nodeMeta?: Readonly<Record<string, string>>
-  /** Has what clients registered. */
+  /** The path of the file that stores the definitions that callers have registered. */
   readonly file: string
   readonly logger: Logger
 }
 
-/** The methods that change the registry throw a {@link RegistryError} if they refuse the change. */
+/**
+ * The services and checks of this node. The methods that change them throw a {@link RegistryError} if they refuse the
+ * change.
+ */
 export class ServiceRegistry implements Startable {
   readonly #init: RegistryInit
   #configured: Definitions
@@ -63,7 +70,11 @@ export class ServiceRegistry implements Startable {
     this.#configured = init.configured
   }
 
-  /** @throws {Error} if the file cannot be opened. It stays as it is then */
+  /**
+   * Loads the registered definitions from the file, and starts all checks.
+   *
+   * @throws {Error} if the file exists but cannot be opened. The file is then left untouched
+   */
   async start(): Promise<void> {
     this.#registered = await readRegistered(this.#init.file, this.#init.logger)
     const size = this.#size(this.#registered)
@@ -80,12 +91,16 @@ export class ServiceRegistry implements Startable {
     await this.#writing.idle()
   }
 
-  /** What runs on this node. The same object until something changes. */
+  /**
+   * Returns the services of this node and the current status of its checks. Returns the same object until something
+   * changes.
+   */
   current(): NodeServices {
     if (this.#current !== undefined) return this.#current
     const { nodeMeta = {} } = this.#init
     const services = [...this.#services(), ...this.#own].map(({ service }) => service)
-    // A service in maintenance may have been removed from the configuration.
+    // A maintenance check can outlive its service, if the service was removed from the configuration. Such a check is
+    // hidden.
     const isShown = (check: Check): boolean =>
       !isMaintenance(check) || check.serviceId === '' || services.some(({ id }) => id === check.serviceId)
     const checks = [...this.#running.values()].map((check) => check.current()).filter(isShown)
@@ -97,7 +112,10 @@ export class ServiceRegistry implements Startable {
     return this.#current
   }
 
-  /** What the other nodes are told. */
+  /**
+   * Returns what this node publishes to the other nodes. It omits the built-in services that only this machine can
+   * reach.
+   */
   published(): NodeServices {
     const hidden = new Set(this.#own.filter(({ isLocal }) => isLocal).map(({ service }) => service.id))
     const { services, checks, ...rest } = this.current()
@@ -108,7 +126,7 @@ export class ServiceRegistry implements Startable {
     }
   }
 
-  /** What clients have registered. */
+  /** Returns the definitions that callers have registered, without the definitions from the configuration. */
   registered(): Definitions {
     return this.#registered
   }
@@ -122,7 +140,12 @@ export class ServiceRegistry implements Startable {
     this.#listeners.add(listener)
   }
 
-  /** @param describe - asked again each second, because the state and the addresses of the node change */
+  /**
+   * Sets the source of the built-in services.
+   *
+   * @param describe - returns the built-in services. It is called every second, because the node's health and addresses
+   *   can change
+   */
   setOwn(describe: () => readonly OwnService[]): void {
     const update = (): void => {
       const own = describe()
@@ -135,13 +158,15 @@ export class ServiceRegistry implements Startable {
     update()
   }
 
-  /** Replaces the definitions of the configuration. Checks that have not changed keep their status. */
+  /**
+   * Replaces the definitions that come from the configuration. A check whose definition is unchanged keeps its status.
+   */
   configure(configured: Definitions): void {
     this.#configured = configured
     if (this.#isStarted) this.#update()
   }
 
-  /** Replaces the service with the same ID. Resolves when it is on disk. */
+  /** Registers a service, replacing any registered service with the same ID. Resolves when the change is on disk. */
   async register(definition: ServiceDefinition): Promise<void> {
     const { id } = definition.service
     await this.#store(({ services, checks }) => ({
@@ -179,12 +204,15 @@ export class ServiceRegistry implements Startable {
     })
   }
 
-  /** Makes a service critical, or with an empty ID the node, until `endMaintenance`. Resolves when it is on disk. */
+  /**
+   * Marks a service as critical until `endMaintenance` is called. An empty `serviceId` marks the whole node. Resolves
+   * when the change is on disk.
+   */
   async startMaintenance(serviceId: string, reason: string): Promise<void> {
     const check = maintenanceCheck(serviceId, reason)
     await this.#store((registered) => {
       this.#expectService(serviceId)
-      // As in Consul, the first reason stays.
+      // As in Consul, starting maintenance a second time does not replace the original reason.
       if (registered.checks.some(({ id }) => id === check.id)) return registered
       return { ...registered, checks: [...registered.checks, check] }
     })
@@ -199,7 +227,11 @@ export class ServiceRegistry implements Startable {
     if (id !== '' && !this.current().services.some((service) => service.id === id)) throw this.#notRegistered(id)
   }
 
-  /** A service reports its own status. @throws {RegistryError} if there is no such check with a `ttl` */
+  /**
+   * Records the status that a service reports for its own TTL check.
+   *
+   * @throws {RegistryError} if the check does not exist, or has no `ttl`
+   */
   report(id: string, status: CheckStatus, output: string): void {
     const check = this.#running.get(id)
     if (check === undefined) throw unknownCheck(id)
@@ -216,20 +248,24 @@ export class ServiceRegistry implements Startable {
     )
   }
 
-  /** Those of the configuration win over those of clients. */
+  /** Returns the configured and the registered services. If both have the same ID, the configured service wins. */
   #services(): readonly ServiceDefinition[] {
     const { services } = this.#configured
     const ids = new Set(services.map(({ service }) => service.id))
     return [...services, ...this.#registered.services.filter(({ service }) => !ids.has(service.id))]
   }
 
-  /** One change after the other, each on disk before it has an effect. */
+  /**
+   * Applies a change to the registered definitions. Changes run one at a time, and each is written to disk before it
+   * takes effect.
+   */
   async #store(change: (registered: Definitions) => Definitions): Promise<void> {
     await this.#writing.run(async () => {
       if (!this.#isStarted) throw new RegistryError('invalid', 'this node is starting or stopping')
       const next = change(this.#registered)
       const size = this.#size(next)
-      // The configuration may have grown past the limit, and removing a service must still work then.
+      // A change that does not increase the size is always allowed. The configuration may have grown past the limit,
+      // and it must still be possible to remove a service then.
       if (size > MAX_DEFINED_CHARACTERS && size > this.#size(this.#registered))
         throw new RegistryError('invalid', tooLarge(size))
       await replaceFile(this.#init.file, `${JSON.stringify(next)}\n`, { mode: 0o600 })
@@ -243,7 +279,10 @@ export class ServiceRegistry implements Startable {
     return JSON.stringify([registered, services, checks, this.#init.nodeMeta]).length
   }
 
-  /** Starts the checks that are new, and stops those that are gone. */
+  /**
+   * Makes the running checks match the definitions. New checks are started, removed checks are stopped, and changed
+   * checks are restarted.
+   */
   #update(): void {
     const wanted = new Map(
       [...this.#services().flatMap(({ checks }) => checks), ...this.#configured.checks, ...this.#registered.checks].map(

@@ -1,8 +1,10 @@
 /**
- * Numbers the changes of the catalog, so that clients can wait for the next one. Used by Consul's HTTP API.
+ * Assigns an index to each change of the catalog, so that callers of Consul's HTTP API can wait for the next change (a
+ * blocking query).
  *
- * The catalog is made from what this node knows at the moment, so nothing tells when it changes. It is compared with its last state when a client asks,
- * and ten times a second while one waits.
+ * The catalog is computed on demand, and emits no event when it changes. Changes are therefore detected by comparing
+ * the catalog with its previous state. This happens on every request, and ten times per second while any request is
+ * waiting.
  */
 
 import { Wakeup } from '@quorate/base'
@@ -29,10 +31,13 @@ export class Revisions {
   }
 
   /**
-   * The number of the last change. It is the time of the change in milliseconds, so that it also grows when this node restarts, and is similar on all
-   * nodes. Every call may find the change for which others wait, so it ends their wait.
+   * Compares the catalog with its previous state, and returns the index of the most recent change. If this call detects
+   * a change, it wakes all waiting requests.
    *
-   * @param snapshot - the current one
+   * The index is the time at which the change was detected, in milliseconds since 1970. It therefore keeps growing
+   * across restarts of this node, and is similar on all nodes.
+   *
+   * @param snapshot - the current snapshot of the catalog
    */
   index({ nodes }: Pick<CatalogSnapshot, 'nodes'> = this.#catalog.read()): number {
     const before = this.#index
@@ -53,12 +58,12 @@ export class Revisions {
     return this.#index
   }
 
-  /** When a node appeared and changed last, in the numbers of `index`. */
+  /** Returns the indexes at which a node first appeared in the catalog and at which it last changed. */
   of(node: PeerIdString): Revision {
     return this.#nodes.get(node) ?? { created: this.#index, modified: this.#index }
   }
 
-  /** Number of callers of `changed` that wait. */
+  /** Returns the number of calls of `changed` that are currently waiting. */
   waitingCount(): number {
     return this.#waiting.size
   }

@@ -9,7 +9,7 @@ import type { CheckStatus, Probe } from '@quorate/config'
 type HttpProbe = Extract<Probe, { type: 'http' }>
 type TcpProbe = Extract<Probe, { type: 'tcp' }>
 
-/** As many as Consul follows. */
+/** Maximum number of redirects that an HTTP check follows. Consul has the same limit. */
 const MAX_REDIRECTS = 10
 const redirectCodes = new Set([301, 302, 303, 307, 308])
 
@@ -18,7 +18,7 @@ export interface ProbeResult {
   readonly output: string
 }
 
-/** Never rejects: an error is a critical result. */
+/** Runs a probe once. The promise never rejects, because any error is returned as a critical result. */
 export async function runProbe(probe: HttpProbe | TcpProbe, stopping: AbortSignal): Promise<ProbeResult> {
   const timeout = AbortSignal.timeout(probe.timeoutMs)
   const signal = AbortSignal.any([stopping, timeout])
@@ -57,16 +57,19 @@ function redirected(probe: HttpProbe, url: URL, statusCode: number): HttpProbe {
     ...probe,
     url: url.href,
     ...(statusCode < 307 && probe.method !== 'HEAD' && { method: 'GET', body: '' }),
-    // The headers may have a password, which is not for another host.
+    // The configured headers may contain credentials, so they are not sent to a different host.
     ...(url.hostname !== new URL(probe.url).hostname && { headers: {}, serverName: '' })
   }
 }
 
-/** The body is not read: it may be large, and the output of a check is shown to all members. */
+/**
+ * Sends one request, and resolves when the response headers arrive. The body is discarded, because it may be large and
+ * because the output of a check is visible to all members.
+ */
 async function send(probe: HttpProbe, signal: AbortSignal): Promise<IncomingMessage> {
   const { url, method, body, skipVerify, serverName = '' } = probe
   const request = /^https:/i.test(url) ? (await import('node:https')).request : httpRequest
-  // Node.js takes `Host` only as a single text.
+  // Node.js accepts the `Host` header only as a string, not as a list.
   const headers = Object.entries(probe.headers).map(([name, list]) => [name, list.length === 1 ? list[0] : list])
   const options = {
     method,

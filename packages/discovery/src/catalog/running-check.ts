@@ -1,4 +1,7 @@
-/** Keeps the status of one check: runs its probe again and again, or expects the reports of its service. Created by `registry.ts`. */
+/**
+ * Tracks the status of one health check. An HTTP or TCP check runs its probe periodically. A TTL check waits for its
+ * service to report, and becomes critical if no report arrives in time.
+ */
 
 import type { Check, CheckDefinition, CheckStatus } from '@quorate/config'
 import { type ProbeResult, runProbe } from './run-probe.ts'
@@ -7,9 +10,13 @@ const MAX_OUTPUT_CHARACTERS = 200
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export interface CheckListeners {
-  /** @param isNew - whether the status has changed, and not only the output */
+  /**
+   * Called after each result that the check records.
+   *
+   * @param isNew - true if the status has changed, and false if at most the output has changed
+   */
   onResult(check: Check, isNew: boolean): void
-  /** The check was critical for `deregisterAfterMs`. Called again with each further critical result. */
+  /** Called when the check has been critical for `deregisterAfterMs`, and again after each further critical result. */
   onCriticalTooLong(): void
 }
 
@@ -19,7 +26,10 @@ export class RunningCheck {
   readonly #stopping = new AbortController()
   #status: CheckStatus
   #output = ''
-  /** Results in a row. They begin above every threshold, because as in Consul the first result counts at once. */
+  /**
+   * The numbers of consecutive successes and failures. Both start at infinity, so that the first result sets the status
+   * immediately, as in Consul.
+   */
   #successes = Infinity
   #failures = Infinity
   #criticalSinceMs: number | undefined
@@ -48,7 +58,11 @@ export class RunningCheck {
     return { id, name, status: this.#status, notes, output: this.#output, serviceId }
   }
 
-  /** @returns false if the check has no `ttl`, and so takes no reports */
+  /**
+   * Records a status that the service has reported, and restarts the TTL timer.
+   *
+   * @returns false if this is not a TTL check, in which case the report is ignored
+   */
   report(result: ProbeResult): boolean {
     const { probe } = this.definition
     if (probe.type !== 'ttl') return false
@@ -71,7 +85,11 @@ export class RunningCheck {
     if (status !== undefined) this.#set({ ...result, status })
   }
 
-  /** @returns the status after this result; undefined while too few results in a row agree. As in Consul, a warning counts as a success */
+  /**
+   * Counts a result towards the thresholds of the check. As in Consul, a warning is counted as a success.
+   *
+   * @returns the new status, or undefined if too few consecutive results agree to change it
+   */
   #count(status: CheckStatus): CheckStatus | undefined {
     const { passing = 0, warning = 0, critical = 0 } = this.definition.thresholds ?? {}
     if (status !== 'critical') {
@@ -100,7 +118,7 @@ export class RunningCheck {
     }
     this.#criticalSinceMs ??= performance.now()
     const leftMs = Math.max(this.#criticalSinceMs + deregisterAfterMs - performance.now(), 0)
-    // A longer time is looked at again with the next result.
+    // A timer cannot run for this long. The remaining time is computed again when the next result arrives.
     if (leftMs > MAX_TIMER_MS) return
     this.#criticalTimer = setTimeout(() => this.#listeners.onCriticalTooLong(), leftMs).unref()
   }

@@ -1,4 +1,7 @@
-/** Writes what clients have registered on this node in the JSON of Consul, for a backup. A restore reads it as it reads any other registration. */
+/**
+ * Saves and restores the services and checks that callers have registered on this node, for backups. They are saved in
+ * Consul's JSON format, so that a restore can parse them like any other registration.
+ */
 
 import { errorMessage } from '@quorate/base'
 import { type CheckDefinition, type Probe, readCheck, readService, type ServiceDefinition } from '@quorate/config'
@@ -38,7 +41,10 @@ export function savedServicesOf(
   }
 }
 
-/** Consul ignores the case and the underscores of keys, so those of a service need no translation. */
+/**
+ * The parser of definitions ignores case and underscores in keys, so the properties of a `Service` can be saved under
+ * their own names.
+ */
 const writeService = ({ service, checks }: ServiceDefinition) => ({ ...service, checks: checks.map(writeCheck) })
 
 const writeCheck = (check: CheckDefinition) => ({

@@ -1,53 +1,71 @@
-/** The catalog at one moment: its nodes with their services and checks, and how they are derived from the members. */
+/**
+ * Builds a snapshot of the catalog from the members of the cluster. A snapshot lists the nodes at one moment, with
+ * their services and checks.
+ */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from '@quorate/config'
 import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
 
-/** A member with one address of each family, and what runs on it. */
+/** A member as the catalog shows it, with its services and checks, and with at most one IPv4 and one IPv6 address. */
 export interface CatalogNode
   extends Pick<GroupMember, 'id' | 'name' | 'datacenter' | 'role' | 'status' | 'tags'>,
     NodeServices {
   readonly ip4?: string | undefined
   readonly ip6?: string | undefined
-  /** Set if `ip6` is the best address of the node. */
+  /** True if the node's preferred address is `ip6`. */
   readonly prefersIp6?: boolean
-  /** The name of a node that announces a DNS name in place of addresses. */
+  /** The DNS name that the node announces, if it announces a name instead of an IP address. */
   readonly hostname?: string | undefined
-  /** Of the cluster network; 0 while the address is unknown. */
+  /** The node's port in the cluster network, or 0 while its address is unknown. */
   readonly port: number
 }
 
 export interface ServiceInstance {
   readonly node: CatalogNode
   readonly service: Service
-  /** Those of the service and of its node. */
+  /** The checks of the service itself, and the checks of the node on which it runs. */
   readonly checks: readonly Check[]
-  /** The worst of the checks. */
+  /** The worst status among `checks`. */
   readonly status: CheckStatus
 }
 
 export interface CatalogSnapshot {
   readonly self: CatalogNode | undefined
-  /** Sorted by name. Nodes that have left are among them. Their services are as published: pass a node through `listed` before you list these. */
+  /**
+   * All nodes, sorted by name, including nodes that have left. Their services are exactly as published, so pass a node
+   * through `listed` before showing its services in a listing.
+   */
   readonly nodes: readonly CatalogNode[]
-  /** By their name in lower case. */
+  /** The nodes, indexed by their name in lower case. */
   readonly named: ReadonlyMap<string, CatalogNode>
-  /** By the name of the service in lower case. Nodes that have left have none. */
+  /**
+   * The instances of each service, indexed by the service's name in lower case. Services on nodes that have left are
+   * omitted.
+   */
   readonly services: ReadonlyMap<string, readonly ServiceInstance[]>
 }
 
-/** @param nodes - sorted by name */
+/**
+ * Builds a snapshot with its indexes.
+ *
+ * @param nodes - must be sorted by name
+ * @param self - the peer ID of this node
+ */
 export const snapshotOf = (nodes: readonly CatalogNode[], self: PeerIdString): CatalogSnapshot => ({
   self: nodes.find(({ id }) => id === self),
   nodes,
-  // Of nodes with the same name, the one that is alive, or else the one that has failed.
+  // If several nodes have the same name, a live node wins over a failed node, and a failed node over a node that has
+  // left.
   named: new Map(nodes.toSorted(leftFirst).map((node) => [node.name.toLowerCase(), node])),
   services: instancesOf(nodes)
 })
 
-/** The catalog as other datacenters get it: with the addresses at which they reach the nodes (`cluster.wan.advertise`). */
+/**
+ * Returns the catalog as it is shown to other datacenters. A node that sets `cluster.wan.advertise` appears with that
+ * address instead of its internal address.
+ */
 export function seenFromOutside(catalog: CatalogSnapshot): CatalogSnapshot {
   const nodes = catalog.nodes.map((inside) => {
     const node = withoutLocal(inside)
@@ -90,7 +108,8 @@ function instancesOf(nodes: readonly CatalogNode[]): ReadonlyMap<string, readonl
     for (const service of shown.services) addInstance(services, shown, service)
     for (const service of node.services) if (isBuiltIn(service)) addInstance(builtIn, node, service)
   }
-  // `api` and `gateway` are those of the peers, unless a service of a user has that name.
+  // The names `api` and `gateway` resolve to the built-in services of the peers, unless a user has registered a service
+  // with the same name.
   return new Map([...builtIn, ...services])
 }
 
@@ -106,11 +125,12 @@ function addInstance(services: Map<string, ServiceInstance[]>, node: CatalogNode
 export const worstStatus = (checks: readonly Check[]): CheckStatus =>
   checkStatuses.findLast((status) => checks.some((check) => check.status === status)) ?? 'passing'
 
+/** Builds the catalog entry of a member from what gossip knows about it and from the services that it has published. */
 export function nodeOf(member: GroupMember, on: NodeServices = { services: [], checks: [] }): CatalogNode {
   const { id, name, datacenter, role, status, tags } = member
   const all = member.addresses.map(hostAndPort)
   const forOthers = all.filter(({ host }) => !isOnlyLocal(host))
-  // The best one is first.
+  // A member lists its preferred address first.
   const addresses = forOthers.length > 0 ? forOthers : all
   const hosts = addresses.map(({ host }) => host)
   const port = addresses[0]?.port ?? 0
@@ -132,10 +152,10 @@ export function nodeOf(member: GroupMember, on: NodeServices = { services: [], c
   }
 }
 
-/** The service that the servers are themselves, with the name that it has in Consul. */
+/** Every server appears as an instance of the service `consul`, as in Consul. */
 const SERVER: Service = { id: 'consul', name: 'consul', tags: [], meta: {}, address: '', port: 0 }
 
-/** The check that each node has, with the name that it has in Consul. */
+/** The check that reports whether gossip sees a node as alive. Every node has it, under the same name as in Consul. */
 const ALIVE: Check = {
   id: 'serfHealth',
   name: 'Serf Health Status',
@@ -146,7 +166,7 @@ const ALIVE: Check = {
 }
 const DEAD: Check = { ...ALIVE, status: 'critical', output: 'Agent not live or unreachable' }
 
-/** `/ip4/10.0.0.1/tcp/9096` and the like. */
+/** Extracts the host and the port from a multiaddress such as `/ip4/10.0.0.1/tcp/9096`. */
 function hostAndPort(address: string): { readonly host: string; readonly port: number } {
   const [, , host = '', , port] = address.split('/')
   return { host, port: Number(port) || 0 }

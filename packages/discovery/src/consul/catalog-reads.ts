@@ -1,6 +1,6 @@
 /**
- * Reads of the catalog with the parameters that all such routes share: consistency (`stale`, `consistent`), datacenter (`dc`), and waiting for a change
- * (`index`, `wait`).
+ * Implements the query parameters that all routes for reading the catalog share. `stale` and `consistent` choose the
+ * consistency. `index` and `wait` make a blocking query, which waits until the result changes.
  *
  * @see https://developer.hashicorp.com/consul/api-docs/features/blocking
  */
@@ -12,12 +12,15 @@ import type { Revisions } from '../catalog/revisions.ts'
 import { type CatalogSnapshot, seenFromOutside } from '../catalog/snapshot.ts'
 import type { ConsulApiComponents, ConsulCall } from './context.ts'
 
-/** Fewer than there may be connections, so that other requests are answered. */
+/**
+ * Maximum number of blocking queries that wait at the same time. It is below the connection limit, so that other
+ * requests can still be answered.
+ */
 const MAX_WAITING = 400
 const DEFAULT_WAIT_MS = 5 * 60_000
 const MAX_WAIT_MS = 10 * 60_000
 
-/** What the routes share. */
+/** The dependencies that all routes of Consul's API receive. */
 export interface ConsulContext extends ConsulApiComponents {
   readonly revisions: Revisions
   readonly reads: CatalogReads
@@ -25,7 +28,7 @@ export interface ConsulContext extends ConsulApiComponents {
 
 export class CatalogReads {
   readonly #parts: ConsulApiComponents & { readonly revisions: Revisions }
-  /** When this node last knew a leader. */
+  /** The last time at which a read found that this node knew a leader. */
   #leaderSeenMs = performance.now()
 
   constructor(parts: ConsulApiComponents & { readonly revisions: Revisions }) {
@@ -33,8 +36,11 @@ export class CatalogReads {
   }
 
   /**
-   * @param select - makes the answer from the catalog
-   * @throws {ApiError} if a parameter is invalid, or a leader is needed and there is none
+   * Answers a read of the catalog, and sets Consul's response headers. A blocking query first waits for its result to
+   * change.
+   *
+   * @param select - computes the response body from a snapshot of the catalog
+   * @throws {ApiError} if a parameter is invalid, or if the read needs a leader and there is none
    */
   async read(call: ConsulCall, select: (catalog: CatalogSnapshot) => unknown): Promise<unknown> {
     const { query, signal } = call
@@ -44,7 +50,8 @@ export class CatalogReads {
 
     const { catalog, revisions } = this.#parts
     await catalog.refresh()
-    // Both from one snapshot. Otherwise a change could be in the first answer to compare with, and never end the wait.
+    // The index and the value must come from the same snapshot. Otherwise the value could already include a change that
+    // the index does not, and the query would keep waiting for a change that has already happened.
     const result = (): { index: number; value: unknown } => {
       const snapshot = catalog.read()
       const index = revisions.index(snapshot)
@@ -91,14 +98,14 @@ export class CatalogReads {
   }
 }
 
-/** Undefined for a request that does not wait. */
+/** Parses the parameters of a blocking query. Returns undefined if the request is not a blocking query. */
 function waitOf(query: URLSearchParams): { readonly index: number; readonly waitMs: number } | undefined {
   const [index, wait] = [query.get('index') ?? '', query.get('wait') ?? '']
   if (!/^\d{0,20}$/.test(index)) throw badRequest('Invalid index')
   const waitMs = wait === '' ? DEFAULT_WAIT_MS : orUndefined(() => Math.min(parseDuration(wait), MAX_WAIT_MS))
   if (waitMs === undefined || waitMs < 0) throw badRequest('Invalid wait time')
   if (Number(index) === 0) return undefined
-  // Waiting requests do not all end at the same time.
+  // Random jitter of up to a sixteenth keeps the waiting requests from all timing out at the same moment.
   return { index: Number(index), waitMs: Math.ceil(waitMs + (Math.random() * waitMs) / 16) }
 }
 

@@ -1,8 +1,9 @@
 /**
- * Consul's HTTP API: registers its routes on an `HttpListener`, which applies the same rules for web pages, host names and passwords as for the REST API.
- * Created by `agent/listeners/discovery.ts`.
+ * Serves Consul's HTTP API. The routes are registered on an `HttpListener`, which applies the same checks of origin,
+ * host name and credentials as for the REST API.
  *
- * The routes, parameters, headers and error texts are Consul's, so that its clients need no change. `unsupported.ts` lists what Quorate lacks.
+ * The routes, parameters, headers and error texts are the same as in Consul, so that programs written for Consul work
+ * unchanged. `unsupported.ts` lists the parts of the API that Quorate lacks.
  *
  * @see https://developer.hashicorp.com/consul/api-docs
  */
@@ -42,7 +43,7 @@ import { registrationRoutes } from './routes/registration.ts'
 import { statusRoutes } from './routes/status.ts'
 import { unsupported } from './unsupported.ts'
 
-/** For each address. Each request that waits for a change takes one. */
+/** Maximum number of connections for each listen address. Each blocking query occupies a connection while it waits. */
 const MAX_CONNECTIONS = 512
 
 export function createConsulApi(parts: ConsulApiComponents & Gated, section: HttpApiSection): HttpListener {
@@ -74,20 +75,29 @@ export function createConsulApi(parts: ConsulApiComponents & Gated, section: Htt
   return new HttpListener(endpoint, section, parts.logger, MAX_CONNECTIONS)
 }
 
-/** As in the REST API, only an administrator may read the log. The route decides, because a path can be spelled in several ways. */
+/**
+ * Returns the role that a request needs. As in the REST API, reading the log needs `admin`. The check uses the matched
+ * route instead of the URL, because a path can be spelled in several ways.
+ */
 const roleFor = ({ method, routeOptions }: FastifyRequest): AccessRole =>
   (method === 'GET' || method === 'HEAD') && routeOptions.url !== '/v1/agent/monitor' ? 'read' : 'admin'
 
-/** The removal of a server moves its pins. So it needs the pinset, and ends with the role of this node. */
+/**
+ * Whether a request removes a server, which is the only `DELETE` route. A removal moves the server's pins. It therefore
+ * needs the pinset, and is cancelled when this node stops running in its current role.
+ */
 const isRemoval = ({ method }: { readonly method?: string | undefined }): boolean => method === 'DELETE'
 
-/** The routes of the agent need no cluster, except those that change its voters. */
+/**
+ * Returns the phase that the node's startup must have reached before a request can be answered. The `/v1/agent/` routes
+ * work without a cluster, except `leave` and `force-leave`, which change the voters.
+ */
 function needOf(request: IncomingMessage): StartPhase {
   if (isRemoval(request)) return 'pinset'
   return /^\/v1\/agent\/(?!leave|force-leave)/.test(request.url ?? '') ? 'network' : 'catalog'
 }
 
-/** Errors are plain text, because clients show them as they are. */
+/** Formats an error as plain text, because Consul's tools print the body unchanged. */
 function errorResponse(error: unknown): ErrorResponse {
   const status = error instanceof ApiError ? error.status : 500
   return {
@@ -103,7 +113,7 @@ function register(
   routes: ConsulRoutes,
   signalOf: (request: FastifyRequest, reply: FastifyReply) => AbortSignal
 ): void {
-  // Clients send JSON, and `curl` says that it is a form.
+  // Every body is read as text, whatever its content type, because `curl` labels JSON as form data by default.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
   for (const [key, route] of Object.entries(routes)) {
@@ -120,7 +130,10 @@ function register(
   }
 }
 
-/** Answers a request with `?dc=NAME` by asking that datacenter. Without a route here, it might reach another API there. */
+/**
+ * Forwards a request with `?dc=NAME` to that datacenter. A request that matches no route here is not forwarded, because
+ * it might reach a different API there.
+ */
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   const { raw } = request
   const name = request.is404 ? undefined : otherDatacenter(datacenters, raw.url)
@@ -157,7 +170,7 @@ async function answer(
     setHeader: (name, value) => void reply.header(name, value),
     setStatus: (status) => void reply.code(status)
   })
-  // It may have waited minutes for a change.
+  // A blocking query may have waited for minutes, so the caller may have lost its access in the meantime.
   if (query.has('index')) checkStillAdmitted(senderOf(request.raw))
   if (value === undefined) return reply.send()
   if (value instanceof TextStream) return await stream(value, request, reply)
@@ -167,10 +180,10 @@ async function answer(
 }
 
 async function stream({ parts }: TextStream, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
-  // `X-Accel-Buffering` tells nginx to pass each line on at once.
+  // `X-Accel-Buffering` tells nginx to forward each line immediately instead of buffering it.
   reply.headers({ 'Content-Type': 'text/plain; charset=utf-8', 'X-Accel-Buffering': 'no' }).hijack()
   reply.raw.writeHead(200, reply.getHeaders() as OutgoingHttpHeaders).flushHeaders()
-  // A failure closes the connection, which tells the client that the answer is incomplete.
+  // After a failure the connection is destroyed, so that the caller can tell that the response is incomplete.
   await pipeline(whileAdmitted(senderOf(request.raw), parts), reply.raw).catch(() => reply.raw.destroy())
   return reply
 }

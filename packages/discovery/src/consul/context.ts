@@ -1,4 +1,4 @@
-/** What the routes of Consul's HTTP API get and return. */
+/** The types that the routes of Consul's HTTP API share: their dependencies, their requests and their results. */
 
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
@@ -12,7 +12,7 @@ export interface ConsulApiComponents {
   readonly registry: ServiceRegistry
   readonly pins: Pick<Pins, 'refresh'>
   readonly peer: { readonly peers: Pick<PeersApi, 'raft' | 'remove'> }
-  /** Undefined on a client, and on a server whose consensus does not run. */
+  /** Returns this server's Raft state. Returns undefined on a client, and on a server on which Raft is not running. */
   readonly ownRaft: () => OwnRaftState | undefined
   readonly leader: () => PeerIdString | undefined
   readonly version: string
@@ -20,28 +20,31 @@ export interface ConsulApiComponents {
   readonly logger: Logger
 }
 
-/** A request, as a route gets it. */
+/** A request in the form in which a route receives it. */
 export interface ConsulCall {
   readonly params: Readonly<Record<string, string | undefined>>
   readonly query: URLSearchParams
-  /** The text of the body; empty without one. */
+  /** The request body as text. Empty if the request has no body. */
   readonly body: string
-  /** The header `Accept`; empty without one. */
+  /** The value of the `Accept` header. Empty if the header is missing. */
   readonly accept: string
-  /** Whether it comes from another datacenter. */
+  /** Whether the request was forwarded by another datacenter. */
   readonly isFromOutside: boolean
-  /** Aborts when the client disconnects or the node stops. */
+  /** Aborts when the caller disconnects or the node stops. */
   readonly signal: AbortSignal
   setHeader(name: string, value: string): void
-  /** For an answer whose status is not 200, and that is no error. */
+  /** Sets a status other than 200 for a normal response. To report an error, throw an `ApiError` instead. */
   setStatus(status: number): void
 }
 
-/** Answers with the JSON of what the function returns; undefined: with an empty body. Bytes are sent as they are, and the route sets their type. */
+/**
+ * Handles one route. The result is sent as JSON, with three exceptions. Undefined gives an empty body. A `Uint8Array`
+ * is sent unchanged, and the route must set its content type. A `TextStream` is streamed.
+ */
 export type ConsulRoute = (call: ConsulCall) => Promise<unknown>
 export type ConsulRoutes = Readonly<Record<`${'GET' | 'PUT' | 'DELETE'} /v1/${string}`, ConsulRoute>>
 
-/** An answer of plain text that is sent as it comes, and only as fast as the client reads. */
+/** A plain-text response that is streamed as it is produced, and only as fast as the caller reads it. */
 export class TextStream {
   readonly parts: AsyncIterable<string>
 
@@ -50,5 +53,8 @@ export class TextStream {
   }
 }
 
-/** Consul answers most failures with this status. The code keeps them out of the log, because they are no faults of this node. */
+/**
+ * Creates an error with status 500, which Consul uses for most failures. The code `peer-unreachable` keeps the error
+ * out of the log, because such a failure is not a fault of this node.
+ */
 export const failure = (message: string): ApiError => new ApiError('peer-unreachable', message, { status: 500 })

@@ -1,4 +1,7 @@
-/** Writes the catalog as the JSON of Consul's HTTP API. Keys that Consul has for features that Quorate lacks are left out, unless clients need them. */
+/**
+ * Converts nodes, services and checks to the JSON of Consul's HTTP API. Keys for features that Quorate lacks are
+ * omitted, unless Consul's tools and libraries need them.
+ */
 
 import { createHash } from 'node:crypto'
 import { isIP, isIPv4 } from 'node:net'
@@ -6,11 +9,11 @@ import { type Check, DEFAULT_WEIGHTS, type Service } from '@quorate/config'
 import type { Revision, Revisions } from '../catalog/revisions.ts'
 import { type CatalogNode, nodeMeta, type ServiceInstance } from '../catalog/snapshot.ts'
 
-/** The version of the protocol by which members find each other. */
+/** The version of the gossip protocol that is reported for every member. */
 const PROTOCOL = 1
 const memberStatus = { alive: 1, left: 3, failed: 4 } as const
 
-/** An ID in the form of Consul's, made from the peer ID. */
+/** Derives a stable UUID from the peer ID, because Consul's node IDs are UUIDs. */
 export function nodeId(node: CatalogNode): string {
   const hash = createHash('sha256').update(node.id).digest()
   hash[6] = (hash[6]! & 0x0f) | 0x80
@@ -21,7 +24,9 @@ export function nodeId(node: CatalogNode): string {
 export const addressOf = ({ ip4, ip6, prefersIp6, hostname }: CatalogNode): string =>
   (prefersIp6 === true ? ip6 : undefined) ?? ip4 ?? ip6 ?? hostname ?? ''
 
-/** Host and port of the cluster network; empty while unknown. */
+/**
+ * Returns the node's address in the cluster network as `host:port`, or an empty string while the address is unknown.
+ */
 export function hostAndPort(node: CatalogNode): string {
   const address = addressOf(node)
   return address === '' ? '' : `${address.includes(':') ? `[${address}]` : address}:${node.port}`
@@ -71,7 +76,10 @@ export const memberJson = (node: CatalogNode) => ({
 
 const weightsJson = ({ weights = DEFAULT_WEIGHTS }: Service) => ({ Passing: weights.passing, Warning: weights.warning })
 
-/** Consul adds two for a service that has an IP address of its own. Undefined if there are none, so that the key is left out. */
+/**
+ * Returns the tagged addresses of a service. As in Consul, a service with its own IP address also gets a `lan_` and a
+ * `wan_` entry for that address. Returns undefined if there are no entries, so that the key is omitted from the JSON.
+ */
 function serviceAddresses({ address, port, taggedAddresses }: Service) {
   const family = isIP(address)
   const own = family === 0 ? {} : { [`lan_ipv${family}`]: { address, port }, [`wan_ipv${family}`]: { address, port } }

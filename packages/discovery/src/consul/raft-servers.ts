@@ -1,4 +1,7 @@
-/** The servers in the configuration of Raft, with the names and addresses that gossip has for them. A server that has stopped is still one of them. */
+/**
+ * Lists the servers in the Raft configuration, with the names and addresses that gossip knows for them. A server that
+ * has stopped is still listed, because it is still in the Raft configuration.
+ */
 
 import type { PeerIdString, RaftPeer } from '@quorate/client/api'
 import { nodeOf } from '../catalog/snapshot.ts'
@@ -7,11 +10,11 @@ import { hostAndPort, nodeId } from './json.ts'
 
 export interface RaftServer {
   readonly peer: PeerIdString
-  /** In the form of Consul's IDs. */
+  /** The server's node ID as a UUID, which is the form that Consul uses. */
   readonly id: string
-  /** Empty if gossip does not list the server. */
+  /** The server's node name. Empty if gossip does not list the server. */
   readonly name: string
-  /** Host and port. Empty if gossip does not list the server. */
+  /** The server's address as `host:port`. Empty if gossip does not list the server. */
   readonly address: string
   readonly votes: boolean
 }
@@ -28,20 +31,28 @@ const UNLISTED = {
   tags: {}
 } as const
 
-/** @param state - of any server */
+/**
+ * Lists the voters and learners of a Raft configuration.
+ *
+ * @param state - the Raft state that any one server reports
+ */
 export function raftServers({ catalog }: ConsulApiComponents, state: RaftPeer): RaftServer[] {
   const nodes = new Map(catalog.read().nodes.map((node) => [node.id, node]))
-  // Both sets of voters decide while the configuration changes.
+  // During a membership change, the old and the new set of voters both have a vote.
   const voters = [...state.voters, ...state.outgoing]
   return [...new Set([...voters, ...state.learners])].map((peer) => {
     const node = nodes.get(peer) ?? nodeOf({ ...UNLISTED, id: peer })
-    // A server that rejoins is a voter under its old name, and a learner under the one that it uses.
+    // A server that rejoins can be in both lists: its previous incarnation is a voter, and its current incarnation is a
+    // learner. Such a server does not vote yet.
     const votes = voters.includes(peer) && !state.learners.includes(peer)
     return { peer, id: nodeId(node), name: node.name, address: hostAndPort(node), votes }
   })
 }
 
-/** The servers as this server knows them. A client asks for them, and prefers the answer of the leader. None while this node has no cluster. */
+/**
+ * Lists the servers in the Raft configuration. A server uses its own Raft state. A client asks the servers, and prefers
+ * the leader's response. The list is empty while this node is in no cluster.
+ */
 export async function readRaftServers(parts: ConsulApiComponents, signal: AbortSignal): Promise<RaftServer[]> {
   const own = parts.ownRaft()
   if (own !== undefined) return raftServers(parts, own)

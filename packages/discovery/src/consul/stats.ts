@@ -1,4 +1,7 @@
-/** The sections that `consul info` prints. A key of Consul is left out if Quorate has no value with that meaning. Called by `routes/agent.ts`. */
+/**
+ * Builds the `Stats` of `/v1/agent/self`, which `consul info` prints. A key of Consul is omitted if Quorate has no
+ * value with the same meaning.
+ */
 
 import { availableParallelism } from 'node:os'
 import type { GroupMember } from '@quorate/client/api'
@@ -11,10 +14,10 @@ import { raftServers } from './raft-servers.ts'
 
 type Section = Readonly<Record<string, string | number | boolean>>
 
-/** Go's names, where they differ from Node's. */
+/** Go's names for architectures and operating systems, where they differ from the names in Node.js. */
 const goNames: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', win32: 'windows' }
 
-/** A server that waits for its cluster. */
+/** The `raft` section of a server that is still waiting for its cluster, and so has no Raft log yet. */
 const WITHOUT_LOG: Section = {
   applied_index: 0,
   commit_index: 0,
@@ -29,7 +32,10 @@ const WITHOUT_LOG: Section = {
   term: 0
 }
 
-/** All values are text, because the command fails on others. */
+/**
+ * Returns the statistics by section. All values are converted to strings, because `consul info` fails on any other
+ * type.
+ */
 export function statsOf(parts: ConsulApiComponents, self: CatalogNode): Record<string, Record<string, string>> {
   const { agent, registry, version } = parts
   const { services, checks } = listed({ ...self, ...registry.current() })
@@ -37,7 +43,7 @@ export function statsOf(parts: ConsulApiComponents, self: CatalogNode): Record<s
   const waits = self.role === 'server' && agent.info().waitingFor !== ''
   const wideArea = agent.datacenters.members()
   const sections: Readonly<Record<string, Section>> = {
-    // Monitors are checks that run a script.
+    // In Consul, `check_monitors` is the number of checks that run a script. Quorate has no such checks.
     agent: {
       check_monitors: 0,
       check_ttls: registry.ttlCheckCount(),

@@ -1,11 +1,14 @@
 /**
- * The parts of Consul's HTTP API that Quorate lacks. They answer 501, because clients take a 404 for an empty store or a missing entry. Called by
- * `consul-api.ts` for requests that have no route. `docs/move-in/consul.md` is printed from this table.
+ * Lists the parts of Consul's HTTP API that Quorate lacks. Requests for them get status 501 instead of 404, because
+ * callers would interpret a 404 as an empty store or a missing entry. A table in `docs/move-in/consul.md` is generated
+ * from this list.
  */
 
 import { ApiError } from '@quorate/client/api'
 
-/** The answer, and the paths below `/v1` that get it. Each path includes what is below it. */
+/**
+ * Maps each error message to the paths below `/v1` that are answered with it. A path also covers all paths below it.
+ */
 export const UNSUPPORTED: Readonly<Record<string, readonly string[]>> = {
   'Quorate has no key-value store.': ['kv'],
   'Quorate has no transactions.': ['txn'],
@@ -55,7 +58,10 @@ export const UNSUPPORTED: Readonly<Record<string, readonly string[]>> = {
   "Quorate lacks the internal routes of Consul's web interface.": ['internal']
 }
 
-/** @returns undefined if the path is no part of Consul's API either */
+/**
+ * Returns the error for a request that matches no route, or undefined if the path is not in the list of unsupported
+ * paths.
+ */
 export function unsupported(path: string): ApiError | undefined {
   const isBelow = (part: string): boolean => `${path}/`.startsWith(`/v1/${part}/`)
   const [message] = Object.entries(UNSUPPORTED).find(([, parts]) => parts.some(isBelow)) ?? []

@@ -1,12 +1,17 @@
 /**
- * Limits how much DNS data goes to one address over UDP. An attacker can send queries in the name of another machine, which then gets the answers, and these are
- * larger than the queries. Beyond the limit a client gets a short answer that sends it to TCP, where the sender is known. Used by `dns-server.ts`.
+ * Rate-limits the DNS responses that are sent to one address over UDP, to prevent amplification attacks. An attacker
+ * can forge the source address of a query, so that the response, which is larger than the query, goes to a victim.
+ * Above the limit, the server sends only a short truncated response. A real client then retries over TCP, where the
+ * source address cannot be forged.
  */
 
 import { isLoopbackIp } from '@quorate/base'
 
 const MAX_BYTES_PER_SECOND = 64 * 1024
-/** Limit of the memory for this. Further addresses get short answers. */
+/**
+ * Maximum number of addresses that are tracked in one second, which bounds the memory. Any further address gets
+ * truncated responses.
+ */
 const MAX_ADDRESSES = 10_000
 
 export class AnswerBudget {
@@ -14,9 +19,10 @@ export class AnswerBudget {
   #endMs = 0
 
   /**
-   * Whether an answer may go to this address in full. It counts as sent then.
+   * Returns whether a full response of `bytes` may be sent to this address. If so, the bytes are charged to the
+   * address's budget for the current second.
    *
-   * @param nowMs - any clock that does not go back
+   * @param nowMs - the time on any monotonic clock
    */
   take(address: string, bytes: number, nowMs: number): boolean {
     if (isLoopbackIp(address)) return true

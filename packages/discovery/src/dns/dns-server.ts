@@ -1,6 +1,6 @@
 /**
- * Answers DNS queries over UDP and TCP, on the same port. Created by `agent/listeners/discovery.ts`. `message.ts` reads and writes the messages, `zone.ts`
- * finds the records.
+ * The DNS server, which answers queries over UDP and TCP on the same port. `message.ts` decodes and encodes the
+ * messages, and `zone.ts` finds the records.
  */
 
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
@@ -16,16 +16,22 @@ import { datacenterIn, respond, type ZoneInit } from './zone.ts'
 
 const MAX_CONNECTIONS = 100
 const IDLE_TIMEOUT_MS = 10_000
-/** Queries are short. A longer message ends the connection. */
+/**
+ * Maximum size of a query over TCP. Real queries are short, so the server closes a connection that announces a longer
+ * one.
+ */
 const MAX_QUERY_BYTES = 4096
-/** Answers that wait for the network. Further ones are dropped, and clients ask again. */
+/**
+ * Limits both the UDP responses in the send queue and the UDP queries that wait for a catalog. Further queries are
+ * dropped, and their clients retry.
+ */
 const MAX_WAITING_ANSWERS = 1000
-/** Attempts to find a port that is free for both UDP and TCP, if the configuration leaves the choice to the system. */
+/** Number of attempts to find a port that is free for both UDP and TCP, if the configured port is 0. */
 const PORT_ATTEMPTS = 10
 
 export interface DnsServerComponents {
   readonly catalog: CatalogReader
-  /** Those of other datacenters. Without it, their names do not exist. */
+  /** The catalogs of other datacenters. If this is missing, names in other datacenters are reported as nonexistent. */
   readonly others?: OtherCatalogReader
   readonly logger: Logger
 }
@@ -35,7 +41,7 @@ export class DnsServer implements Startable {
   readonly #section: DnsSection
   readonly #zone: ZoneInit
   readonly #listeners: { readonly udp: Socket; readonly tcp: Server }[] = []
-  /** The oldest first. */
+  /** The open TCP connections, oldest first. */
   readonly #connections = new Set<TcpSocket>()
   readonly #budget = new AnswerBudget()
 
@@ -45,12 +51,12 @@ export class DnsServer implements Startable {
     this.#zone = { domains: section.domains.map(withoutDot), ttlSeconds: Math.floor(section.ttlMs / 1000) }
   }
 
-  /** The addresses on which it listens. */
+  /** Returns the addresses on which the server listens. */
   addresses(): readonly { readonly address: string; readonly port: number }[] {
     return this.#listeners.map(({ udp }) => udp.address())
   }
 
-  /** Logs a warning for each address that is in use, and leaves it out. */
+  /** Listens on all configured addresses. An address that cannot be bound is skipped with a warning. */
   async start(): Promise<void> {
     for (const listenAddress of this.#section.listenMultiaddress) {
       const { host, port } = listenOptions(listenAddress)
@@ -72,7 +78,8 @@ export class DnsServer implements Startable {
   async #listen(host: string, port: number): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const family = isIPv6(host) ? 6 : 4
-      // Answers go to addresses, never to names. By default each one would be looked up.
+      // Responses are always sent to IP addresses, never to host names. This function replaces the `dns.lookup` that
+      // Node.js would otherwise call for each packet.
       const lookup = (
         address: string,
         _options: unknown,
@@ -81,7 +88,8 @@ export class DnsServer implements Startable {
       const udp = createSocket({ type: `udp${family}`, lookup: lookup as unknown as typeof dnsLookup })
       const tcp = createServer({ noDelay: true }, (connection) => this.#serve(connection))
       try {
-        // Without a lookup, it may listen before `bind` returns.
+        // The event listener is added first. With the synchronous `lookup` above, `listening` may be emitted before
+        // `bind` returns.
         const bound = once(udp, 'listening')
         udp.bind({ address: host, port })
         await bound
@@ -117,13 +125,18 @@ export class DnsServer implements Startable {
       }
       if (answer !== undefined && !this.#budget.take(from.address, answer.length, performance.now()))
         answer = this.#answer(query, () => 0)
-      // An answer that cannot be sent is lost, like any packet. The client asks again.
+      // Send errors are ignored. The response is then lost like any other UDP packet, and the client retries.
       if (answer instanceof Buffer) udp.send(answer, from.port, from.address, () => undefined)
     }
     udp.on('message', reply)
   }
 
-  /** @returns a promise if a catalog has to arrive first */
+  /**
+   * Builds the response to one query.
+   *
+   * @returns undefined if the query gets no response. Returns a promise if a catalog must be fetched first, in which
+   *   case the caller calls this again when the promise resolves
+   */
   #answer(bytes: Buffer, limit: typeof udpLimit): Buffer | Promise<void> | undefined {
     try {
       const query = readQuery(bytes)
@@ -131,7 +144,8 @@ export class DnsServer implements Startable {
       const datacenter = datacenterIn(query.name, this.#zone.domains)
       const other = datacenter === undefined ? undefined : this.#parts.others?.read(datacenter)
       if (other instanceof Promise) return other
-      // Clients may ask again, or ask another server. They would take `NXDOMAIN` for the truth.
+      // After `SERVFAIL`, a client can retry or ask another server. After `NXDOMAIN`, it would believe that the name
+      // does not exist.
       if (other === 'unreachable')
         return writeResponse(query, { rcode: rcodes.SERVFAIL, answers: [], ttlSeconds: 0 }, limit(query))
       const refreshing = other === undefined ? this.#parts.catalog.refresh() : undefined
@@ -139,15 +153,17 @@ export class DnsServer implements Startable {
       const catalog = other ?? this.#parts.catalog.read()
       return writeResponse(query, respond(query, catalog, this.#zone, Math.random), limit(query))
     } catch (error) {
-      // Other nodes choose their names, addresses and services. None of them may end this process.
+      // Names, addresses and services come from other nodes, and may be impossible to encode. Such data must not crash
+      // this process.
       this.#parts.logger.debug({ query: bytes.toString('base64'), error: errorMessage(error) }, 'cannot answer a query')
       return undefined
     }
   }
 
-  /** Each message on a TCP connection begins with its length in two bytes. */
+  /** Serves one TCP connection. Each message on it is prefixed with its length in two bytes. */
   #serve(connection: TcpSocket): void {
-    // In favour of new ones, so that clients without queries cannot keep others out.
+    // At the limit, the oldest connection is closed to make room, so that idle connections cannot lock other clients
+    // out.
     const [oldest] = this.#connections
     if (oldest !== undefined && this.#connections.size >= MAX_CONNECTIONS) {
       oldest.destroy()
@@ -159,7 +175,8 @@ export class DnsServer implements Startable {
     connection.on('close', () => this.#connections.delete(connection))
     let received = Buffer.alloc(0)
     const answerAll = (): void => {
-      // A client that does not read its answers gets no more of them, and cannot send more queries.
+      // This applies backpressure. While a client does not read its responses, the server stops answering and stops
+      // reading its queries.
       while (!connection.destroyed && !connection.writableNeedDrain && received.length >= 2) {
         const length = received.readUInt16BE(0)
         if (length > MAX_QUERY_BYTES) return void connection.destroy()

@@ -1,21 +1,21 @@
 /**
- * Reads DNS queries and writes answers (RFC 1035, EDNS0 of RFC 6891). `dns-packet` reads and writes the records. Pure functions, called by
- * `dns-server.ts` for each query.
+ * Decodes DNS queries and encodes responses (RFC 1035, with EDNS0 from RFC 6891). The library `dns-packet` handles the
+ * individual records. This file does no I/O.
  *
- * Any machine may send anything, also in the name of another one. A query therefore gets at most one answer, an answer is never answered, and an
- * answer over UDP has at most `MAX_UDP_BYTES`.
+ * Any machine can send any bytes, possibly with a forged source address. To limit abuse, a query gets at most one
+ * response, a message that is itself a response is never answered, and a UDP response has at most `MAX_UDP_BYTES`.
  */
 
 import { orUndefined } from '@quorate/base'
 import { type Answer, decode, encode } from 'dns-packet'
 
 const HEADER_BYTES = 12
-/** What a client without EDNS0 takes over UDP. */
+/** The largest UDP response that a client without EDNS0 accepts. */
 const MIN_UDP_BYTES = 512
-/** Fits in one packet on usual networks, so that no answer is fragmented. */
+/** Maximum size of a UDP response. It fits in one packet on common networks, so responses are not fragmented. */
 const MAX_UDP_BYTES = 1232
 export const MAX_TCP_BYTES = 65_535
-/** `OPT` and `TSIG`. */
+/** A valid query has at most two additional records, `OPT` and `TSIG`. */
 const MAX_ADDITIONAL_RECORDS = 2
 
 export const rcodes = {
@@ -25,24 +25,27 @@ export const rcodes = {
   NXDOMAIN: 3,
   NOTIMP: 4,
   REFUSED: 5,
-  /** In two parts: the upper 8 bits are in the `OPT` record. */
+  /** This code does not fit into the four bits of the header. Its upper eight bits are sent in the `OPT` record. */
   BADVERS: 16
 } as const
 
 export interface Query {
   readonly id: number
   readonly recursionDesired: boolean
-  /** The bytes of the question. They are repeated in the answer, because clients compare them, also their case. */
+  /**
+   * The raw bytes of the question. They are copied into the response, because clients compare them exactly, including
+   * the case of the letters.
+   */
   readonly question: Buffer
-  /** In lower case, without the dot at the end. Empty for the root. */
+  /** The queried name, in lower case and without the trailing dot. Empty for the root. */
   readonly name: string
-  /** `A`, `ANY`, `UNKNOWN_65` … */
+  /** The queried record type, such as `A`, `ANY` or `UNKNOWN_65`. */
   readonly type: string
-  /** The largest answer that the client takes over UDP; undefined: it does not know EDNS0. */
+  /** The largest UDP response that the client accepts. Undefined if the client does not use EDNS0. */
   readonly ednsBytes: number | undefined
 }
 
-/** A record in an answer. Without `name` it belongs to the name of the question. */
+/** A record in a response. If `name` is missing, the record has the queried name. */
 export type DnsRecord = Pick<Answer, 'type'> & { readonly name?: string; readonly data: unknown }
 
 export interface Response {
@@ -53,7 +56,12 @@ export interface Response {
   readonly ttlSeconds: number
 }
 
-/** @returns the query, the finished answer to a faulty one, or undefined for bytes that get no answer */
+/**
+ * Decodes a query.
+ *
+ * @returns the query, or a complete error response if the query is invalid or unsupported, or undefined if the bytes
+ *   must not be answered
+ */
 export function readQuery(bytes: Buffer): Query | Buffer | undefined {
   if (bytes.length < HEADER_BYTES || (bytes[2]! & 0x80) !== 0) return undefined
   if (((bytes[2]! >> 3) & 0xf) !== 0) return refusal(bytes, rcodes.NOTIMP)
@@ -78,11 +86,14 @@ export function readQuery(bytes: Buffer): Query | Buffer | undefined {
   return questionClass === 'IN' ? query : refuse(rcodes.REFUSED)
 }
 
-/** The largest answer to a query that came over UDP. */
+/** Returns the maximum size of the response to a query that arrived over UDP. */
 export const udpLimit = ({ ednsBytes = 0 }: Query): number =>
   Math.max(MIN_UDP_BYTES, Math.min(ednsBytes, MAX_UDP_BYTES))
 
-/** Leaves out the last records that do not fit in `maxBytes`, and marks an answer that misses some as truncated. */
+/**
+ * Encodes a response, omitting the trailing records that do not fit in `maxBytes`. The response is marked as truncated
+ * if records of the answer section had to be omitted.
+ */
 export function writeResponse(query: Query, response: Response, maxBytes: number): Buffer {
   const { rcode, answers, authorities = [], additionals = [], ttlSeconds } = response
   const opt = query.ednsBytes === undefined ? undefined : optRecord(rcode >> 4)
@@ -107,7 +118,8 @@ export function writeResponse(query: Query, response: Response, maxBytes: number
 
   const header = parts[0]!
   header.writeUInt16BE(query.id, 0)
-  // The answer bit, authoritative, truncated, and "recursion desired" as in the query.
+  // The flags are QR (this is a response), AA (authoritative), TC (truncated), and RD (recursion desired), which is
+  // copied from the query.
   header[2] = 0x84 | (isTruncated ? 2 : 0) | (query.recursionDesired ? 1 : 0)
   header[3] = rcode & 0xf
   header.writeUInt16BE(1, 4)
@@ -117,7 +129,7 @@ export function writeResponse(query: Query, response: Response, maxBytes: number
   return Buffer.concat(parts)
 }
 
-/** The header alone, because the question may be unreadable. */
+/** Builds an error response that consists of only a header, because the question may be unreadable. */
 function refusal(query: Buffer, rcode: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
   query.copy(header, 0, 0, 3)
@@ -126,7 +138,10 @@ function refusal(query: Buffer, rcode: number): Buffer {
   return header
 }
 
-/** The offset after the first question; undefined if it is cut off, or if its name refers to another place in the message. */
+/**
+ * Returns the offset just after the first question. Returns undefined if the question is incomplete, or if its name
+ * uses a compression pointer.
+ */
 function endOfQuestion(bytes: Buffer): number | undefined {
   let offset = HEADER_BYTES
   for (;;) {
@@ -142,7 +157,10 @@ function optRecord(extendedRcode: number): Buffer {
   return encode({ additionals: [{ ...record, flag_do: false, options: [] } as Answer] }).subarray(HEADER_BYTES)
 }
 
-/** Refers to the name of the question, which is always at the same place, in place of writing it out. */
+/**
+ * A compression pointer to the queried name, which always begins right after the header. It saves repeating that name
+ * in each record.
+ */
 const QUESTION_NAME = Buffer.from([0xc0, HEADER_BYTES])
 
 function recordBytes({ name, type, data }: DnsRecord, ttl: number): Buffer {

@@ -1,11 +1,14 @@
 /**
- * Finds the DNS records of a name in the catalog, with the names of Consul:
+ * Finds the DNS records for a name in the catalog. The names have the same forms as in Consul:
  *
- * - `NAME.node[.DATACENTER].DOMAIN`: a node
- * - `[TAG.]NAME.service[.DATACENTER].DOMAIN` and `_NAME._TAG.service[.DATACENTER].DOMAIN`: the instances of a service
- * - `0a000001.addr.DOMAIN`: an address in hexadecimal, for `SRV` records of services that are not at the address of their node
+ * - `NAME.node[.DATACENTER].DOMAIN` is a node.
+ * - `[TAG.]NAME.service[.DATACENTER].DOMAIN` and `_NAME._TAG.service[.DATACENTER].DOMAIN` are the instances of a
+ *   service.
+ * - `0a000001.addr.DOMAIN` is an IP address in hexadecimal. `SRV` records point to such a name if a service has a
+ *   different address than its node.
  *
- * A node that has failed is found, because an operator wants to log in to it. Its services are not. Called by `dns-server.ts` for each query.
+ * The name of a failed node still resolves, because an operator may want to log in to that machine. The services on a
+ * failed node do not resolve.
  */
 
 import { isIPv6 as isAnyIPv6, isIPv4 } from 'node:net'
@@ -14,24 +17,31 @@ import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../catalog/sna
 import { type DnsRecord, type Query, type Response, rcodes } from './message.ts'
 
 export interface ZoneInit {
-  /** In lower case, such as `quorate`. Answers use the one of the question, and the first for addresses. */
+  /**
+   * The domains that the server answers for, in lower case, such as `quorate`. A response uses the domain of the query.
+   * Reverse lookups use the first domain.
+   */
   readonly domains: readonly string[]
   readonly ttlSeconds: number
 }
 
-/** Without a zone such as `%eth0`, which has a meaning on one machine only. */
+/** Whether the text is an IPv6 address without a zone such as `%eth0`. A zone is meaningful on only one machine. */
 const isIPv6 = (address: string): boolean => isAnyIPv6(address) && !address.includes('%')
 
-/** What a name stands for. Undefined: the name does not exist. */
+/** The records of a name, or undefined if the name does not exist. */
 type Found = { readonly records: readonly DnsRecord[]; readonly additionals?: readonly DnsRecord[] } | undefined
 
 const NAME_SERVERS = 3
-/** A `TXT` record consists of parts of at most this size. */
+/** Maximum size of one string in a `TXT` record. Longer texts are split into several strings. */
 const TEXT_PART_BYTES = 255
-/** The parts of a domain under which there are names. */
+/** The subdomains in which the server has names. */
 const kinds = ['node', 'service', 'addr'] as const
 
-/** @param random - from 0 to 1, for the order of the instances of a service */
+/**
+ * Computes the response to a query.
+ *
+ * @param random - returns a number from 0 to 1. It is used to shuffle the instances of a service
+ */
 export function respond(query: Query, catalog: CatalogSnapshot, init: ZoneInit, random: () => number): Response {
   const { ttlSeconds } = init
   if (query.type === 'AXFR' || query.type === 'IXFR') return { rcode: rcodes.NOTIMP, answers: [], ttlSeconds }
@@ -51,12 +61,15 @@ export function respond(query: Query, catalog: CatalogSnapshot, init: ZoneInit, 
     const additionals = answers.some(({ type }) => type === 'SRV' || type === 'NS') ? found?.additionals : undefined
     return { rcode: rcodes.NOERROR, answers, additionals: additionals ?? [], ttlSeconds }
   }
-  // The SOA record tells resolvers how long they may remember that there is nothing.
+  // The SOA record tells resolvers how long they may cache the negative response.
   const authorities = [{ ...soa(zone), name: domain }]
   return { rcode: found === undefined ? rcodes.NXDOMAIN : rcodes.NOERROR, answers, authorities, ttlSeconds }
 }
 
-/** The datacenter that a name contains, as in `web.service.dc2.quorate`. */
+/**
+ * Returns the datacenter that a name specifies, such as `dc2` in `web.service.dc2.quorate`, or undefined if it
+ * specifies none.
+ */
 export function datacenterIn(name: string, domains: readonly string[]): string | undefined {
   const domain = domains.find((domain) => name.endsWith(`.${domain}`))
   return domain === undefined ? undefined : kindAndDatacenter(name.slice(0, -domain.length - 1).split('.'))?.datacenter
@@ -65,13 +78,17 @@ export function datacenterIn(name: string, domains: readonly string[]): string |
 interface Zone {
   readonly domain: string
   readonly catalog: CatalogSnapshot
-  /** That of the query. */
+  /** The record type that the query asks for. */
   readonly type: string
   readonly init: ZoneInit
   readonly random: () => number
 }
 
-/** @param name - without the domain */
+/**
+ * Finds the records of a name.
+ *
+ * @param name - the queried name with the domain removed
+ */
 function lookUp(zone: Zone, name: string): Found {
   if (name === '') return apex(zone)
   const labels = name.split('.')
@@ -80,7 +97,8 @@ function lookUp(zone: Zone, name: string): Found {
   const { kind, rest, datacenter = zone.catalog.self?.datacenter } = path
   const isKnown = ({ datacenter: name }: CatalogNode): boolean => name === datacenter
   if (!zone.catalog.nodes.some(isKnown)) return undefined
-  // Names exist below this one, so it exists too (RFC 8020).
+  // A name such as `service.quorate` has no records. It must still be reported as existing, because names exist below
+  // it (RFC 8020).
   if (rest.length === 0) return { records: [] }
   switch (kind) {
     case 'node': {
@@ -97,7 +115,10 @@ function lookUp(zone: Zone, name: string): Found {
   }
 }
 
-/** `web.service.dc1` and `web.service.dc1.dc` are the same. */
+/**
+ * Splits the labels of a name into the kind, the optional datacenter, and the labels before the kind. `web.service.dc1`
+ * and `web.service.dc1.dc` are equivalent.
+ */
 function kindAndDatacenter(labels: readonly string[]) {
   const at = [1, 2, 3].find(
     (fromEnd) => kinds.some((kind) => kind === labels.at(-fromEnd)) && (fromEnd < 3 || labels.at(-1) === 'dc')
@@ -143,7 +164,7 @@ function nodeRecords(node: CatalogNode, type: string): readonly DnsRecord[] {
   const own = [...addressRecords(node.ip4), ...addressRecords(node.ip6)]
   const addresses = own.length > 0 ? own : addressRecords(node.hostname)
   if (type === 'A' || type === 'AAAA') return addresses
-  // As in Consul, a key with this prefix gives a record that has only the value.
+  // As in Consul, the record for a key that begins with `rfc1035-` contains only the value, not `key=value`.
   const texts = Object.entries(nodeMeta(node)).map(([key, value]) =>
     textRecord(key.toLowerCase().startsWith('rfc1035-') ? value : `${key}=${value}`)
   )
@@ -186,14 +207,17 @@ function serviceRecords(zone: Zone, labels: readonly string[], datacenter: strin
     services.push({ type: 'SRV', data: { priority: 1, weight, port, target: target.name } })
     additionals.push(...target.additionals)
   }
-  // A name has one `CNAME` record at most, and none beside addresses.
+  // DNS allows at most one `CNAME` record for a name, and none if the name also has address records.
   const [names, others] = [[...addresses.values()].filter(isCname), [...addresses.values()].filter((r) => !isCname(r))]
   return { records: [...(others.length > 0 ? others : names.slice(0, 1)), ...services], additionals }
 }
 
 const isCname = ({ type }: DnsRecord): boolean => type === 'CNAME'
 
-/** `web`, `v1.web`, `_web._v1`, and `_web._tcp`, which names no tag. */
+/**
+ * Extracts the service name and the tag from labels such as `web`, `v1.web` or `_web._v1`. In `_web._tcp` and
+ * `_web._udp`, the second label is a protocol and not a tag.
+ */
 function serviceName(labels: readonly string[]): { readonly name: string; readonly tag: string | undefined } {
   const [first = '', second = ''] = labels
   if (labels.length === 2 && first.startsWith('_') && second.startsWith('_')) {
@@ -204,15 +228,18 @@ function serviceName(labels: readonly string[]): { readonly name: string; readon
 }
 
 /**
- * The name by which `SRV` and `NS` records lead to a node, or to an address other than the node's, and the addresses of that name.
- * Undefined while the address is unknown.
+ * Returns the host name to which an `SRV` or `NS` record should point, together with the address records of that name.
+ * Returns undefined if there is no usable name or address.
+ *
+ * @param address - the service's own address, or empty to use the addresses of the node
  */
 function targetOf(
   { domain }: Zone,
   node: CatalogNode,
   address: string
 ): { readonly name: string; readonly additionals: readonly DnsRecord[] } | undefined {
-  // The name of the node leads to all its addresses, and a service with one of them does not listen on the other.
+  // The node's name resolves to all of the node's addresses. It cannot be the target if the service listens on only one
+  // of two addresses.
   const own = [node.ip4, node.ip6].filter((one) => one !== undefined)
   const isOwn = address === '' || (own.length === 1 && own[0] === address)
   if (isOwn && isDnsName(node.name)) {
@@ -239,7 +266,10 @@ function reverse(zone: Zone, address: string): Found {
   }
 }
 
-/** `1.0.0.10.in-addr.arpa` is 10.0.0.1, and so on with 32 digits for `ip6.arpa`. */
+/**
+ * Converts a reverse-lookup name to its IP address. For example, `1.0.0.10.in-addr.arpa` gives 10.0.0.1. A name in
+ * `ip6.arpa` has 32 hexadecimal digits, also in reverse order.
+ */
 function addressOfReverseName(name: string): string | undefined {
   const [, labels, family] = /^([\da-f.]+)\.(in-addr|ip6)\.arpa$/.exec(name) ?? []
   if (labels === undefined) return undefined
@@ -254,7 +284,7 @@ function fromHex(digits: string): string | undefined {
   return shortIPv6(digits.match(/.{4}/g)!.join(':'))
 }
 
-/** The URL parser writes an address in its usual, shortest form. */
+/** Returns the canonical, shortest form of an IPv6 address, as the URL parser writes it. */
 const shortIPv6 = (address: string): string | undefined => URL.parse(`http://[${address}]`)?.hostname.slice(1, -1)
 
 function toHex(address: string): string {

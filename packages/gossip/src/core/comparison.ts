@@ -1,7 +1,14 @@
 /**
- * Makes the tables of two linked members equal. Each message carries a hash of the sender's table. If the hashes differ for some time, because a message was
- * lost or the link is new, the members compare the hashes of their buckets, then the members in the buckets that differ, and send what the other lacks. A node
- * that joins gets all members in this way.
+ * Reconciles the member tables of two linked nodes (anti-entropy). A node that joins also learns all members in this
+ * way.
+ *
+ * Each message carries a hash of the sender's table. The hashes differ if the link is new or a message was lost. The
+ * two nodes then exchange three messages:
+ *
+ * - `summary` has the hash of each bucket of the table.
+ * - `digest` lists the members in the buckets whose hashes differ.
+ * - `want` requests the records that the receiver of the digest lacks. That node also sends the records that the other
+ *   side lacks.
  */
 
 import type { Link, Links, Step } from './links.ts'
@@ -9,7 +16,10 @@ import type { GossipOptions } from './options.ts'
 import { claimOf, isNewer, type MemberTable } from './table.ts'
 import type { DigestEntry, Message } from './types.ts'
 
-/** Members in one digest, as long as they are in several buckets. */
+/**
+ * Maximum number of members in a digest that covers several buckets. A digest of a single bucket may have up to
+ * `MAX_BUCKET_ENTRIES`.
+ */
 const DIGEST_ENTRIES = 1000
 const MAX_BUCKET_ENTRIES = 3000
 
@@ -28,7 +38,10 @@ export class Comparison {
     this.#step = step
   }
 
-  /** Begins a comparison if the table of the peer has differed for long enough. Of two peers, the one with the lower ID begins. */
+  /**
+   * Handles the table hash that arrived with a message. If the hashes differ on a new link, or have differed for
+   * `compareAfterMs`, a comparison starts. Only the node with the lower peer ID starts it.
+   */
   onHash(link: Link, tableHash: number): void {
     const { nowMs } = this.#step
     if (tableHash === this.#table.hash) {
@@ -36,7 +49,7 @@ export class Comparison {
       link.comparedMs ??= nowMs
       if (link.exchanged) return
       link.exchanged = true
-      // So the peer learns it, too.
+      // This message carries our hash, so that the peer also learns that the tables are equal.
       this.#links.send(link, { type: 'news' })
       return
     }
@@ -55,10 +68,11 @@ export class Comparison {
     if (body.type === 'summary') this.#sendDigest(link, this.#table.differing(body.buckets))
     else if (body.type === 'digest') this.#onDigest(link, body.buckets, body.entries)
     else if (body.type === 'want') {
-      // The peer has sent its news before.
+      // The peer sends the records that this node lacks before it sends `want`, so they have all arrived.
       link.exchanged = true
       for (const peerId of body.peerIds) this.#links.tell(link, peerId, 'record')
-      // Before the response to the ping that follows.
+      // The records are sent immediately, so that they arrive before the `ack` for the ping that follows the peer's
+      // `want`.
       this.#links.sendNews(link)
     } else if (body.type === 'ack' && link.exchangePing !== undefined && body.sequence >= link.exchangePing) {
       link.exchanged = true
@@ -77,12 +91,13 @@ export class Comparison {
     for (const [bucket, members] of byBucket) {
       if (covered.length > 0 && entries.length + members.length > DIGEST_ENTRIES) send()
       covered.push(bucket)
-      // Somebody who makes many peer IDs for one bucket must not make the message too large. The rest is sent without need.
+      // An attacker could generate many peer IDs that fall into one bucket, so the list is capped to keep the message
+      // small. The only cost is that the peer resends the records of the omitted members.
       for (const entry of members.slice(0, MAX_BUCKET_ENTRIES)) {
         entries.push({ peerId: entry.record.peerId, incarnation: entry.record.incarnation, claim: claimOf(entry) })
       }
     }
-    // Also if nothing differs any more: the peer waits for it.
+    // The peer is waiting for a digest, so one is sent even if no bucket differs any more.
     if (covered.length > 0 || buckets.length === 0) send()
   }
 

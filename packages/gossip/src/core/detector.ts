@@ -1,9 +1,11 @@
 /**
- * Notices that a neighbour does not answer. A neighbour from which nothing was heard for a while is pinged. If it stays silent, other members are asked to probe
- * it. If they do not reach it either, it is accused.
+ * The failure detector, which notices when a neighbour stops responding. A neighbour that has been silent for a while
+ * is pinged. If it stays silent, this node asks other members to probe it. If they cannot reach it either, this node
+ * accuses it, which makes it suspect.
  *
- * A node that is slow itself must not accuse others. As in Lifeguard, it has a score for its own health, and waits longer when it is bad. The score gets worse
- * when the members that it asked do not respond either, and when others accuse it.
+ * A node that is itself slow must not accuse healthy members. As in Lifeguard, each node therefore keeps a score of its
+ * own health, and extends its timeouts when the score is bad. The score gets worse when the members that were asked to
+ * probe do not respond either, and when other members accuse this node.
  */
 
 import type { Link, Links, Step } from './links.ts'
@@ -11,16 +13,22 @@ import type { GossipOptions } from './options.ts'
 import type { MemberTable } from './table.ts'
 import type { Message } from './types.ts'
 
-/** With the worst health, this node waits four times as long for others. */
+/**
+ * The worst health score. Each point adds `HEALTH_STEP` times the normal timeout, so at this score the timeouts are
+ * four times as long.
+ */
 const WORST_HEALTH = 6
 const HEALTH_STEP = 0.5
-/** Members that this node probes for others at the same time. */
+/** Maximum number of probes that this node runs at the same time on behalf of other members. */
 const MAX_REQUESTS = 256
-/** A new link takes longer than an answer over one that is open. */
+/**
+ * Multiplies the timeouts while a link has never been up, because connecting takes longer than a round trip over an
+ * open link.
+ */
 const CONNECT_FACTOR = 3
 const MAX_PATIENCE = 64
 
-/** Another member wants to know whether `target` answers. */
+/** A pending request from the member `from` to probe `target`. */
 interface ProbeRequest {
   readonly from: string
   readonly target: string
@@ -28,11 +36,15 @@ interface ProbeRequest {
 }
 
 export interface DetectorActions {
-  /** This node cannot reach a peer. @param closed - its connection was closed and cannot be opened again */
+  /**
+   * Reports that this node cannot reach a peer.
+   *
+   * @param closed - whether the peer's connection was closed and could not be reopened
+   */
   accuse(link: Link, closed: boolean): void
-  /** Opens a link to a peer that is no neighbour. */
+  /** Opens a temporary link to a peer that is not a neighbour. */
   contact(peerId: string): void
-  /** An unsigned 32-bit integer. */
+  /** Returns a random unsigned 32-bit integer. */
   random(): number
 }
 
@@ -43,7 +55,7 @@ export class Detector {
   readonly #step: Step
   readonly #actions: DetectorActions
   #requests: ProbeRequest[] = []
-  /** 0 is best. */
+  /** The health score of this node, from 0 (healthy) to `WORST_HEALTH`. */
   #badness = 0
 
   constructor(table: MemberTable, links: Links, options: GossipOptions, step: Step, actions: DetectorActions) {
@@ -54,7 +66,7 @@ export class Detector {
     this.#actions = actions
   }
 
-  /** The health of this node: 0 is best, 6 is worst. */
+  /** The health score of this node, from 0 (healthy) to 6 (worst). */
   get health(): number {
     return this.#badness
   }
@@ -63,7 +75,7 @@ export class Detector {
     this.#badness = Math.min(WORST_HEALTH, this.#badness + 1)
   }
 
-  /** The peer has sent something. */
+  /** Records that a message has arrived from the peer, which proves that the peer is alive. */
   onHeard(link: Link): void {
     if (link.silentSinceMs !== undefined && this.#badness > 0) this.#badness--
     link.heardMs = this.#step.nowMs
@@ -72,13 +84,18 @@ export class Detector {
     if (this.#requests.length > 0) this.#respond(link.peerId)
   }
 
-  /** @param neighbours - the peers that this node watches */
+  /**
+   * Pings or accuses the neighbours that are silent, and advances the probes that other members have requested.
+   *
+   * @param neighbours - the peers that this node monitors
+   */
   onTick(neighbours: ReadonlySet<string>): void {
     const { nowMs } = this.#step
     for (const link of this.#links.values()) if (neighbours.has(link.peerId)) this.#watch(link)
     if (this.#requests.length === 0) return
     const { probeTimeoutMs, directTimeoutMs } = this.#options
-    // The result must arrive before the member that asked gives up.
+    // A requested probe gets half of the time for which the requester waits, so that a negative result arrives before
+    // the requester times out.
     const limitMs = (probeTimeoutMs - directTimeoutMs) / 2
     this.#requests = this.#requests.filter(({ from, target, sinceMs }) => {
       if (nowMs - sinceMs < limitMs) {
@@ -112,7 +129,7 @@ export class Detector {
     this.#giveUp(link, false)
   }
 
-  /** Accuses the peer, and begins to wait again. */
+  /** Accuses the peer, and restarts its timeout. */
   #giveUp(link: Link, closed: boolean): void {
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
@@ -120,7 +137,10 @@ export class Detector {
     this.#actions.accuse(link, closed)
   }
 
-  /** A connection could not be opened. After a link was lost, this shows that the process has ended. It also confirms what others suspect. */
+  /**
+   * Handles a refused connection, and accuses the peer immediately in two cases. If the link was up before, the refusal
+   * shows that the peer's process has exited. If the peer is already suspect, the refusal confirms the suspicion.
+   */
   onUnreachable(link: Link): void {
     const isSuspect = this.#table.get(link.peerId)?.status === 'suspect'
     if (link.silentSinceMs !== undefined && (link.lost || isSuspect)) this.#actions.accuse(link, true)
@@ -132,7 +152,8 @@ export class Detector {
     )
     link.asked = new Set()
     link.isIndirect = !link.up
-    // A client behind a router can be reached only by the servers, to which it has connected itself.
+    // If the link is not up, one of the members that are asked is a server. A client behind a NAT router can be reached
+    // only by the servers to which it has connected itself.
     const servers = candidates.filter(({ peerId }) => {
       const entry = this.#table.get(peerId)
       return !link.up && entry?.record.role === 'server' && entry.status === 'alive'
@@ -156,11 +177,11 @@ export class Detector {
     this.#requests.push({ from: from.peerId, target, sinceMs: nowMs })
     const link = this.#links.get(target)
     if (link?.up === true) this.#links.ping(link)
-    // This also extends the time of a link that an earlier request has opened.
+    // If an earlier request has already opened a temporary link, this extends the lifetime of that link.
     this.#actions.contact(target)
   }
 
-  /** A peer that others asked about has answered. */
+  /** Reports success to every member that asked this node to probe `target`. */
   #respond(target: string): void {
     this.#requests = this.#requests.filter((request) => {
       if (request.target !== target) return true
@@ -178,7 +199,8 @@ export class Detector {
     const link = this.#links.get(target)
     if (link?.asked?.delete(from.peerId) !== true) return
     if (!reached || link.silentSinceMs === undefined) return
-    // The peer is alive, and only this link is slow or broken. TCP or libp2p close a broken one.
+    // Another member has reached the peer, so the peer is alive and only this link is slow or broken. TCP or libp2p
+    // will close the link if it is broken.
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
     link.patience = 1

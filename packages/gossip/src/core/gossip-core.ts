@@ -1,11 +1,14 @@
 /**
- * The membership protocol: SWIM (Das and others, 2002) with the extensions of Lifeguard (Dadgar and others, 2018), over links that are kept open. The class has
- * no clock, no randomness and no I/O: `step` takes an input and the time, and returns what to do. The driver runs it over libp2p, the simulator in
- * virtual time.
+ * The membership protocol. It is SWIM (Das and others, 2002) with the extensions of Lifeguard (Dadgar and others,
+ * 2018), over links that stay open. The class has no clock, no source of randomness and no I/O: `step` takes an input
+ * and the current time, and returns the actions to perform. `gossip.ts` runs it over libp2p, and the simulator runs it
+ * in virtual time.
  *
- * A member is watched by its neighbours (`overlay.ts`). If it answers neither its neighbour nor the members that the neighbour asks to probe it, the neighbour
- * accuses it, and every member hears of that. The accused refutes this with a new record. Otherwise each member lists it as failed when the time
- * for an answer has passed. No message says that a member has failed, so no member can be declared as failed by another one.
+ * Each member is monitored by its neighbours (`overlay.ts`). If a member responds neither to a neighbour nor to the
+ * members that the neighbour asks to probe it, the neighbour accuses it. The accusation spreads to all members. The
+ * accused member can refute it by publishing a new record, which is its signed description of itself. Otherwise each
+ * member marks it as failed when its own suspicion timeout expires. No message states that a member has failed, so one
+ * member cannot make the others mark a member as failed.
  */
 
 import { Comparison } from './comparison.ts'
@@ -18,21 +21,27 @@ import { mergeAccusations, suspicionTimeoutMs } from './suspicion.ts'
 import { type Entry, MemberTable } from './table.ts'
 import type { Accusation, Effects, Forced, Input, MemberRecord, Message } from './types.ts'
 
-/** A step that comes so many ticks after the last one shows that this process did not run meanwhile. */
+/** If more than this number of ticks pass between two steps, the process is assumed to have been stalled. */
 const STALL_TICKS = 5
-/** An accusation is sent again after this time, because each lost accuser makes the detection much slower. */
+/**
+ * Interval at which an accusation is sent again while its member is suspect. A lost message would hide an accuser, and
+ * with fewer accusers the suspicion timeout is much longer.
+ */
 const RETELL_MS = 500
-/** How often a node looks for members to forget. */
+/** Interval between scans for members that failed or left long enough ago to be removed from the table. */
 const FORGET_INTERVAL_MS = 60_000
-/** A node without any link contacts so many members at a time, */
+/** Number of members that a node without any link tries to contact in each round. */
 const ALONE_CONTACTS = 3
-/** and waits so long before it contacts others. */
+/** Interval between the rounds in which a node without any link tries to contact members. */
 const ALONE_INTERVAL_MS = 1000
 /** How often a client with an unreachable neighbour checks its link to a server. */
 const SERVER_LINK_INTERVAL_MS = 500
-/** Another process that contradicts this one so often must be running now. */
+/**
+ * Number of conflicting records from one other process after which it is reported as using this node's identity. A
+ * single record may be left over from an earlier start, but a process that keeps publishing must still be running.
+ */
 const DUPLICATE_RECORDS = 3
-/** Most processes with the identity of this node that are remembered. */
+/** Maximum number of other processes with this node's identity that are tracked. */
 const MAX_DUPLICATES = 16
 
 const noEffects = (): Effects => ({
@@ -43,11 +52,11 @@ const noEffects = (): Effects => ({
   duplicate: undefined
 })
 
-/** A member that is suspect. */
+/** The timers of a member that is suspect. */
 interface Suspect {
-  /** From then on its time to answer counts. */
+  /** The time from which the suspicion timeout is measured. */
   sinceMs: number
-  /** When the neighbours were told of the accusation last. */
+  /** When the accusation was last sent to the linked peers. */
   toldMs: number
 }
 
@@ -66,23 +75,32 @@ export class GossipCore {
   #live = 1
   #neighbours: ReadonlySet<string> = new Set()
   readonly #suspects = new Map<string, Suspect>()
-  /** Peers that are linked although they are no neighbours, until this time. */
+  /** The peers to which this node keeps a temporary link, each with the time at which that link expires. */
   readonly #contacts = new Map<string, number>()
-  /** The neighbours or the contacts have changed. */
+  /** Whether the neighbours or the contacts have changed, so that the set of links must be recomputed. */
   #linksChanged = false
   #remembered: readonly string[] = []
-  /** How often other processes have contradicted this one in its own name, by process ID. */
+  /**
+   * For each other process that uses this node's peer ID, the number of conflicting records received from it, indexed
+   * by process ID.
+   */
   readonly #duplicates = new Map<number, number>()
-  /** Highest incarnation of a record that an earlier process of this node made. */
+  /**
+   * The incarnation of the last conflicting record that another process published under this node's peer ID. That
+   * process is usually an earlier start of this node.
+   */
   #highestSeen = 0
   #random: number
   #reconnectMs: number
   #serverLinkMs = 0
   #forgetMs: number
-  /** Sequence number of the last ping before this node published its current record. */
+  /**
+   * Sequence number of the last ping that was sent before this node published its current record. A peer that
+   * acknowledges a later ping has received that record.
+   */
   #publishedAfter = 0
 
-  /** @param seed - an unsigned 32-bit integer, another one for each process */
+  /** @param seed - an unsigned 32-bit integer that seeds the random choices. It should differ for each process */
   constructor(self: MemberRecord, seed: number, nowMs: number, options: GossipOptions) {
     this.#options = options
     this.#step = { nowMs, effects: noEffects() }
@@ -92,7 +110,8 @@ export class GossipCore {
     this.#comparison = new Comparison(this.#table, this.#links, self.peerId, options, this.#step)
     this.#detector = new Detector(this.#table, this.#links, options, this.#step, {
       accuse: (link, closed) => this.#accuse(link.peerId, closed, false),
-      // A server is asked about a client behind a router again and again, and opening a link takes too long for a probe.
+      // A server is asked about a client behind a router again and again, and opening a link takes too long for a
+      // probe.
       contact: (peerId) => {
         const isOwnClient = self.role === 'server' && this.#table.get(peerId)?.record.role === 'client'
         this.#contact(peerId, isOwnClient ? options.contactMs : options.probeContactMs)
@@ -104,7 +123,7 @@ export class GossipCore {
     this.#forgetMs = nowMs
   }
 
-  /** All members, this node included. Do not modify them. */
+  /** Returns the entries of all members, including this node. The caller must not modify them. */
   entries(): IterableIterator<Readonly<Entry>> {
     return this.#table.values()
   }
@@ -113,7 +132,10 @@ export class GossipCore {
     return this.#table.get(peerId)
   }
 
-  /** Whether a record of this member would be accepted. If not, its signature need not be checked. */
+  /**
+   * Whether a record with this peer ID and incarnation would be accepted into the table. If not, the caller can skip
+   * checking its signature.
+   */
   isNews(peerId: string, incarnation: number): boolean {
     const entry = this.#table.get(peerId)
     return entry === undefined
@@ -121,28 +143,32 @@ export class GossipCore {
       : incarnation > entry.record.incarnation
   }
 
-  /** The lowest incarnation for the next record of this node. */
+  /** The lowest incarnation that the next record of this node may have. */
   get nextIncarnation(): number {
     return Math.max(this.#self.record.incarnation, this.#highestSeen) + 1
   }
 
-  /** Whether every linked peer has the current record of this node. */
+  /** Whether every linked peer has acknowledged the current record of this node. */
   get published(): boolean {
     for (const link of this.#links.values()) if (link.up && link.acknowledged <= this.#publishedAfter) return false
     return true
   }
 
-  /** Whether the tables of this node and the peer were compared since the link came up. */
+  /** Whether this node has received all records that it lacked from the peer since their link came up. */
   hasExchanged(peerId: string): boolean {
     return this.#links.get(peerId)?.exchanged === true
   }
 
-  /** The health of this node as Lifeguard defines it: 0 is best. */
+  /** The health score of this node, as Lifeguard defines it. A healthy node has 0, and higher scores are worse. */
   get health(): number {
     return this.#detector.health
   }
 
-  /** @param nowMs - never smaller than in the step before */
+  /**
+   * Processes one input, and returns the actions that the caller must perform.
+   *
+   * @param nowMs - the current time, which must never be earlier than in the previous step
+   */
   step(nowMs: number, input: Input): Effects {
     const effects = noEffects()
     const gapMs = nowMs - this.#step.nowMs
@@ -208,7 +234,10 @@ export class GossipCore {
     if (nowMs >= this.#forgetMs) this.#forgetOld()
   }
 
-  /** This process did not run for some time. It could not hear anybody meanwhile, so that time does not count. */
+  /**
+   * Handles a period in which this process did not run. It could not receive messages during that period, so the
+   * timeouts of all other members are extended by its length.
+   */
   #onStall(gapMs: number): void {
     this.#detector.worsen()
     for (const link of this.#links.values()) {
@@ -233,16 +262,20 @@ export class GossipCore {
     }
     const link = this.#links.get(peerId)
     if (link?.up === true && link.heardMs > suspect.sinceMs && link.silentSinceMs === undefined) {
-      // It is alive, and will refute.
+      // This node has heard from the member since the accusation, so the member is alive and will refute it. The
+      // timeout restarts.
       suspect.sinceMs = link.heardMs
       return
     }
     this.#suspects.delete(peerId)
-    // It failed when it stopped to answer.
+    // The failure is dated back to the time at which the member became suspect.
     this.#setStatus(entry, entry.accusation.forced ? 'left' : 'failed', nowMs - entry.sinceMs)
   }
 
-  /** Tries to reach a failed member from time to time, and others when this node is alone. */
+  /**
+   * Occasionally tries to reach a failed member. A node without any link tries more often, and also tries the members
+   * that it remembers from before its restart.
+   */
   #reconnect(): void {
     const { nowMs } = this.#step
     const alone = ![...this.#links.values()].some((link) => link.up)
@@ -257,15 +290,16 @@ export class GossipCore {
       }
       return
     }
-    // All live members together try each failed member about once in an interval.
+    // The probability is chosen so that, across all live members, each failed member is tried about once per interval.
     if (failed.length > 0 && this.#draw() % this.#live < failed.length) {
       this.#contact(failed[this.#draw() % failed.length]!)
     }
   }
 
   /**
-   * A client that cannot connect to a neighbour keeps a link to a server, because both may be behind routers. The server probes the neighbour for it, and
-   * carries its news if it reaches no neighbour at all.
+   * Makes a client keep a link to a server while it cannot connect to one of its neighbours, because both clients may
+   * be behind NAT routers. The server probes that neighbour on the client's behalf. If the client can reach no
+   * neighbour at all, the server also relays its updates.
    */
   #keepServerLink(): void {
     this.#serverLinkMs = this.#step.nowMs + SERVER_LINK_INTERVAL_MS
@@ -274,7 +308,7 @@ export class GossipCore {
     if (![...this.#neighbours].some((peerId) => this.#links.get(peerId)?.isIndirect)) return
     const isLiveServer = (entry: Entry | undefined): boolean => entry?.record.role === 'server' && isLive(entry)
     const linked = [...this.#links.values()].find(({ peerId, up }) => up && isLiveServer(this.#table.get(peerId)))
-    // A client without a link takes the servers for failed too.
+    // Failed servers are candidates too, because a client that has no link regards all servers as failed.
     const isServer = ({ record, status }: Entry): boolean => record.role === 'server' && status !== 'left'
     const servers = linked === undefined ? [...this.#table.values()].filter(isServer) : []
     const server = linked?.peerId ?? servers[this.#draw() % servers.length]?.record.peerId
@@ -346,8 +380,9 @@ export class GossipCore {
   }
 
   /**
-   * A neighbour that gives its place to another one is kept until that one can be reached. So many members that do not exist cannot cut this node off from
-   * those that do.
+   * Returns the neighbours that the overlay selects, plus one former neighbour for each selected neighbour whose link
+   * is not up yet. Keeping former neighbours ensures that a flood of nonexistent members cannot isolate this node from
+   * the real members.
    */
   #chooseNeighbours(): ReadonlySet<string> {
     const neighbours = this.#overlay.neighbours()
@@ -417,7 +452,10 @@ export class GossipCore {
     this.#links.spread(peerId, 'record', from)
   }
 
-  /** A record of this node that it did not make since its start. */
+  /**
+   * Handles a received record that has this node's peer ID. If another process made that record and it is not older
+   * than this node's own, this node must supersede it with a new record.
+   */
   #onOwnRecord(record: MemberRecord): void {
     const own = this.#self.record
     if (record.incarnation < own.incarnation || record.processId === own.processId) return
@@ -450,7 +488,7 @@ export class GossipCore {
     }
     const link = from === undefined ? undefined : this.#links.get(from)
     if (entry === undefined || incarnation > entry.record.incarnation) {
-      // The record that is accused was lost on its way.
+      // This node has missed the record that the accusation refers to, so it requests that record.
       if (link !== undefined) this.#links.send(link, { type: 'want', peerIds: [peerId] })
       return
     }
@@ -469,14 +507,15 @@ export class GossipCore {
     if (merged.forced === 'pruned') this.#step.effects.changed.add(peerId)
     if (entry.status === 'alive') {
       this.#suspects.set(peerId, { sinceMs: this.#step.nowMs, toldMs: this.#step.nowMs })
-      // A member that this node knew before was alive until now, whatever the message says.
+      // The age in the message is used only if this node learned of the member in this same step. A member that was
+      // already known is regarded as alive until now.
       const isNew = entry.sinceMs === this.#step.nowMs
       this.#setStatus(entry, 'suspect', isNew ? Math.min(ageSeconds * 1000, this.#options.forgetAfterMs) : 0)
     } else if (entry.status === 'failed' && merged.forced) {
       this.#setStatus(entry, 'left')
     }
     this.#links.spread(peerId, 'accusation', isComplete ? from : undefined)
-    // The accused gets the accusation with the ping, and can refute it at once.
+    // The ping carries the accusation to the accused member, which can then refute it immediately.
     const accused = this.#links.get(peerId)
     if (accused?.up === true) this.#links.ping(accused)
   }
@@ -508,7 +547,11 @@ export class GossipCore {
     for (const entry of this.#table.values()) if (isLive(entry)) yield placeOf(entry)
   }
 
-  /** Forgets a member that is gone if the table is full. @returns whether there is room for one more */
+  /**
+   * If the table is full, evicts a member that has failed or left.
+   *
+   * @returns whether the table has room for one more member
+   */
   #makeRoom(): boolean {
     if (this.#table.size < this.#options.maxMembers) return true
     const stale = this.#findStale()

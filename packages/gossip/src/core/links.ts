@@ -1,58 +1,74 @@
 /**
- * The links of this node, and what is sent over them. News, which are the members that changed, wait at each link until the next message to that peer. So they
- * are carried by probes, too. Used by `gossip-core.ts`.
+ * Keeps the state of this node's links to other members, and builds the messages that are sent over them. Each link has
+ * a queue of *news*: the members whose changes the peer has not been told about. The queued news is attached to the
+ * next message to that peer, whatever its type, so pings carry news too.
  */
 
 import type { GossipOptions } from './options.ts'
 import type { Entry, MemberTable } from './table.ts'
 import type { Effects, Message, MessageBody, Update } from './types.ts'
 
-/** The step at hand. One object, which the parts of the core share. */
+/** The time and the effects of the step that is being processed. All parts of the core share this one object. */
 export interface Step {
   nowMs: number
   effects: Effects
 }
 
-/** Updates in one message have at most about so many bytes. */
+/** Approximate limit on the total size of the updates in one message. */
 const MAX_UPDATE_BYTES = 48 * 1024
-/** Most updates in one message. A record can have an accusation with it. */
+/** Maximum number of updates in one message. One member can take two updates: its record and an accusation. */
 export const MAX_UPDATES = 500
-/** Messages with updates that leave for one peer within one step: enough for 5,000 members. The rest waits for the next tick. */
+/**
+ * Maximum number of `news` messages that are sent to one peer in one burst, which is enough for 5,000 members. The
+ * remaining news is sent in a later step.
+ */
 const MAX_BURST = 64
-/** About the size of an accusation. */
+/** Estimated size of an encoded accusation. */
 const ACCUSATION_BYTES = 300
 
-/** What the peer at the other end of a link lacks about a member. A record includes the accusation. */
+/** What a linked peer needs to be told about a member. With `record`, any accusation against the member is sent too. */
 type Lacks = 'record' | 'accusation'
 
 export interface Link {
   readonly peerId: string
-  /** Messages can be sent. */
+  /** Whether the link is open, so that messages can be sent. */
   up: boolean
-  /** It was up before and is not now. */
+  /** Whether the link was up earlier and is down now. */
   lost: boolean
-  /** Last message from the peer, or when the link came up. */
+  /** When the last message from the peer arrived, or when the link came up if none has arrived since. */
   heardMs: number
-  /** Since when this node has waited for any message from the peer. Undefined while it does not wait. */
+  /** When this node began to wait for a message from the peer. Undefined while it is not waiting. */
   silentSinceMs: number | undefined
   pingedMs: number
-  /** The members that were asked to probe the peer, and did not respond yet. Undefined if none was asked in this silence. */
+  /**
+   * The members that were asked to probe the peer and have not responded yet. Undefined if nobody has been asked during
+   * the current period of silence.
+   */
   asked: Set<string> | undefined
-  /** The link did not come up in time, so other members were asked to probe the peer. Reset when it comes up. */
+  /**
+   * Whether the link failed to come up in time, so that other members were asked to probe the peer. Reset when the link
+   * comes up.
+   */
   isIndirect: boolean
-  /** Grows while this node alone cannot reach the peer: it accuses it less often then. */
+  /**
+   * A multiplier for the timeouts of this link. It doubles each time this node accuses a peer to which it has not
+   * managed to connect, so that such accusations become less frequent.
+   */
   patience: number
   readonly news: Map<string, Lacks>
   newsSentMs: number
-  /** Highest sequence number that the peer has acknowledged. */
+  /** The highest sequence number of a ping that the peer has acknowledged. */
   acknowledged: number
-  /** Since when the tables have differed. */
+  /** When the peer's table hash began to differ from this node's. Undefined while the hashes are equal. */
   differsSinceMs: number | undefined
-  /** When the tables were compared last, since the link came up. */
+  /** When the tables were last compared. Undefined if they have not been compared since the link came up. */
   comparedMs: number | undefined
-  /** This ping was sent after the request for what this node lacked: when it is acknowledged, all of that has arrived. */
+  /**
+   * The sequence number of the ping that followed this node's `want` message. When the peer acknowledges that ping, all
+   * requested records have arrived.
+   */
   exchangePing: number | undefined
-  /** The peer has sent all that this node lacked since the link came up. */
+  /** Whether the peer has sent all records that this node lacked since the link came up. */
   exchanged: boolean
 }
 
@@ -77,7 +93,7 @@ export class Links {
     return this.#links.values()
   }
 
-  /** The link to a peer, which is made if there is none. */
+  /** Returns the state of the link to a peer, creating it if necessary. A new link is not up yet. */
   open(peerId: string): Link {
     const { nowMs } = this.#step
     let link = this.#links.get(peerId)
@@ -109,7 +125,11 @@ export class Links {
     this.#links.delete(peerId)
   }
 
-  /** All links must tell about this member. @param from - knows it already */
+  /**
+   * Queues news about a member on every link that is up.
+   *
+   * @param from - the peer from which the news came, which does not need to be told
+   */
   spread(peerId: string, lacks: Lacks, from: string | undefined): void {
     for (const link of this.#links.values()) {
       if (link.peerId === from) link.news.delete(peerId)
@@ -128,12 +148,12 @@ export class Links {
     this.send(link, { type: 'ping', sequence: ++this.#sequence })
   }
 
-  /** The number of the last ping. */
+  /** The sequence number of the most recent ping. */
   get sequence(): number {
     return this.#sequence
   }
 
-  /** Sends a message with as many news as fit. */
+  /** Sends a message, and attaches as much of the link's queued news as fits. */
   send(link: Link, body: MessageBody): void {
     if (!link.up) return
     if (link.news.size > 0) link.newsSentMs = this.#step.nowMs
@@ -141,7 +161,7 @@ export class Links {
     this.#step.effects.messages.push({ to: link.peerId, message })
   }
 
-  /** Sends news that wait, unless the last ones left a moment ago. */
+  /** Sends the queued news on each link, unless that link sent news within the last `newsIntervalMs`. */
   flush(): void {
     const { nowMs } = this.#step
     for (const link of this.#links.values()) {

@@ -1,39 +1,53 @@
-/** The times and sizes of the protocol. `docs/decisions` explains how they were found. */
+/**
+ * The timeouts, intervals and limits of the protocol. `docs/decisions/0033-few-links-for-gossip.md` explains the design
+ * behind them.
+ */
 
 export interface GossipOptions {
   /** Time between two ticks. */
   readonly tickMs: number
-  /** Number of rings that connect the members; each member has two neighbours in each ring. */
+  /** Number of rings that connect the members. Each member has two neighbours in each ring. */
   readonly rings: number
-  /** A neighbour from which nothing was heard for so long is pinged. */
+  /** A neighbour is pinged when it has been silent for this long. */
   readonly probeIntervalMs: number
-  /** Time between the pings to a neighbour that does not answer. */
+  /** Interval between repeated pings to a neighbour that does not respond. */
   readonly pingRetryMs: number
-  /** After so long without an answer, other members are asked to probe. */
+  /** If a neighbour has not responded for this long, other members are asked to probe it. */
   readonly directTimeoutMs: number
-  /** After so long without an answer to them either, the neighbour is accused. */
+  /**
+   * If neither a direct nor an indirect probe has succeeded this long after the first ping, the neighbour is accused.
+   */
   readonly probeTimeoutMs: number
-  /** Number of members that are asked to probe. */
+  /** Number of members that are asked to probe a neighbour that does not respond. */
   readonly indirectProbes: number
-  /** Time that an accused member has to answer, if enough members accuse it. */
+  /**
+   * The shortest suspicion timeout, which is the time that an accused member has to refute the accusation. It applies
+   * when enough members have accused it.
+   */
   readonly suspicionMs: number
-  /** The same for a member whose connection was closed. */
+  /** Replaces `suspicionMs` for a member whose connection was closed and could not be reopened. */
   readonly closedSuspicionMs: number
-  /** With one accuser, an accused member has so many times longer. */
+  /** The suspicion timeout is multiplied by this factor while there is only one accuser. */
   readonly suspicionFactor: number
-  /** Shortest time between two messages to one neighbour that only carry updates. */
+  /** Minimum time between two messages to one peer that are sent only to deliver updates. */
   readonly newsIntervalMs: number
-  /** Tables that differ for so long are compared. */
+  /** Two linked members compare their tables when the hashes have differed for this long. */
   readonly compareAfterMs: number
-  /** How long a link is kept to a peer that is no neighbour, so that one of the two can join the other's group. */
+  /**
+   * How long a temporary link to a peer that is not a neighbour is kept, for example so that one node can join the
+   * other's group.
+   */
   readonly contactMs: number
-  /** The same for a peer that is only probed for another member. */
+  /** How long a temporary link is kept if it was opened only to probe a peer for another member. */
   readonly probeContactMs: number
   /** Time between two attempts to reach a failed member. */
   readonly reconnectIntervalMs: number
-  /** A member that failed or left so long ago is forgotten. */
+  /** A member is removed from the table this long after it failed or left. */
   readonly forgetAfterMs: number
-  /** Most members in the table. Beyond, members that failed or left are replaced, and new members are ignored. */
+  /**
+   * Maximum number of members in the table. When the table is full, a new member replaces one that has failed or left.
+   * If there is no such member, the new member is ignored.
+   */
   readonly maxMembers: number
 }
 

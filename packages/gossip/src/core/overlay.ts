@@ -1,16 +1,18 @@
 /**
- * Chooses the neighbours of this node, so that the number of connections does not grow with the group. The live members form several rings, in each of
- * which they stand in another order, given by hashes of their peer IDs. The neighbours of a node are the members before and after it in each ring.
+ * Chooses the neighbours of this node, so that its number of connections does not grow with the size of the group. The
+ * live members are arranged in several rings. Each ring orders them differently, by a hash of their peer IDs. A node's
+ * neighbours are its predecessor and its successor in each ring.
  *
- * Every node computes this from its own table, so no messages are needed to build the network, and two nodes with equal tables agree. The union of a few
- * random rings is connected, and has short paths, with very high probability. (Rapid, USENIX ATC 2018, monitors members in the same way.)
+ * Every node computes its neighbours from its own member table. Building the network therefore needs no messages, and
+ * two nodes with equal tables agree on whether they are neighbours. With very high probability, the union of a few
+ * random rings is connected and has short paths. Rapid (USENIX ATC 2018) monitors members in the same way.
  */
 
 import { mix32 } from './hash.ts'
 
 export interface Place {
   readonly peerId: string
-  /** `hashText` of the peer ID. */
+  /** The result of `hashText` for the peer ID. */
   readonly idHash: number
 }
 
@@ -19,7 +21,10 @@ const keyIn = (ring: number, idHash: number): number => mix32(idHash + Math.imul
 export class Overlay {
   readonly #self: Place
   readonly #rings: number
-  /** For each ring the next member after this node, then the last one before it. */
+  /**
+   * Two slots for each ring. The first half of the array has this node's successor in each ring, and the second half
+   * has its predecessor in each ring.
+   */
   readonly #neighbours: (Place | undefined)[]
 
   constructor(self: Place, rings: number) {
@@ -28,7 +33,11 @@ export class Overlay {
     this.#neighbours = new Array(2 * rings).fill(undefined)
   }
 
-  /** A member is live from now on. @returns whether it became a neighbour */
+  /**
+   * Adds a member that has become live.
+   *
+   * @returns whether the member became a neighbour
+   */
   add(place: Place): boolean {
     if (place.peerId === this.#self.peerId) return false
     let closer = false
@@ -36,7 +45,12 @@ export class Overlay {
     return closer
   }
 
-  /** A member is not live any more. @param live - all others. @returns whether it was a neighbour */
+  /**
+   * Removes a member that has failed or left, and fills the slots that it occupied.
+   *
+   * @param live - lists the remaining live members
+   * @returns whether the removed member was a neighbour
+   */
   remove(peerId: string, live: () => Iterable<Place>): boolean {
     const slots: number[] = []
     for (let slot = 0; slot < this.#neighbours.length; slot++) {
@@ -52,14 +66,17 @@ export class Overlay {
     return true
   }
 
-  /** At most two for each ring. */
+  /** Returns the peer IDs of the neighbours. There are at most two for each ring. */
   neighbours(): Set<string> {
     const peerIds = new Set<string>()
     for (const place of this.#neighbours) if (place !== undefined) peerIds.add(place.peerId)
     return peerIds
   }
 
-  /** Puts a member in a slot if it stands closer to this node than the one there. */
+  /**
+   * Puts a member in a slot if it is closer to this node in that ring than the slot's current occupant. Returns whether
+   * it did so.
+   */
   #offer(slot: number, place: Place): boolean {
     const current = this.#neighbours[slot]
     if (current !== undefined) {

@@ -1,29 +1,33 @@
 /**
- * What this node knows about each member, and hashes by which two members find out whether they know the same. A table is split into buckets, so that
- * two members compare only the part that differs.
+ * The member table, which stores what this node knows about each member. It also maintains hashes, with which two nodes
+ * can find out whether their tables are equal. The table is divided into buckets that each have a hash, so that the
+ * nodes need to compare only the buckets that differ.
  */
 
 import { hashText, mix32 } from './hash.ts'
 import type { Accusation, Claim, DigestEntry, MemberRecord } from './types.ts'
 
-/** Both sides of a comparison must use the same number. */
+/** Number of buckets. It is part of the protocol, because both sides of a comparison must use the same number. */
 export const BUCKETS = 64
 
 export interface Entry {
   record: MemberRecord
   status: 'alive' | 'suspect' | 'failed' | 'left'
-  /** When it got this status. */
+  /** When the member got its current status. */
   sinceMs: number
-  /** Set while the member is suspect or failed, and when it was declared as left. It accuses the incarnation of `record`. */
+  /**
+   * The accusation against the incarnation in `record`. It is set while the member is suspect or failed, and after an
+   * administrator has declared that the member left.
+   */
   accusation: Accusation | undefined
-  /** `hashText` of the peer ID. */
+  /** The result of `hashText` for the peer ID. */
   readonly idHash: number
 }
 
 export const claimOf = ({ accusation }: Entry): Claim =>
   accusation === undefined ? 0 : accusation.forced === 'pruned' ? 3 : accusation.forced === 'left' ? 2 : 1
 
-/** What an entry adds to the hash of its bucket. */
+/** Returns the amount that an entry contributes to the hash of its bucket. */
 function hashOf(entry: Entry): number {
   const { incarnation } = entry.record
   const low = incarnation | 0
@@ -33,16 +37,16 @@ function hashOf(entry: Entry): number {
 
 export class MemberTable {
   readonly #entries = new Map<string, Entry>()
-  /** Sums of the hashes of the entries, modulo 2^32. */
+  /** For each bucket, the sum of the hashes of its entries, modulo 2^32. */
   readonly #buckets = new Uint32Array(BUCKETS)
-  /** Sum of all buckets, modulo 2^32. */
+  /** The sum of the hashes of all buckets, modulo 2^32. */
   #hash = 0
 
   get size(): number {
     return this.#entries.size
   }
 
-  /** Equal for equal tables. */
+  /** The hash of the whole table. Equal tables have equal hashes. */
   get hash(): number {
     return this.#hash
   }
@@ -55,7 +59,7 @@ export class MemberTable {
     return this.#entries.values()
   }
 
-  /** Adds an entry for a member that has none. */
+  /** Adds a member that is not in the table yet. */
   add(record: MemberRecord, status: Entry['status'], sinceMs: number): Entry {
     const entry: Entry = { record, status, sinceMs, accusation: undefined, idHash: hashText(record.peerId) }
     this.#entries.set(record.peerId, entry)
@@ -63,7 +67,10 @@ export class MemberTable {
     return entry
   }
 
-  /** Changes an entry of this table. All changes of the record and the accusation go through here, because they change the hashes. */
+  /**
+   * Replaces the record and the accusation of an entry. These two fields must be changed only through this method,
+   * because the hashes depend on them.
+   */
   update(entry: Entry, record: MemberRecord, accusation: Accusation | undefined): void {
     this.#count(entry, -1)
     entry.record = record
@@ -76,19 +83,19 @@ export class MemberTable {
     this.#entries.delete(entry.record.peerId)
   }
 
-  /** The hash of each bucket. */
+  /** Returns the hash of each bucket. */
   summary(): number[] {
     return [...this.#buckets]
   }
 
-  /** The buckets whose hash is not that of `summary`. */
+  /** Returns the indexes of the buckets whose hash differs from the hash in another node's `summary`. */
   differing(summary: readonly number[]): number[] {
     const differing: number[] = []
     for (let i = 0; i < BUCKETS; i++) if (this.#buckets[i] !== summary[i]) differing.push(i)
     return differing
   }
 
-  /** The entries in these buckets. */
+  /** Returns the entries in the given buckets, grouped by bucket. */
   byBucket(buckets: readonly number[]): Map<number, Entry[]> {
     const groups = new Map<number, Entry[]>(buckets.map((bucket) => [bucket, []]))
     for (const entry of this.#entries.values()) groups.get(entry.idHash % BUCKETS)?.push(entry)
@@ -103,7 +110,7 @@ export class MemberTable {
   }
 }
 
-/** Whether `entry` is newer than what another member knows. */
+/** Whether `entry` is newer than `known`, which is another node's digest entry for the same member. */
 export const isNewer = (entry: Entry, known: DigestEntry | undefined): boolean =>
   known === undefined ||
   entry.record.incarnation > known.incarnation ||

@@ -1,110 +1,139 @@
-/** The data that the core works with: what members say about themselves, messages, inputs and effects. */
+/** The data types of the core: member records, accusations, messages, and the inputs and effects of a step. */
 
 /**
- * What a member says about itself, signed with its key. Of two records of one member, the one with the higher incarnation counts. Only the member can make a
- * new one, so no other node can speak for it. Never modified.
+ * A member's description of itself, signed with its key. Only the member can create a new record, so no other node can
+ * forge one. Of two records of the same member, the record with the higher incarnation wins. A record is never
+ * modified.
  */
 export interface MemberRecord {
   readonly peerId: string
-  /** Grows with each record of the member, also over restarts. A safe integer below 2^48. */
+  /**
+   * The version of the record. It increases with each record that the member publishes, also across restarts. It is an
+   * integer below 2^48.
+   */
   readonly incarnation: number
-  /** Drawn at each start of the process: two processes that use one identity differ in it. An unsigned 32-bit integer. */
+  /**
+   * A random unsigned 32-bit integer that is chosen at each start. It distinguishes two processes that use the same
+   * identity.
+   */
   readonly processId: number
   readonly name: string
   readonly role: 'server' | 'client'
   readonly datacenter: string
   readonly addresses: readonly string[]
   readonly tags: Readonly<Record<string, string>>
-  /** The member has announced that it stops: until its next start, or permanently. */
+  /** Whether the member has announced that it is stopping, either until its next start (`temporary`) or permanently. */
   readonly departure: 'none' | 'temporary' | 'permanent'
-  /** The record as its member encoded and signed it. The core only passes it on. */
+  /** The record as its member encoded and signed it. The core only forwards these bytes. */
   readonly signed: Uint8Array
 }
 
-/** Claims that a member does not answer. Any member may claim it; the accused refutes it with a record of a higher incarnation. */
+/**
+ * A statement that a member does not respond. Any member may make one. The accused member refutes it by publishing a
+ * record with a higher incarnation.
+ */
 export interface Accusation {
   readonly peerId: string
-  /** The incarnation that did not answer. Later ones are not accused. */
+  /** The incarnation that did not respond. The accusation does not apply to later incarnations. */
   readonly incarnation: number
-  /** The members that could not reach it themselves; at most `MAX_ACCUSERS`. */
+  /** The peer IDs of up to `MAX_ACCUSERS` members that have themselves failed to reach the accused member. */
   readonly accusers: readonly string[]
-  /** Its connection was closed, and no new one could be opened: the process has most likely ended. */
+  /** Whether the member's connection was closed and could not be reopened. Its process has then most likely exited. */
   readonly closed: boolean
-  /** An administrator has declared that the member left, or that it is also no longer listed. */
+  /**
+   * Set if an administrator has declared that the member has left. `pruned` also removes it from the list of members.
+   */
   readonly forced: Forced
 }
 
 export type Forced = false | 'left' | 'pruned'
 
-/** One change that members tell each other. */
+/** One change that members pass on to each other. */
 export type Update =
-  /** @param ageSeconds - how long ago the member left; 0 if it has not */
+  /** A member's record. `ageSeconds` says how long ago the member left, and is 0 if it has not left. */
   | { readonly type: 'record'; readonly record: MemberRecord; readonly ageSeconds: number }
-  /** @param ageSeconds - how long ago the member was accused */
+  /** An accusation. `ageSeconds` says how long ago the member was accused. */
   | { readonly type: 'accusation'; readonly accusation: Accusation; readonly ageSeconds: number }
 
-/** What a member knows about another one, in short. Compared when the tables of two members differ. */
+/**
+ * A short summary of what a node knows about one member. Two nodes exchange these summaries when their tables differ.
+ */
 export interface DigestEntry {
   readonly peerId: string
   readonly incarnation: number
   readonly claim: Claim
 }
 
-/** 0: not accused; 1: accused; 2: declared as left; 3: also pruned. */
+/**
+ * The strength of the accusation against a member. 0 means not accused, 1 accused, 2 declared as left, and 3 declared
+ * as left and pruned.
+ */
 export type Claim = 0 | 1 | 2 | 3
 
-/** What a message is for, besides the updates that it carries. */
+/** The part of a message that depends on its type. A message of any type can also carry updates. */
 export type MessageBody =
-  /** Wants an `ack` with the same sequence number. */
+  /** Requests an `ack` with the same sequence number. */
   | { readonly type: 'ping'; readonly sequence: number }
   | { readonly type: 'ack'; readonly sequence: number }
   | { readonly type: 'news' }
-  /** Asks the receiver to probe `target`, and to say whether it answers. */
+  /** Asks the receiver to probe `target`, and to report in a `probe-result` whether it responded. */
   | { readonly type: 'probe-request'; readonly target: string }
   | { readonly type: 'probe-result'; readonly target: string; readonly reached: boolean }
-  /** One hash for each bucket of the sender's table. Answered with a `digest` of the buckets that differ. */
+  /**
+   * Has one hash for each bucket of the sender's table. The receiver responds with a `digest` of the buckets that
+   * differ.
+   */
   | { readonly type: 'summary'; readonly buckets: readonly number[] }
-  /** All members in `buckets`. Answered with what the sender lacks, and a `want` for what the receiver lacks. */
+  /**
+   * Lists the members that the sender has in `buckets`. The receiver responds with the records that the sender lacks,
+   * and with a `want` for the records that it lacks itself.
+   */
   | { readonly type: 'digest'; readonly buckets: readonly number[]; readonly entries: readonly DigestEntry[] }
   /** Asks for the records of these members. */
   | { readonly type: 'want'; readonly peerIds: readonly string[] }
 
 export interface Message {
   readonly body: MessageBody
-  /** Hash of the sender's table, which includes `updates`. Two members with equal tables have equal hashes. */
+  /** The hash of the sender's table, in which `updates` have already been applied. Equal tables have equal hashes. */
   readonly tableHash: number
   readonly updates: readonly Update[]
 }
 
 export type Input =
-  /** Time has passed. Expected every `tickMs`. */
+  /** Lets the core check its timers. The caller must send this every `tickMs`. */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly from: string; readonly message: Message }
-  /** A peer opened a link, and said this about itself. */
+  /** A peer has opened a link, and has sent its own record. */
   | { readonly type: 'hello'; readonly record: MemberRecord }
-  /** Messages can be sent to the peer from now on. */
+  /** The link to the peer has come up, so messages can be sent to it. */
   | { readonly type: 'up'; readonly peerId: string }
   | { readonly type: 'down'; readonly peerId: string }
-  /** Nothing listens at the addresses of the peer. An attempt that only took too long does not count. */
+  /**
+   * A connection to the peer was refused, so nothing listens at its addresses. A connection attempt that timed out must
+   * not be reported in this way.
+   */
   | { readonly type: 'unreachable'; readonly peerId: string }
-  /** The new record of this node. Its incarnation is at least `nextIncarnation`. */
+  /** This node has signed a new record, whose incarnation must be at least `nextIncarnation`. */
   | { readonly type: 'self'; readonly record: MemberRecord }
-  /** Keep a link to a peer for some time, although it is no neighbour: to join it, for example. */
+  /** Requests a temporary link to a peer even if it is not a neighbour, for example to join its group. */
   | { readonly type: 'contact'; readonly peerId: string }
-  /** Members from before the restart. The core contacts them until it has a neighbour. */
+  /** The members that this node knew before its restart. The core tries to contact them whenever it has no link. */
   | { readonly type: 'remember'; readonly peerIds: readonly string[] }
   /** An administrator declares that a member has left. */
   | { readonly type: 'force-leave'; readonly peerId: string; readonly forced: 'left' | 'pruned' }
 
-/** What the driver has to do after a step. */
+/** The actions that the caller of `step` must perform afterwards. */
 export interface Effects {
   readonly messages: { readonly to: string; readonly message: Message }[]
-  /** Members that changed. They may be gone from the table. */
+  /** The peer IDs of the members that changed in this step, including members that were removed from the table. */
   readonly changed: Set<string>
-  /** Members to which a link is wanted, if that changed. */
+  /** The complete set of peers to which links should be open. Undefined if the set did not need to be recomputed. */
   links: ReadonlySet<string> | undefined
-  /** Another member claims something about this node that is wrong. The driver makes a new record and passes it in with `self`. */
+  /**
+   * Whether other members have wrong information about this node. If so, the caller must sign a new record, and pass it
+   * in with the input `self`.
+   */
   refute: boolean
-  /** Another process uses the identity of this node: its record. */
+  /** The record of another running process that uses the identity of this node, if one was detected. */
   duplicate: MemberRecord | undefined
 }

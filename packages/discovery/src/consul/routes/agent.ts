@@ -1,4 +1,7 @@
-/** `/v1/agent/…`: this node, and the members as it sees them. */
+/**
+ * The routes below `/v1/agent/` that describe this node, list the members that it sees, and make it join, leave or
+ * reload.
+ */
 
 import type { GroupMember } from '@quorate/client/api'
 import { nodeMeta, nodeOf } from '../../catalog/snapshot.ts'
@@ -33,7 +36,7 @@ export function agentRoutes(context: ConsulContext): ConsulRoutes {
       isSet(query, 'wan')
         ? agent.datacenters.members().map(withProtocol)
         : agent.members().toSorted(byName).map(withProtocol),
-    // The address may be a multiaddress, which has slashes.
+    // The route ends in a wildcard because the address may be a multiaddress, which contains slashes.
     'PUT /v1/agent/join/*': async ({ params, query, signal }) => {
       const pool = isSet(query, 'wan') ? agent.datacenters : agent
       const { joined, errors } = await pool.join([params['*'] ?? ''], { signal })
@@ -56,7 +59,7 @@ const isSet = (query: URLSearchParams, name: string): boolean => (query.get(name
 
 const byName = (a: GroupMember, b: GroupMember): number => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
 
-/** `consul members` prints the tag `vsn` in its column Protocol. */
+/** Converts a member to JSON and adds the tag `vsn`, which `consul members` prints in its Protocol column. */
 function withProtocol(member: GroupMember) {
   const json = memberJson(nodeOf(member))
   return { ...json, Tags: { ...json.Tags, vsn: member.protocol } }

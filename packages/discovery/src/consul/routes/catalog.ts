@@ -1,4 +1,7 @@
-/** `/v1/catalog/…`: nodes and services. Nodes that have failed are listed, and nodes that have left are not. */
+/**
+ * The routes below `/v1/catalog/`, which list nodes and services. They include nodes that have failed, but not nodes
+ * that have left.
+ */
 
 import { listed } from '../../catalog/built-in.ts'
 import { SNAPSHOT_PATH } from '../../catalog/interfaces.ts'
@@ -45,7 +48,7 @@ export function catalogRoutes({ agent, reads, revisions }: ConsulContext): Consu
   }
 }
 
-/** The nodes as they are listed. */
+/** Returns the nodes that have not left, with their services in the form that listings show. */
 export const present = ({ nodes }: CatalogSnapshot): readonly CatalogNode[] =>
   nodes.filter(({ status }) => status !== 'left').map(listed)
 
@@ -53,7 +56,10 @@ export function findNode(catalog: CatalogSnapshot, name = ''): CatalogNode | und
   return present(catalog).find((node) => node.name.toLowerCase() === name.toLowerCase())
 }
 
-/** `node-meta=key:value`, which may be repeated. */
+/**
+ * Returns a predicate for the query parameter `node-meta=key:value`. If the parameter is repeated, a node must match
+ * all of its values.
+ */
 export function nodeMetaFilter(query: URLSearchParams): (node: CatalogNode) => boolean {
   const wanted = query.getAll('node-meta').map((text) => {
     const at = text.indexOf(':')
@@ -63,7 +69,10 @@ export function nodeMetaFilter(query: URLSearchParams): (node: CatalogNode) => b
   return (node) => wanted.every(([key, value]) => nodeMeta(node)[key] === value)
 }
 
-/** Returns a function that selects the instances of the service in the path that match `node-meta` and have all `tags`. */
+/**
+ * Returns a function that selects the instances of the service that the request's path names. An instance must have all
+ * `tags`, and its node must match the `node-meta` parameters.
+ */
 export function instanceFilter({ params, query }: ConsulCall, tags: readonly string[] = []) {
   const matches = nodeMetaFilter(query)
   return ({ services }: CatalogSnapshot) =>

@@ -1,4 +1,4 @@
-/** `/v1/health/…`: the checks of nodes and services. */
+/** The routes below `/v1/health/`, which list the health checks of nodes and services. */
 
 import { type Check, checkStatuses } from '@quorate/config'
 import type { CatalogNode } from '../../catalog/snapshot.ts'

@@ -1,4 +1,7 @@
-/** `/v1/agent/health/service/…`: the health of services of this node as a status code, for load balancers. It needs no leader. */
+/**
+ * The routes below `/v1/agent/health/service/`. They report the health of this node's services in the HTTP status code,
+ * for load balancers. They work without a leader.
+ */
 
 import type { Check, Service } from '@quorate/config'
 import { listed } from '../../catalog/built-in.ts'
@@ -16,7 +19,10 @@ const statusOf = (checks: readonly Check[]): Status =>
   checks.some(isMaintenance) ? 'maintenance' : worstStatus(checks)
 
 export function localHealthRoutes({ catalog, registry }: ConsulContext): ConsulRoutes {
-  /** The matching services as they are listed, or else the peer's own under their short names. */
+  /**
+   * Finds the matching services of this node, and their overall status. It tries the names in listings first. If
+   * nothing matches, it tries the services as published, where the built-in services are called `api` and `gateway`.
+   */
   function find(matches: (service: Service) => boolean) {
     const all = { name: '', ...catalog.read().self, ...registry.current() }
     const node = listed(all).services.some(matches) ? listed(all) : all

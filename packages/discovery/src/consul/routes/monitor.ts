@@ -1,4 +1,7 @@
-/** `/v1/agent/monitor`: the log of this node from now on. `node/telemetry/log-followers.ts` leaves out lines for a slow reader. */
+/**
+ * The route `/v1/agent/monitor`, which streams the new lines of this node's log. If the caller reads too slowly, the
+ * service's `node/telemetry/log-followers.ts` drops lines.
+ */
 
 import type { LogLine, LogQuery } from '@quorate/client/api'
 import { badRequest, type ConsulContext } from '../catalog-reads.ts'
@@ -28,7 +31,10 @@ async function* textOf(lines: AsyncIterable<LogLine>, isJson: boolean): AsyncGen
   for await (const { line } of lines) yield `${isJson ? asJson(line) : line}\n`
 }
 
-/** With the keys of Consul's log. The notice about lines that were left out has no columns. */
+/**
+ * Converts a tab-separated log line to JSON with the keys of Consul's log. The notice about dropped lines has no
+ * columns, and is sent as a warning.
+ */
 function asJson(line: string): string {
   const [time, level = '', component, message] = line.split('\t')
   return JSON.stringify(

@@ -1,10 +1,13 @@
-/** `/v1/operator/raft/…`: the servers with their votes, and the removal of one. */
+/** The routes below `/v1/operator/raft/`, which list the servers with their suffrage, and remove a server. */
 
 import { badRequest, type ConsulContext, noLeader } from '../catalog-reads.ts'
 import { type ConsulRoutes, failure } from '../context.ts'
 import { readRaftServers } from '../raft-servers.ts'
 
-/** Consul's name for a Raft in which servers have IDs and may lack a vote. Its tools show an older one if this is missing. */
+/**
+ * The Raft protocol version in which Consul's servers have IDs and can be non-voters. If the field is missing, Consul's
+ * tools display an older version.
+ */
 const RAFT_PROTOCOL = '3'
 
 export function operatorRoutes(context: ConsulContext): ConsulRoutes {
@@ -25,7 +28,8 @@ export function operatorRoutes(context: ConsulContext): ConsulRoutes {
         Index: ownRaft()?.configIndex ?? 0
       }
     },
-    // The same removal as that of the REST API: the pins move first, and a server that the majority needs stays.
+    // This removes a server in the same way as the REST API does. Its pins are moved first, and the removal is refused
+    // if the cluster would lose its majority.
     'DELETE /v1/operator/raft/peer': async ({ query, signal }) => {
       const [id, address] = [query.get('id') ?? '', query.get('address') ?? '']
       if (id === '' && address === '')
@@ -37,7 +41,7 @@ export function operatorRoutes(context: ConsulContext): ConsulRoutes {
       )
       const named = id === '' ? `address ${JSON.stringify(address)}` : `id ${JSON.stringify(id)}`
       if (found === undefined) throw failure(`${named} was not found in the Raft configuration`)
-      // A new machine may have the address of the one that it replaces.
+      // Several servers can match, because a new machine may have the same address as the machine that it replaces.
       if (others.length > 0) {
         const choices = [found, ...others].map((server) => `${server.id} (${server.name})`).join(', ')
         throw badRequest(`${named} belongs to several servers. Name one by its ID: ${choices}`)

@@ -1,4 +1,7 @@
-/** `/v1/agent/service…`, `/v1/agent/check…` and `/v1/agent/maintenance`: the services and checks of this node. */
+/**
+ * The routes that register, list and update the services and checks of this node: `/v1/agent/service…`,
+ * `/v1/agent/check…` and `/v1/agent/maintenance`.
+ */
 
 import { orUndefined } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
@@ -66,7 +69,8 @@ export function registrationRoutes(context: ConsulContext): ConsulRoutes {
       registry.report(idOf(call.params), status, String(output))
     }
   }
-  // Clients do not escape the slashes in an ID, so each route also takes the rest of the path.
+  // Callers do not escape slashes in an ID. Each route that ends in `:id` is therefore also registered with a wildcard,
+  // which matches the rest of the path.
   return Object.fromEntries(
     Object.entries(routes).flatMap(([key, route]) =>
       [key, key.replace(/:id$/, '*')].map((path) => [path, (call: ConsulCall) => route(call).catch(refuse)])
@@ -76,7 +80,7 @@ export function registrationRoutes(context: ConsulContext): ConsulRoutes {
 
 const idOf = (params: ConsulCall['params']): string => params.id ?? params['*'] ?? ''
 
-/** Takes the words that Go takes for a boolean. */
+/** Parses the parameter `enable`. It accepts the same spellings of true and false as Go does, in any case. */
 function isEnabled(text: string | null): boolean {
   if (text === null) throw badRequest('Missing value for enable')
   if (!/^(1|t|true|0|f|false)$/i.test(text))

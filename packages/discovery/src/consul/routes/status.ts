@@ -1,4 +1,7 @@
-/** `/v1/status/…`: the leader and the servers. Answers also without a leader. */
+/**
+ * The routes below `/v1/status/`, which give the addresses of the leader and of the servers. They also work while there
+ * is no leader.
+ */
 
 import type { ConsulContext } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
@@ -14,7 +17,8 @@ export function statusRoutes(context: ConsulContext): ConsulRoutes {
       return node === undefined ? '' : hostAndPort(node)
     },
     'GET /v1/status/peers': async ({ signal }) => {
-      // A client without a leader may reach no server that it could ask, so it names those that gossip lists.
+      // A client that knows no leader may be unable to reach any server, so it answers with the servers that gossip
+      // lists.
       if (context.ownRaft() === undefined && leader() === undefined) {
         const { self, nodes } = catalog.read()
         const servers = nodes.filter(({ role, status }) => role === 'server' && status !== 'left')
