@@ -106,6 +106,9 @@ export const shownBy = {
   devAlone: [unit('cli/consul-options'), '-dev is refused with -bootstrap-expect'],
   atlas: [unit('cli/consul-options'), '-atlas-join explains that --auto-join replaces it'],
   ready: [unit('agent/ready'), 'is ready once a leader confirmed its state and it votes'],
-  onlyIds: ['packages/config/test/load.test.ts', 'may have an invalid first member, which IPFS Cluster would silently ignore'],
+  onlyIds: [
+    'packages/config/test/load.test.ts',
+    'may have an invalid first member, which IPFS Cluster would silently ignore'
+  ],
   badOptions: [unit('cli/main'), 'refuses commands, options and values that it does not know, on stderr']
 } as const satisfies NamedTests

@@ -45,7 +45,7 @@ export { type ConfigFlag, loadAndObserve, loadConfig, readDocument, requireConfi
 export { ownHostNames, withOwnHostNames } from './own-host-names.ts'
 export { parseSection } from './parse.ts'
 export { baseOf, browserHosts, type PublicGateway, publicGateway } from './public-urls.ts'
-export { type Advertised, objectAt, type ServiceConfig, sections, warningsOf } from './schema.ts'
+export { type Advertised, objectAt, type Section, type ServiceConfig, sections, warningsOf } from './schema.ts'
 export {
   type DnsSection,
   defaultDomains,
@@ -56,7 +56,7 @@ export {
 } from './sections/api.ts'
 export { type BackupSection, includedBy } from './sections/backup.ts'
 export { type ClusterSection, DEFAULT_DATACENTER, MAX_PEERNAME_BYTES } from './sections/cluster.ts'
-export type { DiskSection, MetricsSection, PinqueueSection, TagsSection } from './sections/components.ts'
+export type { MetricsSection } from './sections/components.ts'
 export { raftTiming } from './sections/consensus.ts'
 export type { EmbeddedSection } from './sections/ipfs-connector.ts'
 export type { MirrorRule } from './sections/mirror-rules.ts'

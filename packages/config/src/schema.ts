@@ -202,7 +202,7 @@ export const sections = {
 export type SectionName = keyof typeof sections
 
 /** The checked values of the section with this name. */
-type Section<Name extends SectionName> = Values<(typeof sections)[Name]['shape']>
+export type Section<Name extends SectionName> = Values<(typeof sections)[Name]['shape']>
 
 /**
  * Sections of IPFS Cluster that Quorate ignores without a warning, with the prefixes of their environment variables.

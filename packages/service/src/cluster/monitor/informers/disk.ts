@@ -8,7 +8,7 @@
  */
 
 import type { StatusCounts } from '@quorate/client/api'
-import type { DiskSection } from '@quorate/config'
+import type { Section } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
@@ -31,7 +31,7 @@ const FIRST_COPY_BYTES = 1_000_000
 export function createDiskInformer(
   connector: Pick<IpfsConnector, 'repoStat'>,
   count: () => StatusCounts,
-  init: DiskSection
+  init: Section<'disk'>
 ): Informer {
   const name = init.metricType
   return {

@@ -3,7 +3,7 @@
  * Called by `cluster/monitor/exchange.ts`.
  */
 
-import type { PinqueueSection } from '@quorate/config'
+import type { Section } from '@quorate/config'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
@@ -11,7 +11,7 @@ import { measured } from './measured.ts'
  * Queue lengths are rounded down to a multiple of `weightBucketSize`, so that the next metric decides between peers
  * with similar queues. A size of 0 or 1 means no rounding.
  */
-export function createPinqueueInformer(source: { queuedPinCount(): number }, init: PinqueueSection): Informer {
+export function createPinqueueInformer(source: { queuedPinCount(): number }, init: Section<'pinqueue'>): Informer {
   const bucketSize = Math.max(1, init.weightBucketSize)
   return {
     name: 'pinqueue',

@@ -4,11 +4,11 @@
  * allocator decides between them. Called by `cluster/monitor/exchange.ts`.
  */
 
-import type { TagsSection } from '@quorate/config'
+import type { Section } from '@quorate/config'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
-export function createTagsInformer(init: TagsSection): Informer {
+export function createTagsInformer(init: Section<'tags'>): Informer {
   const metrics = Object.entries(init.tags).map(([key, value]) => ({
     ...measured(`tag:${key}`, value),
     partitionable: true
